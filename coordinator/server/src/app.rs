@@ -34,7 +34,7 @@ use rollcall_ident::MachineId;
 use crate::access::{Guard, MAX_UNAUTHENTICATED_BYTES};
 use crate::advertise::{self, AdvertiseError};
 use crate::announce::announce;
-use crate::authority::{self, Authorities};
+use crate::authority;
 use crate::config::Config;
 use crate::http::{self, Page, ViewClients};
 use crate::leader;
@@ -43,11 +43,7 @@ use crate::metrics::Metrics;
 use crate::open_files::{self, FileBudget};
 use crate::outbound;
 use crate::raft::{Consensus, Peer, PeerConfig, StartError};
-use crate::services::{
-    AccessControl, Agents, Alerts, Api, Assignments, Channels, ClusterClock, Clusters, Enrolments, Events, Groups,
-    Logs, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Nodes, Notifications, Packages, Rollouts, Stores, Tasks, Tokens, Views,
-    Windows, report_health,
-};
+use crate::services::{Api, ClusterClock, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, Services, report_health};
 use crate::sessions::{LeaderContact, Sessions};
 use crate::store;
 use crate::task::spawn;
@@ -194,8 +190,8 @@ impl App {
         let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
         let sessions = Sessions::start(peer.running(), contact, stopping.clone());
         spawn(once_running(peer.running(), config.machine_id, stopping.clone(), clock.clone()));
-        let views = Views::new(api.clone());
-        let router = services(&peer, &api, &sessions, &guard, &views)?;
+        let services = Arc::new(Services::new(api, sessions.clone(), guard.clone()));
+        let router = router(&peer, &guard, &services)?;
         let closed = closing.clone().cancelled_owned();
         let grpc_server = spawn(async move {
             if let Err(error) = router.serve_with_incoming_shutdown(incoming, closed).await {
@@ -205,7 +201,7 @@ impl App {
         let mut registry = metrics.registry(peer.clone(), sessions, clock);
         registry.register_collector(Box::new(guard.clone()));
         let page =
-            Page { peer: peer.clone(), views: ViewClients::new(&guard, views), guard, metrics: Arc::new(registry) };
+            Page { peer: peer.clone(), views: ViewClients::new(&guard, services), guard, metrics: Arc::new(registry) };
         Ok((Self { peer, grpc, http: None, stopping, closing, servers: vec![grpc_server] }, page))
     }
 
@@ -307,16 +303,12 @@ async fn once_running(
 }
 
 /// The services of the gRPC port.
-fn services(
-    peer: &Peer,
-    api: &Api,
-    sessions: &Sessions,
-    guard: &Guard,
-    views: &Views,
-) -> Result<Router<Stack<Guard, Identity>>, AppError> {
+fn router(peer: &Peer, guard: &Guard, services: &Arc<Services>) -> Result<Router<Stack<Guard, Identity>>, AppError> {
     macro_rules! limited {
-        ($service:expr) => {
-            $service.max_decoding_message_size(MAX_REQUEST_BYTES).max_encoding_message_size(MAX_ANSWER_BYTES)
+        ($server:ident) => {
+            $server::from_arc(services.clone())
+                .max_decoding_message_size(MAX_REQUEST_BYTES)
+                .max_encoding_message_size(MAX_ANSWER_BYTES)
         };
     }
     let reflection = || {
@@ -326,7 +318,7 @@ fn services(
             // Refusals carry `google.rpc` details, which grpcurl decodes through reflection.
             .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
     };
-    let enrolment = EnrolmentServiceServer::new(Enrolments { api: api.clone(), guard: guard.clone() });
+    let enrolment = EnrolmentServiceServer::from_arc(services.clone());
     let (reporter, health) = tonic_health::server::health_reporter();
     spawn(report_health(reporter, names(), peer.running()));
     Ok(tonic::transport::Server::builder()
@@ -336,34 +328,27 @@ fn services(
         .http2_max_local_error_reset_streams(Some(ERROR_RESETS_PER_CONNECTION))
         .layer(guard.clone())
         .add_service(peer.peer_service())
-        .add_service(limited!(AgentServiceServer::new(Agents { api: api.clone(), sessions: sessions.clone() })))
-        .add_service(limited!(GroupServiceServer::new(Groups(api.clone()))))
-        .add_service(limited!(RolloutServiceServer::new(Rollouts(api.clone()))))
-        .add_service(limited!(TaskServiceServer::new(Tasks { api: api.clone(), sessions: sessions.clone() })))
-        .add_service(limited!(NodeServiceServer::new(Nodes(api.clone()))))
-        .add_service(limited!(LogServiceServer::new(Logs { api: api.clone(), sessions: sessions.clone() })))
-        .add_service(limited!(TokenServiceServer::new(Tokens(api.clone()))))
-        .add_service(limited!(ChannelServiceServer::new(Channels(api.clone()))))
-        .add_service(limited!(PackageServiceServer::new(Packages { api: api.clone(), sessions: sessions.clone() })))
-        .add_service(limited!(StoreServiceServer::new(Stores::new(api.clone()))))
-        .add_service(limited!(AssignmentServiceServer::new(Assignments {
-            api: api.clone(),
-            sessions: sessions.clone()
-        })))
-        .add_service(limited!(WindowServiceServer::new(Windows(api.clone()))))
-        .add_service(limited!(EventServiceServer::new(Events(api.clone()))))
-        .add_service(limited!(ClusterServiceServer::new(Clusters(api.clone()))))
-        .add_service(limited!(AccessServiceServer::new(AccessControl {
-            api: api.clone(),
-            guard: guard.clone(),
-            views: views.clone()
-        })))
-        .add_service(limited!(NotificationServiceServer::new(Notifications(api.clone()))))
-        .add_service(limited!(AlertServiceServer::new(Alerts(api.clone()))))
-        .add_service(limited!(ViewServiceServer::new(views.clone())))
+        .add_service(limited!(AgentServiceServer))
+        .add_service(limited!(GroupServiceServer))
+        .add_service(limited!(RolloutServiceServer))
+        .add_service(limited!(TaskServiceServer))
+        .add_service(limited!(NodeServiceServer))
+        .add_service(limited!(LogServiceServer))
+        .add_service(limited!(TokenServiceServer))
+        .add_service(limited!(ChannelServiceServer))
+        .add_service(limited!(PackageServiceServer))
+        .add_service(limited!(StoreServiceServer))
+        .add_service(limited!(AssignmentServiceServer))
+        .add_service(limited!(WindowServiceServer))
+        .add_service(limited!(EventServiceServer))
+        .add_service(limited!(ClusterServiceServer))
+        .add_service(limited!(AccessServiceServer))
+        .add_service(limited!(NotificationServiceServer))
+        .add_service(limited!(AlertServiceServer))
+        .add_service(limited!(ViewServiceServer))
         .add_service(enrolment.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
         .add_service(health.max_decoding_message_size(MAX_UNAUTHENTICATED_BYTES))
-        .add_service(limited!(AuthorityServiceServer::new(Authorities::new(api.clone()))))
+        .add_service(limited!(AuthorityServiceServer))
         .add_service(reflection().build_v1()?)
         .add_service(reflection().build_v1alpha()?))
 }
@@ -371,24 +356,24 @@ fn services(
 /// The services whose health is reported one by one.
 fn names() -> Vec<&'static str> {
     vec![
-        AccessServiceServer::<AccessControl>::NAME,
-        EnrolmentServiceServer::<Enrolments>::NAME,
-        AgentServiceServer::<Agents>::NAME,
-        AssignmentServiceServer::<Assignments>::NAME,
-        GroupServiceServer::<Groups>::NAME,
-        PackageServiceServer::<Packages>::NAME,
-        StoreServiceServer::<Stores>::NAME,
-        RolloutServiceServer::<Rollouts>::NAME,
-        TaskServiceServer::<Tasks>::NAME,
-        NodeServiceServer::<Nodes>::NAME,
-        LogServiceServer::<Logs>::NAME,
-        TokenServiceServer::<Tokens>::NAME,
-        ChannelServiceServer::<Channels>::NAME,
-        WindowServiceServer::<Windows>::NAME,
-        EventServiceServer::<Events>::NAME,
-        ClusterServiceServer::<Clusters>::NAME,
-        NotificationServiceServer::<Notifications>::NAME,
-        AlertServiceServer::<Alerts>::NAME,
-        ViewServiceServer::<Views>::NAME,
+        AccessServiceServer::<Services>::NAME,
+        EnrolmentServiceServer::<Services>::NAME,
+        AgentServiceServer::<Services>::NAME,
+        AssignmentServiceServer::<Services>::NAME,
+        GroupServiceServer::<Services>::NAME,
+        PackageServiceServer::<Services>::NAME,
+        StoreServiceServer::<Services>::NAME,
+        RolloutServiceServer::<Services>::NAME,
+        TaskServiceServer::<Services>::NAME,
+        NodeServiceServer::<Services>::NAME,
+        LogServiceServer::<Services>::NAME,
+        TokenServiceServer::<Services>::NAME,
+        ChannelServiceServer::<Services>::NAME,
+        WindowServiceServer::<Services>::NAME,
+        EventServiceServer::<Services>::NAME,
+        ClusterServiceServer::<Services>::NAME,
+        NotificationServiceServer::<Services>::NAME,
+        AlertServiceServer::<Services>::NAME,
+        ViewServiceServer::<Services>::NAME,
     ]
 }

@@ -25,7 +25,6 @@ use crate::security::{KeyError, is_clock_set, to_state};
 
 pub use enrol::enrol_peer;
 pub use rotate::rotate_after_removals;
-pub use service::Authorities;
 pub use upkeep::keep_up;
 
 /// BOUND: one read or write, including an election.

@@ -1,37 +1,27 @@
 //! `AuthorityService`. The access table limits it to the local socket and to admins.
 
-use std::sync::Arc;
-
 use rollcall_proto::v1;
 use rollcall_proto::v1::authority_service_server::AuthorityService;
 use rollcall_rollout::AccessCommand;
 use rollcall_tls::{Invitation, InvitationKind};
-use tokio::sync::Mutex;
 use tonic::{Code, Request, Response, Status};
 
 use super::{create, current, join, read, rotate, write};
 use crate::convert;
 use crate::raft::{Consensus, Origin};
 use crate::security::to_state;
-use crate::services::{Api, Caller};
+use crate::services::{Api, Caller, Services};
 use crate::task::spawn;
 
 type Answer = Result<Response<v1::AuthorityResponse>, Status>;
 
-/// The calls that create or move the CA key.
-pub struct Authorities {
-    api: Api,
-    changing: Arc<Mutex<()>>,
-}
-
-impl Authorities {
-    pub fn new(api: Api) -> Self {
-        Self { api, changing: Arc::default() }
-    }
-
+impl Services {
     /// Runs one change at a time. It runs in a task, so a caller who disconnects does not leave it half done.
-    async fn change(&self, change: impl Future<Output = Result<Consensus, Status>> + Send + 'static) -> Answer {
-        let (turn, stopping) = (self.changing.clone().lock_owned().await, self.api.stopping().clone());
+    async fn change_authority(
+        &self,
+        change: impl Future<Output = Result<Consensus, Status>> + Send + 'static,
+    ) -> Answer {
+        let (turn, stopping) = (self.changing_authority.clone().lock_owned().await, self.api.stopping().clone());
         let changed = spawn(async move {
             let _turn = turn;
             stopping.run_until_cancelled(change).await
@@ -51,27 +41,27 @@ fn origin(request: Request<v1::AuthorityRequest>) -> Result<Origin, Status> {
 }
 
 #[tonic::async_trait]
-impl AuthorityService for Authorities {
+impl AuthorityService for Services {
     async fn init(&self, request: Request<v1::AuthorityRequest>) -> Answer {
         let (peer, origin) = (self.api.peer().clone(), origin(request)?);
-        self.change(async move { create::init(&peer, origin).await }).await
+        self.change_authority(async move { create::init(&peer, origin).await }).await
     }
 
     async fn join(&self, request: Request<v1::JoinRequest>) -> Answer {
         let invitation = Invitation::parse_as(InvitationKind::Peer, &request.get_ref().invitation)
             .map_err(|error| convert::problem(Code::InvalidArgument, "bad_invitation", error.to_string()))?;
         let peer = self.api.peer().clone();
-        self.change(async move { join::join(&peer, invitation).await }).await
+        self.change_authority(async move { join::join(&peer, invitation).await }).await
     }
 
     async fn secure(&self, request: Request<v1::AuthorityRequest>) -> Answer {
         let (consensus, origin) = (self.api.consensus()?, origin(request)?);
-        self.change(async move { create::secure(&consensus, origin).await.map(|()| consensus) }).await
+        self.change_authority(async move { create::secure(&consensus, origin).await.map(|()| consensus) }).await
     }
 
     async fn rotate(&self, request: Request<v1::AuthorityRequest>) -> Answer {
         let (consensus, origin) = (self.api.consensus()?, origin(request)?);
-        self.change(async move { rotate::rotate(&consensus, &origin).await.map(|()| consensus) }).await
+        self.change_authority(async move { rotate::rotate(&consensus, &origin).await.map(|()| consensus) }).await
     }
 
     async fn export_key(

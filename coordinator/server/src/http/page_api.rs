@@ -1,5 +1,7 @@
 //! Lets the page on the HTTP port call this peer's `ViewService`, through the same access checks as any other client.
 
+use std::sync::Arc;
+
 use rollcall_page::{Api, Problem, ViewStream, Write};
 use rollcall_proto::v1;
 use rollcall_proto::v1::view_service_client::ViewServiceClient;
@@ -10,7 +12,7 @@ use tower::Layer as _;
 
 use crate::access::{FromHttpPage, Guard, GuardedRoutes};
 use crate::security::ConnectionInfo;
-use crate::services::Views;
+use crate::services::Services;
 
 /// Makes a client for each browser's connection.
 #[derive(Clone)]
@@ -22,8 +24,8 @@ struct Client {
 }
 
 impl ViewClients {
-    pub fn new(guard: &Guard, views: Views) -> Self {
-        Self(ViewServiceClient::new(guard.layer(Routes::new(ViewServiceServer::new(views)))))
+    pub fn new(guard: &Guard, services: Arc<Services>) -> Self {
+        Self(ViewServiceClient::new(guard.layer(Routes::new(ViewServiceServer::from_arc(services)))))
     }
 
     /// Its calls have the rights of `connection`.

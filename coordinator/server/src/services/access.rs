@@ -9,9 +9,10 @@ use rollcall_proto::v1::view_service_server::ViewService;
 use rollcall_rollout::{AccessCommand, AccessRejection, Grant, Invitee, Proof, Role, SecurityMode, State};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller, Written, find_node_id, level_too_low};
+use super::Services;
+use super::api::{Caller, Written, find_node_id, level_too_low};
 use super::{certificates, security_status};
-use crate::access::{Guard, refuse};
+use crate::access::refuse;
 use crate::convert::access::{parse_hash, parse_id_token, parse_patterns};
 use crate::convert::{self, FieldError};
 use crate::raft::View;
@@ -25,18 +26,8 @@ const PAGE: (usize, usize) = (500, 5_000);
 type Answer<T> = Result<Response<T>, Status>;
 type Changed = Answer<v1::AccessChanged>;
 
-/// Implements `AccessService`.
-pub struct AccessControl {
-    /// Access to the state.
-    pub api: Api,
-    /// Knows who has recently called without a key.
-    pub guard: Guard,
-    /// For the status page.
-    pub views: super::Views,
-}
-
 #[tonic::async_trait]
-impl AccessService for AccessControl {
+impl AccessService for Services {
     async fn who_am_i(&self, request: Request<v1::WhoAmIRequest>) -> Answer<v1::WhoAmIResponse> {
         let caller = Caller::of(&request);
         let view = self.api.read(&caller, None).await?;
@@ -118,7 +109,7 @@ impl AccessService for AccessControl {
     async fn revoke_invitation(&self, request: Request<v1::RevokeRequest>) -> Changed {
         let (caller, view, v1::RevokeRequest { id, options }) = self.begin(request).await?;
         let id = view.state.access().find_invitation(&id).map_err(|rejection| convert::refused(&rejection))?;
-        self.change(&caller, options, AccessCommand::RevokeInvitation(id)).await
+        self.change_access(&caller, options, AccessCommand::RevokeInvitation(id)).await
     }
 
     async fn create_key(&self, request: Request<v1::CreateKeyRequest>) -> Answer<v1::SecretRegistered> {
@@ -145,7 +136,7 @@ impl AccessService for AccessControl {
     async fn revoke_key(&self, request: Request<v1::RevokeRequest>) -> Changed {
         let (caller, view, v1::RevokeRequest { id, options }) = self.begin(request).await?;
         let id = view.state.access().find_key(&id).map_err(|rejection| convert::refused(&rejection))?;
-        self.change(&caller, options, AccessCommand::RevokeKey(id)).await
+        self.change_access(&caller, options, AccessCommand::RevokeKey(id)).await
     }
 
     async fn list_users(&self, request: Request<v1::ListAccessRequest>) -> Answer<v1::ListUsersResponse> {
@@ -162,7 +153,7 @@ impl AccessService for AccessControl {
             user: convert::required("name", &name)?,
             grant: parse_grant(&view.state, grant)?,
         };
-        self.change(&caller, options, command).await
+        self.change_access(&caller, options, command).await
     }
 
     async fn remove_user(&self, request: Request<v1::UserRequest>) -> Changed {
@@ -170,7 +161,7 @@ impl AccessService for AccessControl {
         if !keep_keys.is_empty() {
             return Err(FieldError::new("keep_keys", "doesn't apply to a removal; leave it out").into());
         }
-        self.change(&caller, options, AccessCommand::RemoveUser(convert::required("name", &name)?)).await
+        self.change_access(&caller, options, AccessCommand::RemoveUser(convert::required("name", &name)?)).await
     }
 
     async fn confirm_user(&self, request: Request<v1::UserRequest>) -> Changed {
@@ -190,13 +181,13 @@ impl AccessService for AccessControl {
 
     async fn allow_clear(&self, request: Request<v1::AllowClearRequest>) -> Changed {
         let (caller, view, v1::AllowClearRequest { node, options }) = self.begin(request).await?;
-        self.change(&caller, options, AccessCommand::AllowClear(find_node_id(&view.state, &node)?)).await
+        self.change_access(&caller, options, AccessCommand::AllowClear(find_node_id(&view.state, &node)?)).await
     }
 
     async fn allow_operators(&self, request: Request<v1::AllowOperatorsRequest>) -> Changed {
         let (caller, _, v1::AllowOperatorsRequest { group, allow, options }) = self.begin(request).await?;
         let command = AccessCommand::AllowOperators { group: convert::required("group", &group)?, allow };
-        self.change(&caller, options, command).await
+        self.change_access(&caller, options, command).await
     }
 
     async fn status(&self, request: Request<v1::SecurityStatusRequest>) -> Answer<v1::SecurityStatus> {
@@ -222,17 +213,17 @@ impl AccessService for AccessControl {
                 return Err(refuse(AccessRejection::CallersWithoutKey { first, count }));
             }
         }
-        self.change(&caller, options, AccessCommand::FinishSecuring { force }).await
+        self.change_access(&caller, options, AccessCommand::FinishSecuring { force }).await
     }
 
     async fn status_page(&self, request: Request<v1::StatusPageRequest>) -> Answer<v1::StatusPageResponse> {
-        let overview = ViewService::get(&self.views, request.map(|_| v1::ViewRequest::default())).await;
+        let overview = ViewService::get(self, request.map(|_| v1::ViewRequest::default())).await;
         let html = rollcall_page::standalone(overview.map(Response::into_inner).map_err(Into::into));
         Ok(Response::new(v1::StatusPageResponse { html }))
     }
 }
 
-impl AccessControl {
+impl Services {
     /// Reads the state for a change. Refuses it in an open cluster, whose peers may be too old to read the entry.
     async fn begin<T>(&self, request: Request<T>) -> Result<(Caller, View, T), Status> {
         let caller = Caller::of(&request);
@@ -250,7 +241,12 @@ impl AccessControl {
         Ok((self.api.read(&caller, options).await?, convert::page_size(page_size, PAGE.0, PAGE.1), page_token))
     }
 
-    async fn change(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: AccessCommand) -> Changed {
+    async fn change_access(
+        &self,
+        caller: &Caller,
+        options: Option<v1::WriteOptions>,
+        command: AccessCommand,
+    ) -> Changed {
         let written = self.api.write(caller, options, command.into()).await?;
         Ok(Response::new(v1::AccessChanged { revision: written.revision.0, ..Default::default() }))
     }

@@ -4,27 +4,18 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::agent_service_server::AgentService;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::ResponseStream;
-use super::api::{Api, Caller};
+use super::api::Caller;
+use super::{ResponseStream, Services};
 use crate::convert;
-use crate::sessions::Sessions;
-
-/// Sessions of agents.
-pub struct Agents {
-    /// Used to refuse sessions while the peer has no cluster.
-    pub api: Api,
-    /// Hosts the sessions.
-    pub sessions: Sessions,
-}
 
 #[tonic::async_trait]
-impl AgentService for Agents {
+impl AgentService for Services {
     type SessionStream = ResponseStream<v1::PeerMessage>;
 
     async fn session(
         &self,
         request: Request<Streaming<v1::AgentMessage>>,
-    ) -> Result<Response<Self::SessionStream>, Status> {
+    ) -> Result<Response<ResponseStream<v1::PeerMessage>>, Status> {
         let caller = Caller::of(&request);
         self.api.confirm(&caller, &self.api.consensus()?.state().state)?;
         if self.api.stopping().is_cancelled() {

@@ -8,7 +8,8 @@ use rollcall_rollout::{
 };
 use tonic::{Code, Request, Response, Status};
 
-use super::api::{Api, Caller};
+use super::Services;
+use super::api::Caller;
 use crate::alerts::{Alertmanagers, Purpose, check_lists, make_connection, try_all};
 use crate::convert::{self, FieldError};
 
@@ -21,24 +22,21 @@ const MAX_NAME_BYTES: usize = 256;
 /// BOUND: the silences in an answer.
 const MAX_SHOWN: usize = 100;
 
-/// Alertmanager.
-pub struct Alerts(pub Api);
-
 type Changed = Result<Response<v1::AlertsChanged>, Status>;
 
 #[tonic::async_trait]
-impl AlertService for Alerts {
+impl AlertService for Services {
     async fn set_connection(&self, request: Request<v1::ConnectAlertmanagerRequest>) -> Changed {
         let caller = Caller::of(&request);
         let v1::ConnectAlertmanagerRequest { urls, ca, authorization, options } = request.into_inner();
-        let view = self.0.read(&caller, None).await?;
-        self.0.expect_feature(Feature::Alerts, "alertmanager")?;
-        let connection = make_connection(&self.0.consensus()?, &view, &urls, &ca, &authorization).await?;
-        self.change(&caller, options, AlertCommand::Connect(connection)).await
+        let view = self.api.read(&caller, None).await?;
+        self.api.expect_feature(Feature::Alerts, "alertmanager")?;
+        let connection = make_connection(&self.api.consensus()?, &view, &urls, &ca, &authorization).await?;
+        self.change_alerts(&caller, options, AlertCommand::Connect(connection)).await
     }
 
     async fn disconnect(&self, request: Request<v1::DisconnectAlertmanagerRequest>) -> Changed {
-        self.change(&Caller::of(&request), request.into_inner().options, AlertCommand::Disconnect).await
+        self.change_alerts(&Caller::of(&request), request.into_inner().options, AlertCommand::Disconnect).await
     }
 
     async fn configure(&self, request: Request<v1::ConfigureAlertmanagerRequest>) -> Changed {
@@ -54,14 +52,14 @@ impl AlertService for Alerts {
             max_silence: time("max_silence", max_silence_ms)?,
             machine_silences,
         };
-        self.change(&caller, options, AlertCommand::Configure(patch)).await
+        self.change_alerts(&caller, options, AlertCommand::Configure(patch)).await
     }
 
     async fn get(
         &self,
         request: Request<v1::GetAlertmanagerRequest>,
     ) -> Result<Response<v1::GetAlertmanagerResponse>, Status> {
-        let view = self.0.read(&Caller::of(&request), request.get_ref().options).await?;
+        let view = self.api.read(&Caller::of(&request), request.get_ref().options).await?;
         Ok(Response::new(v1::GetAlertmanagerResponse { revision: view.revision.0, ..describe(view.state.alerting()) }))
     }
 
@@ -69,8 +67,8 @@ impl AlertService for Alerts {
         &self,
         request: Request<v1::TestAlertmanagerRequest>,
     ) -> Result<Response<v1::TestAlertmanagerResponse>, Status> {
-        let view = self.0.read(&Caller::of(&request), None).await?;
-        let (alerting, consensus) = (view.state.alerting(), self.0.consensus()?);
+        let view = self.api.read(&Caller::of(&request), None).await?;
+        let (alerting, consensus) = (view.state.alerting(), self.api.consensus()?);
         let connection =
             alerting.connection.clone().ok_or_else(|| convert::refused(&AlertRejection::AlertmanagerMissing.into()))?;
         let peer_id = consensus.peer_id().0;
@@ -88,18 +86,29 @@ impl AlertService for Alerts {
             return Err(FieldError::new("alert", "expected an alert's name, as `rollcall explain` shows it").into());
         }
         let rollout = convert::required("rollout_id", &rollout_id)?;
-        self.write(&caller, options, Command::Steer { rollout, verb: RolloutVerb::PassAlert { name } }).await
+        self.write_alert_command(&caller, options, Command::Steer { rollout, verb: RolloutVerb::PassAlert { name } })
+            .await
     }
 }
 
-impl Alerts {
-    async fn change(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: AlertCommand) -> Changed {
-        self.write(caller, options, Command::Alerts(Box::new(command))).await
+impl Services {
+    async fn change_alerts(
+        &self,
+        caller: &Caller,
+        options: Option<v1::WriteOptions>,
+        command: AlertCommand,
+    ) -> Changed {
+        self.write_alert_command(caller, options, Command::Alerts(Box::new(command))).await
     }
 
-    async fn write(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: Command) -> Changed {
-        self.0.expect_feature(Feature::Alerts, "alertmanager")?;
-        let written = self.0.write(caller, options, command).await?;
+    async fn write_alert_command(
+        &self,
+        caller: &Caller,
+        options: Option<v1::WriteOptions>,
+        command: Command,
+    ) -> Changed {
+        self.api.expect_feature(Feature::Alerts, "alertmanager")?;
+        let written = self.api.write(caller, options, command).await?;
         Ok(Response::new(v1::AlertsChanged { revision: written.revision.0 }))
     }
 }

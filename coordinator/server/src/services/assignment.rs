@@ -6,21 +6,13 @@ use rollcall_proto::v1::assignment_service_server::AssignmentService;
 use rollcall_rollout::{Command, Rejection, State, catch_up_from};
 use tonic::{Request, Response, Status};
 
+use super::Services;
 use super::api::{Api, Caller};
 use super::{ResponseStream, inspection};
 use crate::convert::{self, AnswerLimit};
-use crate::sessions::Sessions;
-
-/// Implements `AssignmentService`.
-pub struct Assignments {
-    /// Access to the state.
-    pub api: Api,
-    /// The agents that are connected to this peer.
-    pub sessions: Sessions,
-}
 
 #[tonic::async_trait]
-impl AssignmentService for Assignments {
+impl AssignmentService for Services {
     async fn assign(&self, request: Request<v1::AssignRequest>) -> Result<Response<v1::AssignResponse>, Status> {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
@@ -57,7 +49,10 @@ impl AssignmentService for Assignments {
 
     type InspectStream = ResponseStream<v1::InspectResponse>;
 
-    async fn inspect(&self, request: Request<v1::InspectRequest>) -> Result<Response<Self::InspectStream>, Status> {
+    async fn inspect(
+        &self,
+        request: Request<v1::InspectRequest>,
+    ) -> Result<Response<ResponseStream<v1::InspectResponse>>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         self.api.expect_feature(Feature::Assignments, "query")?;

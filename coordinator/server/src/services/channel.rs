@@ -6,20 +6,18 @@ use rollcall_proto::v1::channel_service_server::ChannelService;
 use rollcall_rollout::{Command, Reply, promotion_effects};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller};
+use super::Services;
+use super::api::Caller;
 use crate::convert;
 
-/// Implements `ChannelService`: channels and the quarantine.
-pub struct Channels(pub Api);
-
 #[tonic::async_trait]
-impl ChannelService for Channels {
+impl ChannelService for Services {
     async fn list(
         &self,
         request: Request<v1::ListChannelsRequest>,
     ) -> Result<Response<v1::ListChannelsResponse>, Status> {
         let caller = Caller::of(&request);
-        let view = self.0.read(&caller, request.into_inner().options).await?;
+        let view = self.api.read(&caller, request.into_inner().options).await?;
         let channels = view.state.channels().values().map(|channel| convert::channel(&view.state, channel)).collect();
         Ok(Response::new(v1::ListChannelsResponse { revision: view.revision.0, channels }))
     }
@@ -31,7 +29,7 @@ impl ChannelService for Channels {
         let caller = Caller::of(&request);
         let v1::CreateChannelRequest { name, options } = request.into_inner();
         let channel = convert::required("name", &name)?;
-        let written = self.0.write(&caller, options, Command::CreateChannel { channel }).await?;
+        let written = self.api.write(&caller, options, Command::CreateChannel { channel }).await?;
         Ok(Response::new(v1::CreateChannelResponse { revision: written.revision.0 }))
     }
 
@@ -42,7 +40,7 @@ impl ChannelService for Channels {
         let caller = Caller::of(&request);
         let v1::DeleteChannelRequest { name, options } = request.into_inner();
         let channel = convert::required("name", &name)?;
-        let written = self.0.write(&caller, options, Command::DeleteChannel { channel }).await?;
+        let written = self.api.write(&caller, options, Command::DeleteChannel { channel }).await?;
         Ok(Response::new(v1::DeleteChannelResponse { revision: written.revision.0 }))
     }
 
@@ -54,7 +52,7 @@ impl ChannelService for Channels {
         let releases: Vec<_> = [first].into_iter().chain(more).collect();
         let promoted: Vec<_> = releases.iter().map(|(release, _)| release.clone()).collect();
         let channel: ChannelName = convert::required("channel", &channel)?;
-        let written = self.0.write(&caller, options, Command::Promote { releases, channel: channel.clone() }).await?;
+        let written = self.api.write(&caller, options, Command::Promote { releases, channel: channel.clone() }).await?;
         let started = match written.reply {
             Reply::Promoted(started) => started,
             other => return Err(unexpected(&other)),
@@ -74,7 +72,7 @@ impl ChannelService for Channels {
         let mut releases = vec![convert::required("ident", &ident)?];
         releases.extend(idents("more_idents", &more_idents)?);
         let channel = convert::required("channel", &channel)?;
-        let written = self.0.write(&caller, options, Command::Demote { releases, channel }).await?;
+        let written = self.api.write(&caller, options, Command::Demote { releases, channel }).await?;
         let stopped = match written.reply {
             Reply::Demoted(stopped) => stopped,
             other => return Err(unexpected(&other)),
@@ -90,7 +88,7 @@ impl ChannelService for Channels {
         request: Request<v1::ListQuarantineRequest>,
     ) -> Result<Response<v1::ListQuarantineResponse>, Status> {
         let caller = Caller::of(&request);
-        let view = self.0.read(&caller, request.into_inner().options).await?;
+        let view = self.api.read(&caller, request.into_inner().options).await?;
         let releases =
             view.state.quarantine().iter().map(|(release, quarantine)| convert::quarantined(release, quarantine));
         Ok(Response::new(v1::ListQuarantineResponse { revision: view.revision.0, releases: releases.collect() }))
@@ -111,7 +109,7 @@ impl ChannelService for Channels {
     }
 }
 
-impl Channels {
+impl Services {
     async fn quarantine(
         &self,
         request: Request<v1::QuarantineRequest>,
@@ -120,7 +118,7 @@ impl Channels {
         let caller = Caller::of(&request);
         let v1::QuarantineRequest { ident, options } = request.into_inner();
         let release = convert::required("ident", &ident)?;
-        let written = self.0.write(&caller, options, command(release)).await?;
+        let written = self.api.write(&caller, options, command(release)).await?;
         Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0 }))
     }
 }

@@ -6,6 +6,7 @@ use rollcall_proto::v1::cluster_service_server::ClusterService;
 use rollcall_rollout::{Command, ProfilePatch, Proof};
 use tonic::{Code, Request, Response, Status};
 
+use super::Services;
 use super::api::{Api, Caller};
 use super::serving::serves;
 use super::{ResponseStream, peer_removal, snapshot_stream};
@@ -14,11 +15,8 @@ use crate::doctor;
 use crate::raft::{Consensus, MemberStatus};
 use crate::task::spawn;
 
-/// The peers.
-pub struct Clusters(pub Api);
-
 #[tonic::async_trait]
-impl ClusterService for Clusters {
+impl ClusterService for Services {
     async fn init(
         &self,
         request: Request<v1::InitClusterRequest>,
@@ -27,7 +25,7 @@ impl ClusterService for Clusters {
         let v1::InitClusterRequest { peers, options } = request.into_inner();
         let origin = Api::origin(&caller, options)?;
         let peers: Vec<_> = peers.iter().map(|peer| convert::endpoint("peers", peer)).collect::<Result<_, _>>()?;
-        let peer = self.0.peer().clone();
+        let peer = self.api.peer().clone();
         if caller.proof() != Proof::Local && peer.consensus().is_none() && !peer.security().adopts_from_network() {
             let message = "this peer joins a cluster only through its local socket; on its machine, run `sudo \
                            rollcall-coordinator init` or `sudo rollcall-coordinator join`";
@@ -37,7 +35,7 @@ impl ClusterService for Clusters {
         let made = spawn(async move { peer.init_cluster(&peers, origin).await });
         let made = made.await.map_err(|error| Status::internal(error.to_string()))?;
         let cluster_id = made.map_err(|error| convert::not_changed(&error))?;
-        let consensus = self.0.consensus()?;
+        let consensus = self.api.consensus()?;
         let members = consensus.members().await;
         Ok(Response::new(v1::InitClusterResponse {
             cluster_id: cluster_id.to_string(),
@@ -52,13 +50,13 @@ impl ClusterService for Clusters {
     ) -> Result<Response<v1::ClusterStatusResponse>, Status> {
         let stale = request.into_inner().options.is_some_and(|options| options.stale);
         let version = env!("CARGO_PKG_VERSION").to_owned();
-        let Some(consensus) = self.0.peer().consensus() else {
-            let blank = v1::Peer { address: self.0.peer().address().to_owned(), ..v1::Peer::default() };
+        let Some(consensus) = self.api.peer().consensus() else {
+            let blank = v1::Peer { address: self.api.peer().address().to_owned(), ..v1::Peer::default() };
             return Ok(Response::new(v1::ClusterStatusResponse {
                 condition: "uninitialized".to_owned(),
                 peers: vec![blank],
                 quorum_margin: -1,
-                joins_locally: !self.0.peer().security().adopts_from_network(),
+                joins_locally: !self.api.peer().security().adopts_from_network(),
                 version,
                 ..v1::ClusterStatusResponse::default()
             }));
@@ -75,7 +73,7 @@ impl ClusterService for Clusters {
             condition: if has_leader { "serving" } else { "no_leader" }.to_owned(),
             cluster_id: consensus.cluster_id().to_string(),
             revision: view.revision.0,
-            now: Some(convert::moment(self.0.now(&consensus, &view))),
+            now: Some(convert::moment(self.api.now(&consensus, &view))),
             feature_level: view.state.feature_level(),
             leader_peer_id: leadership.filter(|_| has_leader).map_or(0, |leadership| leadership.peer.0),
             answering_peer_id: consensus.peer_id().0,
@@ -99,9 +97,9 @@ impl ClusterService for Clusters {
         let v1::SetProfileRequest { name, page_url, options } = request.into_inner();
         let name = name.as_deref().map(convert::profile::name).transpose()?;
         let page_url = page_url.as_deref().map(convert::profile::page_url).transpose()?;
-        self.0.expect_feature(Feature::ClusterProfile, "cluster set")?;
+        self.api.expect_feature(Feature::ClusterProfile, "cluster set")?;
         let command = Command::SetProfile(Box::new(ProfilePatch { name, page_url }));
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::SetProfileResponse { revision: written.revision.0 }))
     }
 
@@ -109,9 +107,9 @@ impl ClusterService for Clusters {
         let caller = Caller::of(&request);
         let v1::AddPeerRequest { address, options } = request.into_inner();
         let origin = Api::origin(&caller, options)?;
-        let consensus = self.0.consensus()?;
+        let consensus = self.api.consensus()?;
         let address = convert::endpoint("address", &address)?;
-        self.0.confirm(&caller, &consensus.state().state)?;
+        self.api.confirm(&caller, &consensus.state().state)?;
         let adding = consensus.clone();
         let added = spawn(async move { adding.add_peer(&address, origin).await });
         let added = added.await.map_err(|error| Status::internal(error.to_string()))?;
@@ -126,9 +124,9 @@ impl ClusterService for Clusters {
         let caller = Caller::of(&request);
         let v1::RemovePeerRequest { peer_id, options, abandon_releases } = request.into_inner();
         let origin = Api::origin(&caller, options)?;
-        let consensus = self.0.consensus()?;
-        self.0.confirm(&caller, &consensus.state().state)?;
-        if let Err(refusal) = Box::pin(peer_removal::secure_releases(&self.0, &caller, PeerId(peer_id))).await {
+        let consensus = self.api.consensus()?;
+        self.api.confirm(&caller, &consensus.state().state)?;
+        if let Err(refusal) = Box::pin(peer_removal::secure_releases(&self.api, &caller, PeerId(peer_id))).await {
             if !abandon_releases {
                 return Err(refusal);
             }
@@ -149,8 +147,8 @@ impl ClusterService for Clusters {
     ) -> Result<Response<v1::TransferLeaderResponse>, Status> {
         let caller = Caller::of(&request);
         let to = PeerId(request.into_inner().peer_id);
-        let consensus = self.0.consensus()?;
-        self.0.confirm(&caller, &consensus.state().state)?;
+        let consensus = self.api.consensus()?;
+        self.api.confirm(&caller, &consensus.state().state)?;
         consensus.transfer_leader(to).await.map_err(|error| convert::not_changed(&error))?;
         let leader_peer_id = wait_for_leader(&consensus, to, &caller).await;
         Ok(Response::new(v1::TransferLeaderResponse { leader_peer_id }))
@@ -161,19 +159,19 @@ impl ClusterService for Clusters {
     async fn save_snapshot(
         &self,
         request: Request<v1::SaveSnapshotRequest>,
-    ) -> Result<Response<Self::SaveSnapshotStream>, Status> {
+    ) -> Result<Response<ResponseStream<v1::SaveSnapshotResponse>>, Status> {
         let caller = Caller::of(&request);
         // Read first, so the snapshot includes every write acknowledged before the call.
-        self.0.read(&caller, request.into_inner().options).await?;
-        let consensus = self.0.consensus()?;
+        self.api.read(&caller, request.into_inner().options).await?;
+        let consensus = self.api.consensus()?;
         let turn = consensus.export_turn().map_err(|error| convert::not_exported(&error))?;
         let (cluster, me) = (consensus.cluster_id().to_string(), consensus.peer_id().0);
-        Ok(Response::new(Box::pin(snapshot_stream::stream(self.0.clone(), cluster, me, turn))))
+        Ok(Response::new(Box::pin(snapshot_stream::stream(self.api.clone(), cluster, me, turn))))
     }
 
     async fn doctor(&self, request: Request<v1::DoctorRequest>) -> Result<Response<v1::DoctorResponse>, Status> {
         let stale = request.into_inner().options.is_some_and(|options| options.stale);
-        let examined = doctor::examine(&self.0.consensus()?, self.0.clock(), stale).await;
+        let examined = doctor::examine(&self.api.consensus()?, self.api.clock(), stale).await;
         let diagnosis = examined.map_err(|error| Status::internal(format!("looking at the state failed: {error}")))?;
         Ok(Response::new(convert::diagnosis(diagnosis)))
     }

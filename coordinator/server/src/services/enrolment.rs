@@ -10,29 +10,22 @@ use rollcall_rollout::{AccessCommand, AccessRejection, Applicant, Enrolment, Pro
 use rollcall_tls::Secret;
 use tonic::{Code, Request, Response, Status};
 
-use super::api::{Api, Caller, caller_address};
+use super::Services;
+use super::api::{Caller, caller_address};
 use super::certificates;
-use crate::access::{CallerKind, Guard, refuse};
+use crate::access::{CallerKind, refuse};
 use crate::authority::enrol_peer;
 use crate::convert::{self, FieldError};
 use crate::raft::{Consensus, View};
 
-/// Implements `EnrolmentService`.
-pub struct Enrolments {
-    /// Access to the state.
-    pub api: Api,
-    /// Counts refusals and logins.
-    pub guard: Guard,
-}
-
 #[tonic::async_trait]
-impl EnrolmentService for Enrolments {
+impl EnrolmentService for Services {
     async fn enrol(&self, request: Request<v1::EnrolRequest>) -> Result<Response<v1::EnrolResponse>, Status> {
         self.answer(&request).await.map(Response::new).inspect_err(|refusal| self.guard.count_refusal(refusal))
     }
 }
 
-impl Enrolments {
+impl Services {
     async fn answer(&self, request: &Request<v1::EnrolRequest>) -> Result<v1::EnrolResponse, Status> {
         let (caller, consensus) = (Caller::of(request), self.api.consensus()?);
         let presented = certificates::presented(request)?;

@@ -8,9 +8,9 @@ use rollcall_rollout::Event;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status};
 
-use super::ResponseStream;
-use super::api::{Api, Caller};
+use super::api::Caller;
 use super::event_watch::watch;
+use super::{ResponseStream, Services};
 use crate::convert;
 use crate::raft::Consensus;
 use crate::storage::{History, HistoryError, HistoryPage};
@@ -30,19 +30,16 @@ const AUDIT_BYTES: usize = 1 << 20;
 /// BOUND: records scanned per response, matching or not. The caller continues from the returned revision.
 const MAX_SCANNED: usize = 20_000;
 
-/// Events and the audit trail.
-pub struct Events(pub Api);
-
 #[tonic::async_trait]
-impl EventService for Events {
+impl EventService for Services {
     async fn list(&self, request: Request<v1::ListEventsRequest>) -> Result<Response<v1::ListEventsResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ListEventsRequest { since_revision, group, limit } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let limit = convert::page_size(limit, EVENTS.0, EVENTS.1);
-        let consensus = self.0.consensus()?;
+        let consensus = self.api.consensus()?;
         catch_up(&consensus, caller.deadline).await;
-        self.0.confirm(&caller, &consensus.state().state)?;
+        self.api.confirm(&caller, &consensus.state().state)?;
         let mut from = first(consensus.history(), since_revision);
         let mut found = v1::ListEventsResponse { revision: since_revision, events: Vec::new() };
         let mut scanned = 0;
@@ -70,9 +67,9 @@ impl EventService for Events {
         let caller = Caller::of(&request);
         let v1::AuditRequest { since_revision, limit } = request.into_inner();
         let limit = convert::page_size(limit, AUDIT_RECORDS.0, AUDIT_RECORDS.1);
-        let consensus = self.0.consensus()?;
+        let consensus = self.api.consensus()?;
         // The head must be one that all peers agree on, so this needs a leader.
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         recorded(&consensus, view.revision, caller.deadline).await;
         let history = consensus.history();
         let page = history.read(first(history, since_revision), limit).await;
@@ -101,14 +98,17 @@ impl EventService for Events {
 
     type WatchStream = ResponseStream<v1::WatchEventsResponse>;
 
-    async fn watch(&self, request: Request<v1::WatchEventsRequest>) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(
+        &self,
+        request: Request<v1::WatchEventsRequest>,
+    ) -> Result<Response<ResponseStream<v1::WatchEventsResponse>>, Status> {
         let v1::WatchEventsRequest { since_revision, group } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
-        let history = self.0.consensus()?.history().clone();
+        let history = self.api.consensus()?.history().clone();
         // Fail before opening the stream if the start has been compacted.
         let from = first(&history, since_revision);
         read(&history, from).await?;
-        Ok(Response::new(Box::pin(watch(history, self.0.stopping().clone(), from, group))))
+        Ok(Response::new(Box::pin(watch(history, self.api.stopping().clone(), from, group))))
     }
 }
 

@@ -6,23 +6,21 @@ use rollcall_proto::v1::group_service_server::GroupService;
 use rollcall_rollout::{Command, Rejection, State};
 use tonic::{Request, Response, Status};
 
+use super::Services;
 use super::api::{Api, Caller, level_too_low};
 use crate::convert::{self, AnswerLimit};
 
 /// BOUND: default and maximum page size. A group with 1,000 members takes a few hundred kilobytes.
 const PAGE: (usize, usize) = (50, 500);
 
-/// Service groups.
-pub struct Groups(pub Api);
-
 #[tonic::async_trait]
-impl GroupService for Groups {
+impl GroupService for Services {
     async fn apply(&self, request: Request<v1::ApplyGroupRequest>) -> Result<Response<v1::ApplyGroupResponse>, Status> {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::ApplyGroupRequest { spec, options } = request.into_inner();
         let (name, command) = self.command(spec)?;
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         let state = &written.view.state;
         let started = started_at(state, &name, written.revision);
         let limit = started.as_ref().map_or(limit, |started| limit.beside(started));
@@ -39,7 +37,7 @@ impl GroupService for Groups {
         &self,
         mut request: Request<v1::ApplyGroupRequest>,
     ) -> Result<Response<v1::ApplyGroupResponse>, Status> {
-        let view = self.0.read(&Caller::of(&request), None).await?;
+        let view = self.api.read(&Caller::of(&request), None).await?;
         fill_defaults(&view.state, &mut request.get_mut().spec);
         self.apply(request).await
     }
@@ -51,7 +49,7 @@ impl GroupService for Groups {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::PreviewGroupRequest { mut spec, options, replace } = request.into_inner();
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         if replace {
             fill_defaults(&view.state, &mut spec);
         }
@@ -73,7 +71,7 @@ impl GroupService for Groups {
         let limit = AnswerLimit::of(&request);
         let v1::GetGroupRequest { name, options } = request.into_inner();
         let name = convert::required("name", &name)?;
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let group = limit.fit_group(find(&view.state, &name)?);
         let trusted = view.state.groups().get(&name).into_iter().flat_map(|own| view.state.groups_trusted_by(own));
         let trusted_groups = trusted.map(|other| other.to_string()).collect();
@@ -86,7 +84,7 @@ impl GroupService for Groups {
         let v1::ListGroupsRequest { options, page_size, page_token } = request.into_inner();
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<GroupName>(&page_token)?;
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let groups = view.state.groups();
         let behind = groups.values().filter(|group| after.as_ref().is_none_or(|after| group.name > *after));
         let send = |group| limit.in_page().fit_group(convert::group(&view.state, group));
@@ -101,16 +99,16 @@ impl GroupService for Groups {
         let caller = Caller::of(&request);
         let v1::DeleteGroupRequest { name, options } = request.into_inner();
         let group = convert::required("name", &name)?;
-        let written = self.0.write(&caller, options, Command::DeleteGroup { group }).await?;
+        let written = self.api.write(&caller, options, Command::DeleteGroup { group }).await?;
         Ok(Response::new(v1::DeleteGroupResponse { revision: written.revision.0 }))
     }
 }
 
-impl Groups {
+impl Services {
     /// Builds the command that applies `spec`.
     fn command(&self, spec: Option<v1::GroupSpec>) -> Result<(GroupName, Command), Status> {
         let patch = convert::group_patch(spec)?;
-        let (name, level) = (patch.name.clone(), self.0.feature_level()?);
+        let (name, level) = (patch.name.clone(), self.api.feature_level()?);
         let command = Command::declare_group(patch, level).map_err(|new| level_too_low(new.key, new.feature, level))?;
         Ok((name, command))
     }

@@ -6,30 +6,24 @@ use rollcall_proto::v1::log_service_server::LogService;
 use rollcall_rollout::Node;
 use tonic::{Request, Response, Status};
 
-use super::ResponseStream;
-use super::api::{Api, Caller};
+use super::api::Caller;
 use super::inspection::until_stopping;
 use super::log_subject::LogSubject;
 use super::member_log::MemberLog;
+use super::{ResponseStream, Services};
 use crate::convert::FieldError;
-use crate::sessions::Sessions;
 
 /// BOUND: the members that one call follows. Each may need a connection to another peer.
 const MAX_FOLLOWED: usize = 64;
 
-/// Implements `LogService`.
-pub struct Logs {
-    /// Access to the state.
-    pub api: Api,
-    /// The agents that are connected to this peer.
-    pub sessions: Sessions,
-}
-
 #[tonic::async_trait]
-impl LogService for Logs {
+impl LogService for Services {
     type ReadStream = ResponseStream<v1::ReadLogsResponse>;
 
-    async fn read(&self, request: Request<v1::ReadLogsRequest>) -> Result<Response<Self::ReadStream>, Status> {
+    async fn read(
+        &self,
+        request: Request<v1::ReadLogsRequest>,
+    ) -> Result<Response<ResponseStream<v1::ReadLogsResponse>>, Status> {
         let caller = Caller::of(&request);
         let v1::ReadLogsRequest { selection, node, local_only } = request.into_inner();
         let selection = selection.ok_or_else(|| FieldError::new("selection", "is missing"))?;

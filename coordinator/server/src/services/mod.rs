@@ -47,33 +47,45 @@ mod view;
 mod window;
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use futures::Stream;
+use tokio::sync::{Mutex, Semaphore};
 use tonic::Status;
 
-pub use access::AccessControl;
-pub use agent::Agents;
-pub use alert::Alerts;
+use crate::access::Guard;
+use crate::sessions::Sessions;
+use crate::view::Sources;
+
 pub use api::{Api, Caller, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES, find_node};
-pub use assignment::Assignments;
-pub use channel::Channels;
-pub use cluster::Clusters;
 pub use cluster_clock::ClusterClock;
-pub use enrolment::Enrolments;
-pub use event::Events;
-pub use group::Groups;
 pub use health::report_health;
-pub use log::Logs;
-pub use node::Nodes;
-pub use notification::Notifications;
-pub use package::Packages;
-pub use rollout::Rollouts;
 pub use serving::serves;
-pub use store::Stores;
-pub use task::Tasks;
-pub use token::Tokens;
-pub use view::Views;
-pub use window::Windows;
 
 /// The response of a streaming call.
 type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// Implements every service of the API.
+///
+/// For each type with an `async_trait` impl, rustc proves anew that the whole state is `Send` and `Sync`, which adds seconds
+/// to each build. So does each `Self::…Stream` in a signature. The services therefore share this type, and spell their streams out.
+pub struct Services {
+    /// Access to the state.
+    pub api: Api,
+    /// The agents that are connected to this peer.
+    sessions: Sessions,
+    /// Counts refusals and logins, and knows who has recently called without a key.
+    guard: Guard,
+    /// What the views have computed.
+    view_sources: Arc<Sources>,
+    uploads: Semaphore,
+    /// Held while the CA key is created or moved.
+    pub changing_authority: Arc<Mutex<()>>,
+}
+
+impl Services {
+    pub fn new(api: Api, sessions: Sessions, guard: Guard) -> Self {
+        let uploads = Semaphore::new(store::MAX_UPLOADS);
+        Self { api, sessions, guard, view_sources: Arc::default(), uploads, changing_authority: Arc::default() }
+    }
+}

@@ -6,26 +6,24 @@ use rollcall_proto::v1::node_service_server::NodeService;
 use rollcall_rollout::{AccessCommand, Command, redundancy_without};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller, find_node, find_node_id};
+use super::Services;
+use super::api::{Caller, find_node, find_node_id};
 use crate::convert;
 
 /// BOUND: default and maximum page size. A node takes about a kilobyte.
 const PAGE: (usize, usize) = (200, 1_000);
 
-/// Implements `NodeService`.
-pub struct Nodes(pub Api);
-
 type Verb = Result<Response<v1::NodeVerbResponse>, Status>;
 
 #[tonic::async_trait]
-impl NodeService for Nodes {
+impl NodeService for Services {
     async fn list(&self, request: Request<v1::ListNodesRequest>) -> Result<Response<v1::ListNodesResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ListNodesRequest { group, options, page_size, page_token } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<NodeName>(&page_token)?;
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let behind = view
             .state
             .nodes_by_name(after.as_ref())
@@ -38,7 +36,7 @@ impl NodeService for Nodes {
     async fn get(&self, request: Request<v1::GetNodeRequest>) -> Result<Response<v1::GetNodeResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::GetNodeRequest { node, options } = request.into_inner();
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let node = convert::node(&view.state, find_node(&view.state, &node)?);
         Ok(Response::new(v1::GetNodeResponse { revision: view.revision.0, node: Some(node) }))
     }
@@ -49,7 +47,7 @@ impl NodeService for Nodes {
     ) -> Result<Response<v1::RemoveNodeResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::RemoveNodeRequest { node, force, options } = request.into_inner();
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         let node = match caller.removed_before(&view.state, options.as_ref())? {
             Some(node) => node,
             None => find_node_id(&view.state, &node)?,
@@ -59,7 +57,7 @@ impl NodeService for Nodes {
             Some(key) if !view.state.nodes().contains_key(&node) => AccessCommand::RevokeKey(key).into(),
             _ => Command::RemoveNode { node, force },
         };
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::RemoveNodeResponse { revision: written.revision.0 }))
     }
 
@@ -69,7 +67,7 @@ impl NodeService for Nodes {
     ) -> Result<Response<v1::ReplaceNodeResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ReplaceNodeRequest { old, new, force, options } = request.into_inner();
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         let old = match caller.removed_before(&view.state, options.as_ref())? {
             Some(node) => node,
             None => find_node(&view.state, &old)?.id,
@@ -79,7 +77,7 @@ impl NodeService for Nodes {
             Ok(node) => node.id,
             Err(unknown) => new.parse().map_err(|_| unknown)?,
         };
-        let written = self.0.write(&caller, options, Command::ReplaceNode { old, new, force }).await?;
+        let written = self.api.write(&caller, options, Command::ReplaceNode { old, new, force }).await?;
         Ok(Response::new(v1::ReplaceNodeResponse { revision: written.revision.0 }))
     }
 
@@ -102,11 +100,11 @@ impl NodeService for Nodes {
     ) -> Result<Response<v1::TakeNodeOutResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::TakeNodeOutRequest { node, until, waive_majority, options } = request.into_inner();
-        self.0.expect_feature(Feature::NodesOut, "node out")?;
+        self.api.expect_feature(Feature::NodesOut, "node out")?;
         let until = convert::wall_time("until", until)?;
-        let id = find_node(&self.0.read(&caller, None).await?.state, &node)?.id;
+        let id = find_node(&self.api.read(&caller, None).await?.state, &node)?.id;
         let command = Command::TakeNodeOut { node: id, until, waives_majority: waive_majority };
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         let state = &written.view.state;
         let node = state.nodes().get(&id);
         let (remaining, more_sets) = node.map(|node| redundancy_without(state, node)).unwrap_or_default();
@@ -122,14 +120,14 @@ impl NodeService for Nodes {
     async fn bring_in(&self, request: Request<v1::BringNodeInRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::BringNodeInRequest { node, options } = request.into_inner();
-        self.0.expect_feature(Feature::NodesOut, "node in")?;
+        self.api.expect_feature(Feature::NodesOut, "node in")?;
         self.write_for_node(&caller, &node, options, |node| Command::BringNodeIn { node }).await
     }
 
     async fn let_node_go(&self, request: Request<v1::LetNodeGoRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::LetNodeGoRequest { node, options } = request.into_inner();
-        self.0.expect_feature(Feature::OrderedHealth, "node let-go")?;
+        self.api.expect_feature(Feature::OrderedHealth, "node let-go")?;
         self.write_for_node(&caller, &node, options, |node| Command::LetNodeGo { node }).await
     }
 
@@ -151,12 +149,12 @@ impl NodeService for Nodes {
     async fn confirm_peer(&self, request: Request<v1::ConfirmPeerRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::ConfirmPeerRequest { node, options } = request.into_inner();
-        self.0.expect_feature(Feature::ConfirmedHosts, "confirm-peer")?;
+        self.api.expect_feature(Feature::ConfirmedHosts, "confirm-peer")?;
         self.write_for_node(&caller, &node, options, |node| Command::ConfirmPeerHost { node }).await
     }
 }
 
-impl Nodes {
+impl Services {
     /// Writes a command for a node and returns the updated node.
     async fn write_for_node(
         &self,
@@ -165,9 +163,9 @@ impl Nodes {
         options: Option<v1::WriteOptions>,
         command: impl FnOnce(NodeId) -> Command,
     ) -> Verb {
-        let view = self.0.read(caller, None).await?;
+        let view = self.api.read(caller, None).await?;
         let id = find_node(&view.state, node)?.id;
-        let written = self.0.write(caller, options, command(id)).await?;
+        let written = self.api.write(caller, options, command(id)).await?;
         // If this is a retry, the node may have been removed since the first attempt.
         let node = written.view.state.nodes().get(&id).map(|node| convert::node(&written.view.state, node));
         Ok(Response::new(v1::NodeVerbResponse { revision: written.revision.0, node }))

@@ -12,7 +12,8 @@ use rollcall_rollout::{
 use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status};
 
-use super::api::{Api, Caller};
+use super::Services;
+use super::api::Caller;
 use crate::convert::access::parse_patterns;
 use crate::convert::{self, FieldError, receiver};
 use crate::notify::{self, Payload, Secrets};
@@ -25,13 +26,10 @@ const ANSWER_MARGIN: Duration = Duration::from_millis(500);
 /// BOUND: the patterns of one receiver, which `apply` matches against each notice.
 const MAX_GROUP_PATTERNS: usize = 64;
 
-/// Receivers of notifications.
-pub struct Notifications(pub Api);
-
 type Changed = Result<Response<v1::ReceiverChanged>, Status>;
 
 #[tonic::async_trait]
-impl NotificationService for Notifications {
+impl NotificationService for Services {
     async fn add(&self, request: Request<v1::AddReceiverRequest>) -> Changed {
         let caller = Caller::of(&request);
         let v1::AddReceiverRequest { name, format, url, signing_key, groups, kinds, options, header } =
@@ -40,16 +38,16 @@ impl NotificationService for Notifications {
         let format = receiver::format(&format)?;
         let groups = parse_groups(&groups)?;
         let secrets = Secrets::parse(format, Destination::parse(&url, Secrets::parse_header(&header)?)?, &signing_key)?;
-        let view = self.0.read(&caller, None).await?;
-        self.0.expect_feature(Feature::Notifications, "notify")?;
+        let view = self.api.read(&caller, None).await?;
+        self.api.expect_feature(Feature::Notifications, "notify")?;
         let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
         if secrets.destination.header_name().is_some() {
-            self.0.expect_feature(Feature::ReceiverChanges, "header")?;
+            self.api.expect_feature(Feature::ReceiverChanges, "header")?;
         }
-        let (key, sealed) = secrets.seal(&self.0.consensus()?, &view, &name).await?;
+        let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name).await?;
         let unmatched_groups = unmatched(&groups, &view.state);
         let subscription = Subscription { format, groups, kinds, key, sealed };
-        let changed = self.write(&caller, options, NotifyCommand::Add { name, subscription }).await?;
+        let changed = self.change_receivers(&caller, options, NotifyCommand::Add { name, subscription }).await?;
         Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
     }
 
@@ -58,30 +56,30 @@ impl NotificationService for Notifications {
         let request = request.into_inner();
         let name = receiver::name(&request.name)?;
         let groups = (!request.groups.is_empty()).then(|| parse_groups(&request.groups)).transpose()?;
-        let view = self.0.read(&caller, None).await?;
-        self.0.expect_feature(Feature::ReceiverChanges, "notify change")?;
+        let view = self.api.read(&caller, None).await?;
+        self.api.expect_feature(Feature::ReceiverChanges, "notify change")?;
         let level = view.state.feature_level();
         let kinds = (!request.kinds.is_empty()).then(|| receiver::kinds(&request.kinds, level)).transpose()?;
         let secrets = self.changed_secrets(&view, &name, &request).await?;
         let unmatched_groups = groups.as_ref().map(|groups| unmatched(groups, &view.state)).unwrap_or_default();
         let patch = SubscriptionPatch { groups, kinds, secrets };
-        let changed = self.write(&caller, request.options, NotifyCommand::Change { name, patch }).await?;
+        let changed = self.change_receivers(&caller, request.options, NotifyCommand::Change { name, patch }).await?;
         Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
     }
 
     async fn remove(&self, request: Request<v1::RemoveReceiverRequest>) -> Changed {
         let caller = Caller::of(&request);
         let v1::RemoveReceiverRequest { name, options } = request.into_inner();
-        self.0.expect_feature(Feature::Notifications, "notify")?;
-        self.write(&caller, options, NotifyCommand::Remove { name: receiver::name(&name)? }).await
+        self.api.expect_feature(Feature::Notifications, "notify")?;
+        self.change_receivers(&caller, options, NotifyCommand::Remove { name: receiver::name(&name)? }).await
     }
 
     async fn list(
         &self,
         request: Request<v1::ListReceiversRequest>,
     ) -> Result<Response<v1::ListReceiversResponse>, Status> {
-        let view = self.0.read(&Caller::of(&request), request.get_ref().options).await?;
-        let consensus = self.0.consensus()?;
+        let view = self.api.read(&Caller::of(&request), request.get_ref().options).await?;
+        let consensus = self.api.consensus()?;
         let mut receivers = Vec::new();
         for (name, stored) in view.state.receivers().iter() {
             // A list must not wait for other peers. `doctor` reports a missing key.
@@ -99,8 +97,8 @@ impl NotificationService for Notifications {
     ) -> Result<Response<v1::TestReceiverResponse>, Status> {
         let caller = Caller::of(&request);
         let name: UserName = receiver::name(&request.get_ref().name)?;
-        let view = self.0.read(&caller, None).await?;
-        let consensus = self.0.consensus()?;
+        let view = self.api.read(&caller, None).await?;
+        let consensus = self.api.consensus()?;
         let stored = find(&view.state, &name)?;
         let payload = Payload::test(consensus.cluster_id(), view.state.profile(), caller.wall_time());
         let time_left = caller.deadline.saturating_duration_since(Instant::now());
@@ -115,7 +113,7 @@ impl NotificationService for Notifications {
     }
 }
 
-impl Notifications {
+impl Services {
     /// Merges the request into the stored secrets. Returns `None` if it names none of them.
     async fn changed_secrets(
         &self,
@@ -132,7 +130,7 @@ impl Notifications {
             (None, false) => None,
             (header, _) => Some(header),
         };
-        let consensus = self.0.consensus()?;
+        let consensus = self.api.consensus()?;
         let subscription = &find(&view.state, name)?.subscription;
         let format = if format.is_empty() { subscription.format } else { receiver::format(format)? };
         let stored = Secrets::load(&consensus, name, subscription).await.map_err(|problem| {
@@ -144,8 +142,13 @@ impl Notifications {
         Ok(Some((format, key, sealed)))
     }
 
-    async fn write(&self, caller: &Caller, options: Option<v1::WriteOptions>, command: NotifyCommand) -> Changed {
-        let written = self.0.write(caller, options, Command::Notify(Box::new(command))).await?;
+    async fn change_receivers(
+        &self,
+        caller: &Caller,
+        options: Option<v1::WriteOptions>,
+        command: NotifyCommand,
+    ) -> Changed {
+        let written = self.api.write(caller, options, Command::Notify(Box::new(command))).await?;
         Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0, unmatched_groups: Vec::new() }))
     }
 }

@@ -14,10 +14,10 @@ use rollcall_proto::v1::package_service_server::PackageService;
 use rollcall_rollout::{Group, Node, Rejection, Session, State};
 use tonic::{Code, Request, Response, Status};
 
-use super::api::{Api, Caller, MAX_ANSWER_BYTES};
+use super::Services;
+use super::api::{Caller, MAX_ANSWER_BYTES};
 use crate::convert;
 use crate::security::Security;
-use crate::sessions::Sessions;
 
 /// BOUND: members asked per group. Members usually share one source.
 const MAX_ASKED: usize = 16;
@@ -25,16 +25,8 @@ const MAX_ASKED: usize = 16;
 /// BOUND: the wait for another peer, which itself waits up to two seconds for its agents.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Implements `PackageService`.
-pub struct Packages {
-    /// Access to the state.
-    pub api: Api,
-    /// The agents that are connected to this peer.
-    pub sessions: Sessions,
-}
-
 #[tonic::async_trait]
-impl PackageService for Packages {
+impl PackageService for Services {
     async fn list(
         &self,
         request: Request<v1::ListPackagesRequest>,

@@ -8,10 +8,10 @@ use rollcall_proto::v1::rollout_service_server::RolloutService;
 use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, explain};
 use tonic::{Request, Response, Status};
 
-use super::ResponseStream;
 use super::api::{Api, Caller, Written, find_node};
 use super::channel::unexpected;
 use super::rollout_watch::watch;
+use super::{ResponseStream, Services};
 use crate::convert::{self, AnswerLimit};
 use crate::environment::run_blocking;
 use crate::raft::View;
@@ -19,14 +19,11 @@ use crate::raft::View;
 /// BOUND: default and maximum page size. A rollout over 100 nodes takes about 50 kilobytes.
 const PAGE: (usize, usize) = (20, 100);
 
-/// Rollouts.
-pub struct Rollouts(pub Api);
-
 type Started = Result<Response<v1::StartRolloutResponse>, Status>;
 type Verb = Result<Response<v1::RolloutVerbResponse>, Status>;
 
 #[tonic::async_trait]
-impl RolloutService for Rollouts {
+impl RolloutService for Services {
     async fn plan(
         &self,
         request: Request<v1::PlanRolloutRequest>,
@@ -34,7 +31,7 @@ impl RolloutService for Rollouts {
         let caller = Caller::of(&request);
         let v1::PlanRolloutRequest { group, target, options, upgrade } = request.into_inner();
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let upgrade = convert::upgrade(upgrade, &group, &target, None, view.state.feature_level())?;
         // The preview simulates the whole rollout, so it runs on a blocking thread.
         let planning = run_blocking(move || {
@@ -55,20 +52,20 @@ impl RolloutService for Rollouts {
         let group = convert::required("group", &group)?;
         let target = convert::required("target", &target)?;
         let digest = convert::optional("digest", &digest)?;
-        let command = match convert::upgrade(upgrade, &group, &target, digest, self.0.feature_level()?)? {
+        let command = match convert::upgrade(upgrade, &group, &target, digest, self.api.feature_level()?)? {
             Some(upgrade) => Command::StartUpgrade(Box::new(upgrade)),
             None => Command::StartRollout { group, target, digest, kind: RolloutKind::Update },
         };
-        start_with(&self.0, &caller, limit, options, command).await
+        start_with(&self.api, &caller, limit, options, command).await
     }
 
     async fn restart(&self, request: Request<v1::RestartRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
-        self.0.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
+        self.api.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
         let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
-        start_with(&self.0, &caller, limit, options, command).await
+        start_with(&self.api, &caller, limit, options, command).await
     }
 
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
@@ -79,7 +76,7 @@ impl RolloutService for Rollouts {
             group: convert::required("group", &group)?,
             to: convert::optional("to_rollout_id", &to_rollout_id)?,
         };
-        start_with(&self.0, &caller, limit, options, command).await
+        start_with(&self.api, &caller, limit, options, command).await
     }
 
     async fn get(&self, request: Request<v1::GetRolloutRequest>) -> Result<Response<v1::GetRolloutResponse>, Status> {
@@ -87,13 +84,13 @@ impl RolloutService for Rollouts {
         let limit = AnswerLimit::of(&request);
         let v1::GetRolloutRequest { rollout_id, group, options } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let id = selector.find(&view.state)?;
-        let mut rollout = show(&self.0, &view, id)?;
+        let mut rollout = show(&self.api, &view, id)?;
         if let Some(task) = view.state.tasks().get(&id) {
             convert::add_script(&mut rollout, task);
         }
-        let now = self.0.now(&self.0.consensus()?, &view);
+        let now = self.api.now(&self.api.consensus()?, &view);
         Ok(Response::new(v1::GetRolloutResponse {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
@@ -111,8 +108,8 @@ impl RolloutService for Rollouts {
         let group = convert::optional::<GroupName>("group", &group)?;
         let size = convert::page_size(page_size, PAGE.0, PAGE.1);
         let after = convert::page_token::<RolloutId>(&page_token)?;
-        let view = self.0.read(&caller, options).await?;
-        let now = self.0.now(&self.0.consensus()?, &view);
+        let view = self.api.read(&caller, options).await?;
+        let now = self.api.now(&self.api.consensus()?, &view);
         let behind = listed(&view.state, group.as_ref()).into_iter().filter(|id| after.is_none_or(|after| *id < after));
         let send = |id| {
             let shown = convert::rollout_or_task(&view.state, id, now.cluster_time);
@@ -124,14 +121,17 @@ impl RolloutService for Rollouts {
 
     type WatchStream = ResponseStream<v1::GetRolloutResponse>;
 
-    async fn watch(&self, request: Request<v1::WatchRolloutRequest>) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(
+        &self,
+        request: Request<v1::WatchRolloutRequest>,
+    ) -> Result<Response<ResponseStream<v1::GetRolloutResponse>>, Status> {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::WatchRolloutRequest { rollout_id, group } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         let id = selector.find(&view.state)?;
-        Ok(Response::new(Box::pin(watch(self.0.clone(), self.0.consensus()?, view, id, limit))))
+        Ok(Response::new(Box::pin(watch(self.api.clone(), self.api.consensus()?, view, id, limit))))
     }
 
     async fn approve(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {
@@ -187,8 +187,8 @@ impl RolloutService for Rollouts {
     async fn explain(&self, request: Request<v1::ExplainRequest>) -> Result<Response<v1::ExplainResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::ExplainRequest { subject, options } = request.into_inner();
-        let view = self.0.read(&caller, options).await?;
-        let now = self.0.now(&self.0.consensus()?, &view);
+        let view = self.api.read(&caller, options).await?;
+        let now = self.api.now(&self.api.consensus()?, &view);
         let chain = resolve(&view.state, &subject).and_then(|subject| explain(&view.state, &subject));
         let chain = chain.ok_or_else(|| {
             let message = format!("there is no rollout, group or node {subject:?}");
@@ -202,7 +202,7 @@ impl RolloutService for Rollouts {
     }
 }
 
-impl Rollouts {
+impl Services {
     /// Writes the verb that `make_verb` builds from the request, and returns the updated rollout.
     async fn steer(
         &self,
@@ -213,13 +213,13 @@ impl Rollouts {
         let limit = AnswerLimit::of(&request);
         let v1::RolloutVerbRequest { rollout_id, options, node, until, full, skip_drain, kill } = request.into_inner();
         if skip_drain || kill {
-            self.0.expect_feature(Feature::RetryPastHooks, if kill { "kill" } else { "skip_drain" })?;
+            self.api.expect_feature(Feature::RetryPastHooks, if kill { "kill" } else { "skip_drain" })?;
         }
         let rollout = convert::required("rollout_id", &rollout_id)?;
         let node = if node.is_empty() {
             None
         } else {
-            let view = self.0.read(&caller, None).await?;
+            let view = self.api.read(&caller, None).await?;
             Some(find_node(&view.state, &node)?.id)
         };
         let verb = make_verb(VerbArgs {
@@ -229,9 +229,9 @@ impl Rollouts {
             skips_hooks: skip_drain,
             kills: kill,
         })?;
-        let written = self.0.write(&caller, options, Command::Steer { rollout, verb }).await?;
+        let written = self.api.write(&caller, options, Command::Steer { rollout, verb }).await?;
         let Written { revision, view, .. } = written;
-        let rollout = limit.fit_rollout(show(&self.0, &view, rollout)?);
+        let rollout = limit.fit_rollout(show(&self.api, &view, rollout)?);
         Ok(Response::new(v1::RolloutVerbResponse { revision: revision.0, rollout: Some(rollout) }))
     }
 }

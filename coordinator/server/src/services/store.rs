@@ -10,10 +10,10 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::download_response::Kind;
 use rollcall_proto::v1::store_service_server::StoreService;
 use rollcall_rollout::{Command, Identity, State, StoreCommand, StoreRejection, StoredRelease};
-use tokio::sync::Semaphore;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::api::{Api, Caller};
+use super::Services;
+use super::api::Caller;
 use super::{ResponseStream, upload};
 use crate::convert::store::{limits, stored_release};
 use crate::convert::{self, FieldError};
@@ -24,22 +24,10 @@ const DEFAULT_PAGE: usize = 500;
 const MAX_PAGE: usize = 2_000;
 
 /// BOUND: the uploads that arrive at one peer. Each holds a few chunks in memory.
-const MAX_UPLOADS: usize = 8;
-
-/// The release store.
-pub struct Stores {
-    api: Api,
-    uploads: Semaphore,
-}
-
-impl Stores {
-    pub fn new(api: Api) -> Self {
-        Self { api, uploads: Semaphore::new(MAX_UPLOADS) }
-    }
-}
+pub(super) const MAX_UPLOADS: usize = 8;
 
 #[tonic::async_trait]
-impl StoreService for Stores {
+impl StoreService for Services {
     async fn check_upload(
         &self,
         request: Request<v1::CheckUploadRequest>,
@@ -97,7 +85,10 @@ impl StoreService for Stores {
 
     type DownloadStream = ResponseStream<v1::DownloadResponse>;
 
-    async fn download(&self, request: Request<v1::DownloadRequest>) -> Result<Response<Self::DownloadStream>, Status> {
+    async fn download(
+        &self,
+        request: Request<v1::DownloadRequest>,
+    ) -> Result<Response<ResponseStream<v1::DownloadResponse>>, Status> {
         let caller = Caller::of(&request);
         let v1::DownloadRequest { ident, offset } = request.into_inner();
         let release = convert::required::<ReleaseIdent>("ident", &ident)?.bare();

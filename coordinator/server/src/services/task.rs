@@ -12,29 +12,23 @@ use rollcall_rollout::{Command, Job, StartTask, State};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
-use super::ResponseStream;
 use super::api::{Api, Caller};
 use super::rollout::start_with;
 use super::task_plans::machine_plans;
 use super::task_selection::select_machines;
 use super::task_versions::{expect_known_platforms, highest_versions, versions_like};
+use super::{ResponseStream, Services};
 use crate::convert::{self, AnswerLimit, FieldError};
 use crate::raft::View;
-use crate::sessions::Sessions;
-
-/// Implements `TaskService`.
-pub struct Tasks {
-    /// Access to the state.
-    pub api: Api,
-    /// The agents that are connected to this peer.
-    pub sessions: Sessions,
-}
 
 #[tonic::async_trait]
-impl TaskService for Tasks {
+impl TaskService for Services {
     type PlanStream = ResponseStream<v1::MachinePlan>;
 
-    async fn plan(&self, request: Request<v1::TaskRequest>) -> Result<Response<Self::PlanStream>, Status> {
+    async fn plan(
+        &self,
+        request: Request<v1::TaskRequest>,
+    ) -> Result<Response<ResponseStream<v1::MachinePlan>>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         let (view, start) = self.resolve(&caller, &request).await?;
@@ -67,7 +61,7 @@ impl TaskService for Tasks {
     }
 }
 
-impl Tasks {
+impl Services {
     /// Turns a request into a command that the caller may give. A patch may still lack its versions.
     async fn resolve(&self, caller: &Caller, request: &v1::TaskRequest) -> Result<(View, StartTask), Status> {
         let mut job = convert::parse_job(request.job.clone())?;

@@ -5,19 +5,17 @@ use rollcall_proto::v1::token_service_server::TokenService;
 use rollcall_rollout::{Command, Event, StepChange};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller, find_node};
+use super::Services;
+use super::api::{Caller, find_node};
 use super::event::events_at;
 use crate::convert;
 
-/// Tokens, which allow nodes to be down.
-pub struct Tokens(pub Api);
-
 #[tonic::async_trait]
-impl TokenService for Tokens {
+impl TokenService for Services {
     async fn list(&self, request: Request<v1::ListTokensRequest>) -> Result<Response<v1::ListTokensResponse>, Status> {
         let caller = Caller::of(&request);
-        let view = self.0.read(&caller, request.into_inner().options).await?;
-        let now = self.0.now(&self.0.consensus()?, &view);
+        let view = self.api.read(&caller, request.into_inner().options).await?;
+        let now = self.api.now(&self.api.consensus()?, &view);
         let state = &view.state;
         Ok(Response::new(v1::ListTokensResponse {
             revision: view.revision.0,
@@ -33,12 +31,12 @@ impl TokenService for Tokens {
     ) -> Result<Response<v1::RevokeTokenResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::RevokeTokenRequest { node, force, options } = request.into_inner();
-        let view = self.0.read(&caller, None).await?;
+        let view = self.api.read(&caller, None).await?;
         let node = find_node(&view.state, &node)?.id;
-        let written = self.0.write(&caller, options, Command::RevokeToken { node, force }).await?;
+        let written = self.api.write(&caller, options, Command::RevokeToken { node, force }).await?;
         // Look in the history, because the token is already gone on a retry. Its event has the first attempt's
         // revision.
-        let events = events_at(&self.0.consensus()?, written.revision, caller.deadline).await;
+        let events = events_at(&self.api.consensus()?, written.revision, caller.deadline).await;
         let rollout = events.iter().find_map(|event| match event {
             Event::TokenRevoked { rollout, .. } => Some(rollout.to_string()),
             Event::Task(event) if matches!(event.step(), Some((.., StepChange::Revoked(_)))) => {

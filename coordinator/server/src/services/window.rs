@@ -6,18 +6,16 @@ use rollcall_proto::v1::window_service_server::WindowService;
 use rollcall_rollout::{Command, Group, Rejection, Reply, State};
 use tonic::{Request, Response, Status};
 
-use super::api::{Api, Caller};
+use super::Services;
+use super::api::Caller;
 use super::channel::unexpected;
 use crate::convert;
 
 /// BOUND: groups named in one freeze. A freeze without names covers all groups.
 const MAX_FROZEN_GROUPS: usize = 1_000;
 
-/// Maintenance windows and change freezes.
-pub struct Windows(pub Api);
-
 #[tonic::async_trait]
-impl WindowService for Windows {
+impl WindowService for Services {
     async fn list(
         &self,
         request: Request<v1::ListWindowsRequest>,
@@ -25,7 +23,7 @@ impl WindowService for Windows {
         let caller = Caller::of(&request);
         let v1::ListWindowsRequest { group, options } = request.into_inner();
         let group = convert::optional::<GroupName>("group", &group)?;
-        let view = self.0.read(&caller, options).await?;
+        let view = self.api.read(&caller, options).await?;
         let (state, now) = (&view.state, caller.wall_time());
         let groups = wanted(state, group.as_ref())?;
         let groups = groups.into_iter().map(|group| convert::group_windows(state, group, now)).collect();
@@ -38,7 +36,7 @@ impl WindowService for Windows {
         let group = convert::required("group", &group)?;
         let window = window.ok_or_else(|| convert::FieldError::new("window", "is missing"))?;
         let window = convert::window(window)?;
-        let written = self.0.write(&caller, options, Command::AddWindow { group, window }).await?;
+        let written = self.api.write(&caller, options, Command::AddWindow { group, window }).await?;
         match written.reply {
             Reply::WindowAdded(id) => {
                 Ok(Response::new(v1::AddWindowResponse { revision: written.revision.0, window_id: id.to_string() }))
@@ -57,7 +55,7 @@ impl WindowService for Windows {
             group: convert::required("group", &group)?,
             window: convert::required("window_id", &window_id)?,
         };
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::RemoveWindowResponse { revision: written.revision.0 }))
     }
 
@@ -66,7 +64,7 @@ impl WindowService for Windows {
         request: Request<v1::ListFreezesRequest>,
     ) -> Result<Response<v1::ListFreezesResponse>, Status> {
         let caller = Caller::of(&request);
-        let view = self.0.read(&caller, request.into_inner().options).await?;
+        let view = self.api.read(&caller, request.into_inner().options).await?;
         let freezes = view.state.freezes().values().map(convert::freeze).collect();
         Ok(Response::new(v1::ListFreezesResponse { revision: view.revision.0, freezes }))
     }
@@ -86,7 +84,7 @@ impl WindowService for Windows {
             from: convert::wall_time("from", from)?,
             until: convert::wall_time("until", until)?,
         };
-        let written = self.0.write(&caller, options, command).await?;
+        let written = self.api.write(&caller, options, command).await?;
         match written.reply {
             Reply::FreezeCreated(id) => {
                 Ok(Response::new(v1::CreateFreezeResponse { revision: written.revision.0, freeze_id: id.to_string() }))
@@ -102,7 +100,7 @@ impl WindowService for Windows {
         let caller = Caller::of(&request);
         let v1::LiftFreezeRequest { freeze_id, options } = request.into_inner();
         let freeze = convert::required("freeze_id", &freeze_id)?;
-        let written = self.0.write(&caller, options, Command::LiftFreeze { freeze }).await?;
+        let written = self.api.write(&caller, options, Command::LiftFreeze { freeze }).await?;
         Ok(Response::new(v1::LiftFreezeResponse { revision: written.revision.0 }))
     }
 }
