@@ -72,7 +72,7 @@ pub fn assert_way_out_is_named(world: &World) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(64), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn advice_names_a_way_out_and_only_accepted_commands(actions in prop::collection::vec(action(), 1..100)) {

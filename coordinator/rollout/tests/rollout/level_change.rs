@@ -26,7 +26,7 @@ pub fn restored(state: &State) -> State {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig::with_cases(crate::sampled(12)))]
 
     #[test]
     fn snapshots_lose_nothing_while_the_level_rises_during_rollouts(stages in vec(vec(action(), 60), known_level() as usize)) {

@@ -87,7 +87,7 @@ fn the_machine_of_another_groups_primary_is_rebooted_last() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(64), ..ProptestConfig::default() })]
 
     /// Both groups move to a release that reboots. In any interleaving, no group has two services down at once, and
     /// both rollouts finish without a deadlock.

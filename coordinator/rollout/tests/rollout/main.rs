@@ -29,3 +29,8 @@ mod reasons;
 mod requests;
 mod tables;
 mod verbs;
+
+/// The number of cases of a property test. Plain `scripts/test` asks for a sample, which is the first quarter.
+fn sampled(cases: u32) -> u32 {
+    if std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1") { cases / 4 } else { cases }
+}

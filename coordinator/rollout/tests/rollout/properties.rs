@@ -89,7 +89,7 @@ fn without_basis(mut chosen: Command) -> Command {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(256), ..ProptestConfig::default() })]
 
     /// Every history keeps the invariants, replays to the same state, and survives a snapshot.
     #[test]

@@ -117,7 +117,7 @@ fn two_groups_do_not_take_down_two_peers() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(128), ..ProptestConfig::default() })]
 
     #[test]
     fn the_peers_stay_a_majority(events in prop::collection::vec(event(), 1..150)) {

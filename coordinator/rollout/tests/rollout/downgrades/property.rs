@@ -160,7 +160,7 @@ fn judge_history(level: u32, commands: &[String]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(96) })]
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::with_cases(crate::sampled(96)) })]
 
     #[test]
     fn no_step_installs_a_lower_version_unless_somebody_asked(commands in vec(command(), 40)) {

@@ -169,7 +169,7 @@ const QUIET: &[&str] = &[
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 32, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(32), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn no_member_goes_down_without_a_quiet_answer(lines in history([HARMLESS, TASKS, NEVER_QUIET].concat())) {

@@ -142,7 +142,7 @@ fn assert_messages_agree(world: &World, name: &str, wants: impl Fn(ConcernKind) 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 36, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(36), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn list_doctor_explain_and_messages_agree(
@@ -161,7 +161,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 8, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(8), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     /// The linter compares the records with the list after the raise.
     #[test]

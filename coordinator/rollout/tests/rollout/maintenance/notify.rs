@@ -104,7 +104,7 @@ pub const CONSENT: &[&str] = &[
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(16), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     /// The linter checks after every entry that no message is lost.
     #[test]

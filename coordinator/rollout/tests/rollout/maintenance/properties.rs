@@ -128,7 +128,7 @@ pub fn perform(fleet: &mut Fleet, line: &str) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(48), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn no_group_loses_two_members_and_every_lock_ends(lines in history_with(HARMLESS.to_vec(), TASKS.to_vec()), upgraded in upgraded()) {

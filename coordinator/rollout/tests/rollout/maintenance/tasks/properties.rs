@@ -64,7 +64,7 @@ fn retries(fleet: &Fleet) -> BTreeMap<RolloutId, u32> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::sampled(24), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
     #[test]
     fn only_a_retry_repeats_a_command(
