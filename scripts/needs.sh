@@ -64,9 +64,14 @@ plan_change() {
     changes_machine=yes
 }
 
-# Installs nothing unless every need can be met. Asks on a terminal before it changes anything outside the checkout.
 install_needs() {
-    local installer answer
+    confirm_needs
+    run_installers
+}
+
+# Exits unless every need can be met. Asks on a terminal before anything outside the checkout is changed.
+confirm_needs() {
+    local answer
     if [ ${#missing_packages[@]} -gt 0 ]; then
         if has apt-get && can_be_root; then
             installers=(install_missing_packages "${installers[@]}")
@@ -88,6 +93,10 @@ install_needs() {
         read -rp "Continue? [y/N] " answer || true
         [[ ${answer,,} =~ ^y(es)?$ ]] || { echo "Nothing was installed." && exit 1; }
     fi
+} >&2
+
+run_installers() {
+    local installer
     for installer in "${installers[@]}"; do
         "$installer"
     done

@@ -40,10 +40,10 @@ heading() {
     printf '\n== %s (%d s)\n' "$1" "$SECONDS"
 }
 
-# in_background FUNCTION: runs it with its own process group, which ends with this script.
+# in_background FUNCTION ARGUMENT…: runs it with its own process group, which ends with this script.
 in_background() {
     set -m
-    "$1" </dev/null &
+    "$@" </dev/null &
     background_jobs+=($!)
     set +m
 }
