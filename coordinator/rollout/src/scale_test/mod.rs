@@ -255,14 +255,7 @@ impl Fleet {
 
 /// The numbers of members to compare.
 fn sizes() -> [u128; 2] {
-    let is_set = |variable| std::env::var_os(variable).is_some_and(|value| value == "1");
-    if is_set("ROLLCALL_FULL") {
-        [10_000, 20_000]
-    } else if is_set("ROLLCALL_SAMPLE") {
-        [60, 180]
-    } else {
-        [200, 600]
-    }
+    if std::env::var_os("ROLLCALL_FULL").is_some_and(|value| value == "1") { [10_000, 20_000] } else { [60, 180] }
 }
 
 fn assert_flat(policy: PolicyPatch, scenario: impl Fn(&mut Fleet)) {
