@@ -111,7 +111,7 @@ programs_of_system_suites() {
 # Jobs have no terminal on which sudo could ask for the password again.
 keep_sudo_alive() {
     [ "$(id -u)" != 0 ] && sudo -n true 2>/dev/null || return 0
-    while kill -0 $$ && sudo -n true; do sleep 60; done &>/dev/null &
+    while kill -0 $$ && sudo -n true; do sleep 60; done &>/dev/null 9>&- &
 }
 
 # commit_number PURPOSE: a number that follows from the commit. A run on the same commit thus makes the same choices, and
