@@ -36,6 +36,7 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
             timeout: timeout_or(run.timeout_ms, RUN_TIMEOUT),
         }),
         v1::job::Kind::Drain(_) => Job::Drain,
+        v1::job::Kind::RunNow(_) => return Err(OrderError::Job),
     };
     Ok(TaskOrder {
         id: TaskId { rollout: wire.rollout_id.parse()?, retries: wire.retries },
@@ -134,6 +135,7 @@ pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
         retries: report.id.retries,
         fence: report.fence.0,
         event: Some(event),
+        killed_groups: Vec::new(),
     }
 }
 
