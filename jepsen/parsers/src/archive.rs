@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::path::Component;
 
-use rollcall_node::package::for_fuzzing;
+use rollcall_node::tools::releases::for_fuzzing;
 
 pub fn accepts(input: &[u8]) -> bool {
     let input = with_tar_checksums(input);

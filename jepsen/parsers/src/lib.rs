@@ -66,7 +66,7 @@ impl Parser {
             #[cfg(feature = "node")]
             Self::Archive => archive::accepts(input),
             #[cfg(feature = "node")]
-            Self::Manifest => rollcall_node::package::for_fuzzing::manifest(input).is_ok(),
+            Self::Manifest => rollcall_node::tools::releases::for_fuzzing::manifest(input).is_ok(),
             Self::SetList => set_list(&String::from_utf8_lossy(input)),
             #[cfg(not(all(feature = "cli", feature = "coordinator", feature = "node")))]
             _ => panic!("{self:?} needs a feature that this build lacks"),

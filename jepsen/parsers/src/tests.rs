@@ -2,7 +2,7 @@ use std::io::{Cursor, Read as _, repeat};
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use rollcall_node::package::for_fuzzing;
+use rollcall_node::tools::releases::for_fuzzing;
 use strum::IntoEnumIterator as _;
 use tar::EntryType;
 

@@ -64,9 +64,9 @@ fn copied_disk_is_refused_while_the_original_is_connected() {
     });
     assert_eq!(back["node_id"], known["node_id"]);
     eventually("it is the original that is back", || {
-        log_of(&original).matches("rollcall_node::session::client: session").nth(1).map(|_| ())
+        log_of(&original).matches("rollcall_node::program::session::client: session").nth(1).map(|_| ())
     });
-    assert!(!log_of(&twin).contains("rollcall_node::session::client: session"), "{}", log_of(&twin));
+    assert!(!log_of(&twin).contains("rollcall_node::program::session::client: session"), "{}", log_of(&twin));
 }
 
 #[test]

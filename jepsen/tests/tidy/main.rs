@@ -247,8 +247,15 @@ fn wrapped_crates_are_named_in_one_place() {
 #[test]
 fn state_machine_imports_only_go_down() {
     let sources = floors::read_sources(&root().join("coordinator/rollout/src"));
-    let violations = floors::violations(&sources);
+    let violations = floors::STATE_MACHINE.violations(&sources);
     assert!(violations.is_empty(), "ARCHITECTURE.md explains the floors:\n{}", violations.join("\n"));
+}
+
+#[test]
+fn agent_imports_only_go_down() {
+    let sources = floors::read_sources(&root().join("node/agent/src"));
+    let violations = floors::AGENT.violations(&sources);
+    assert!(violations.is_empty(), "docs/internals/agent.md explains the floors:\n{}", violations.join("\n"));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The step loop, as in `node/agent/src/step/engine.rs`: reads the journal and the orders, decides, and executes.
+//! The step loop, as in `node/agent/src/duties/step/engine.rs`: reads the journal and the orders, decides, and executes.
 
 use std::rc::Rc;
 use std::time::Duration;

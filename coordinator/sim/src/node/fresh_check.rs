@@ -1,4 +1,4 @@
-//! The check before commit point B, as in `node/agent/src/service/fresh_check.rs`.
+//! The check before commit point B, as in `node/agent/src/service/last_check.rs`.
 
 use std::rc::Rc;
 

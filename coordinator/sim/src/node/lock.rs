@@ -1,4 +1,4 @@
-//! The agent's lock server, as in `node/agent/src/lock/turn.rs`.
+//! The agent's lock server, as in `node/agent/src/duties/lock/turn.rs`.
 
 use std::future::pending;
 use std::rc::Rc;

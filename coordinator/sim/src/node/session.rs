@@ -1,4 +1,4 @@
-//! The session client, as in `node/agent/src/session/client.rs`, on the simulated network.
+//! The session client, as in `node/agent/src/program/session/client.rs`, on the simulated network.
 
 use std::rc::Rc;
 use std::time::Duration;

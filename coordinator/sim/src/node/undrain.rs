@@ -1,4 +1,4 @@
-//! Runs `undrain`, as in `node/agent/src/step/undrain.rs`.
+//! Runs `undrain`, as in `node/agent/src/duties/step/undrain.rs`.
 
 use std::time::Duration;
 

@@ -23,7 +23,7 @@ use super::{FIRST, Shared};
 
 const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 
-// These values match `node/agent/src/session`.
+// These values match `node/agent/src/program/session`.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
 const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);

@@ -1,12 +1,17 @@
 //! Plants each kind of violation in a small tree.
 
-use super::{FLOORS, Sources, violations};
+use super::{AGENT, Building, STATE_MACHINE, Sources};
 
-/// The violations in these files, beside four empty floors.
-fn found_in(files: &[(&str, &str)]) -> Vec<String> {
-    let mut sources: Sources = FLOORS.iter().map(|(folder, _)| (format!("{folder}/mod.rs"), String::new())).collect();
+/// The violations in these files, beside the building's empty floors.
+fn found_among(building: &Building, files: &[(&str, &str)]) -> Vec<String> {
+    let mut sources: Sources =
+        building.floors.iter().map(|folder| (format!("{folder}/mod.rs"), String::new())).collect();
     sources.extend(files.iter().map(|(file, text)| ((*file).to_owned(), (*text).to_owned())));
-    violations(&sources)
+    building.violations(&sources)
+}
+
+fn found_in(files: &[(&str, &str)]) -> Vec<String> {
+    found_among(&STATE_MACHINE, files)
 }
 
 #[test]
@@ -28,7 +33,7 @@ fn comments_and_strings_are_ignored() {
 fn file_outside_the_floors_is_found() {
     assert_eq!(found_in(&[("gate.rs", "")]), ["gate.rs is on no floor"]);
     assert_eq!(found_in(&[("legacy/new.rs", "")]), ["legacy/new.rs is on no floor"]);
-    assert_eq!(violations(&Sources::new()).len(), FLOORS.len());
+    assert_eq!(STATE_MACHINE.violations(&Sources::new()).len(), STATE_MACHINE.floors.len());
 }
 
 #[test]
@@ -41,7 +46,7 @@ fn path_to_a_higher_floor_is_found_in_every_form() {
         "macro_rules! run { () => { $crate::derived::plan::plan() }; }",
         "#[cfg(test)] mod tests { use super::super::super::derived::plan::plan; }",
     ] {
-        let expected = "apply/step.rs:1: Apply names derived::plan::plan, which is in Derived";
+        let expected = "apply/step.rs:1: apply names derived::plan::plan, which is in derived";
         assert_eq!(found_in(&[("apply/step.rs", text)]), [expected], "{text}");
     }
 }
@@ -88,7 +93,7 @@ fn call_of_a_higher_floors_method_is_found() {
     for (body, name) in
         [("self.authorize()", "authorize"), ("all.map(State::authorize)", "authorize"), ("Self::of()", "of")]
     {
-        assert_eq!(calling(body), [format!("model/state.rs:1: Model calls State::{name}, which is in Rules")]);
+        assert_eq!(calling(body), [format!("model/state.rs:1: model calls State::{name}, which is in rules")]);
     }
     assert_eq!(calling("Other::of(); tally.of(); other.private(); self.authorize"), [""; 0]);
 }
@@ -100,17 +105,34 @@ fn frozen_code_is_no_way_up() {
     assert_eq!(calling("rules/budget.rs", "use crate::legacy; fn run() { legacy::cost(); }"), [""; 0]);
     assert_eq!(
         calling("model/state.rs", "use crate::legacy; fn run() { legacy::cost(); }"),
-        ["model/state.rs:1: Model names legacy::cost, which is in Rules"]
+        ["model/state.rs:1: model names legacy::cost, which is in rules"]
     );
     assert_eq!(
         calling("rules/budget.rs", "use crate::legacy::migrate;"),
-        ["rules/budget.rs:1: Rules names legacy::migrate, which is in Apply"]
+        ["rules/budget.rs:1: rules names legacy::migrate, which is in apply"]
     );
     for (text, name) in [
         ("use crate::apply::Transition; fn cost(it: Transition) {}", "Transition"),
         ("fn cost() { migrate() } fn migrate() {}", "migrate"),
     ] {
-        let expected = format!("legacy/disruptions.rs:1: Rules names {name}, which is in Apply");
+        let expected = format!("legacy/disruptions.rs:1: rules names {name}, which is in apply");
         assert_eq!(found_in(&[("legacy/disruptions.rs", text)]), [expected]);
     }
+}
+
+#[test]
+fn agent_has_its_own_floors_and_no_cycle_on_any() {
+    assert_eq!(
+        found_among(&AGENT, &[("tools/hooks/run.rs", "use crate::duties::step::Engine;")]),
+        ["tools/hooks/run.rs:1: tools names duties::step::Engine, which is in duties"]
+    );
+    let cycle = [("duties/lock/mod.rs", "use super::task;"), ("duties/task/run.rs", "use crate::duties::lock;")];
+    assert_eq!(found_among(&AGENT, &cycle), ["duties has a cycle: lock -> task -> lock"]);
+}
+
+#[test]
+fn namesake_of_a_lower_type_adds_no_method_to_it() {
+    let lower = ("host/disk.rs", "struct Record; fn run() { file.load(); }");
+    let higher = ("duties/lock.rs", "struct Record; impl Record { pub fn load(&self) {} }");
+    assert_eq!(found_among(&AGENT, &[lower, higher]), [""; 0]);
 }

@@ -6,8 +6,8 @@ use rollcall_steps::{DownloadReport, PrefetchFor};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::ServiceContext;
-use crate::package::DownloadProgress;
+use crate::context::service::ServiceContext;
+use crate::tools::releases::DownloadProgress;
 
 /// A shorter download is not reported. The delay then doubles, up to the interval that the orders name.
 const FIRST_DELAY: Duration = Duration::from_secs(2);

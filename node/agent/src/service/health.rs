@@ -11,11 +11,12 @@ use rollcall_steps::{Health, HealthRules, Instance, ServiceFacts};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::ServiceContext;
+use crate::context::service::ServiceContext;
 
-use super::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
-use crate::driver::{Backoff, ProcessView};
-use crate::logs::Subject;
+use crate::context::process_view::ProcessView;
+use crate::host::backoff::Backoff;
+use crate::service::logs::Subject;
+use crate::service::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
 
 /// The time between samples during a soak: short enough to see a brief outage, long enough to keep checks cheap.
 const SOAK_INTERVAL: Duration = Duration::from_secs(1);
@@ -80,7 +81,7 @@ pub struct HealthView {
     pub confirmed: u64,
     /// What the hooks say about the instance.
     pub facts: ServiceFacts,
-    /// The last of the [`FreshChecks`](super::FreshChecks) that this view answers. Without a process it answers all.
+    /// The last of the [`FreshChecks`](crate::context::fresh_checks::FreshChecks) that this view answers. Without a process it answers all.
     pub answered: u64,
 }
 
@@ -103,7 +104,7 @@ impl Default for HealthView {
 
 impl HealthView {
     /// The view before the first sample.
-    pub(super) fn pending() -> Self {
+    pub(crate) fn pending() -> Self {
         let detail = "not sampled yet".to_owned();
         Self { health: Health::Unknown, detail, is_pending: true, answered: 0, ..Self::default() }
     }
@@ -152,7 +153,7 @@ impl Streaks {
 }
 
 /// Samples each instance of the service and publishes its health to `view`.
-pub(super) async fn watch_health(
+pub(crate) async fn watch_health(
     context: Arc<ServiceContext>,
     mut process: watch::Receiver<ProcessView>,
     mut settings: watch::Receiver<HealthSettings>,

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use rollcall_steps::Hook;
 use tokio::sync::watch;
 
-use super::ServiceContext;
-use super::context::new_token;
-use crate::driver::{Backoff, ProcessView};
-use crate::hooks::{Exit, HookReason};
+use crate::context::process_view::ProcessView;
+use crate::context::service::{ServiceContext, new_token};
+use crate::host::backoff::Backoff;
+use crate::host::process::Exit;
+use crate::tools::hooks::HookReason;
 
 /// Runs `post-run` for every newly started process. An adopted process is skipped.
-pub(super) async fn run_post_run(context: Arc<ServiceContext>, mut process: watch::Receiver<ProcessView>) {
+pub(crate) async fn run_post_run(context: Arc<ServiceContext>, mut process: watch::Receiver<ProcessView>) {
     let mut last = process.borrow_and_update().instance.clone();
     while let Ok(()) = process.changed().await {
         let instance = process.borrow_and_update().instance.clone();

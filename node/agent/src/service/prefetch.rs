@@ -8,13 +8,14 @@ use rollcall_ident::{Digest, ReleaseIdent, RolloutId};
 use rollcall_steps::{GroupOrders, PrefetchFor, PrefetchOutcome, Target};
 use tokio::sync::watch;
 
-use super::ServiceContext;
-use super::adoption::{check_placeholder_target, is_placeholder};
-use super::download_reports::DownloadReports;
-use super::preflight::{EarlyChecks, Readiness};
-use crate::driver::Backoff;
-use crate::package::{DownloadProgress, FetchError, Manifest};
-use crate::step::remove_abandoned;
+use crate::context::placeholder::is_placeholder;
+use crate::context::service::ServiceContext;
+use crate::context::unit_record::UnitRecord;
+use crate::host::backoff::Backoff;
+use crate::service::download_reports::DownloadReports;
+use crate::service::preflight::{EarlyChecks, Readiness};
+use crate::service::removal::remove_abandoned;
+use crate::tools::releases::{DownloadProgress, FetchError, Manifest};
 
 /// The longest delay between retries. A missing release or a full disk may be fixed at any time.
 const RETRY_LIMIT: Duration = Duration::from_secs(60);
@@ -89,7 +90,7 @@ pub(super) fn has_run(context: &ServiceContext, release: &ReleaseIdent) -> bool 
 }
 
 /// Fetches the release named in the orders, retries failures, and reports the result once per session.
-pub(super) async fn run_prefetch(
+pub(crate) async fn run_prefetch(
     context: Arc<ServiceContext>,
     mut orders: watch::Receiver<Option<GroupOrders>>,
     checks: EarlyChecks,
@@ -224,4 +225,16 @@ pub fn report_readiness(
         is_before_approval,
         plan,
     });
+}
+
+/// Checks that a step may have the placeholder as its target. A restart may, but nothing can install it again.
+fn check_placeholder_target(context: &ServiceContext) -> Result<(), FetchError> {
+    match UnitRecord::load(&context.layout).installation {
+        None => Ok(()),
+        Some(_) => Err(FetchError::Unit(format!(
+            "the unit was adopted without a release, so nothing installs its former version. Make a release for that \
+             version, and run `rollcall rollout start {} --to IDENT`",
+            context.group
+        ))),
+    }
 }

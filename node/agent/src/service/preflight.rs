@@ -9,14 +9,17 @@ use rollcall_steps::{Hook, PackagePlan, PrefetchFor, ServiceStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::sample::read_voters;
-use super::status::effective_voters;
-use super::{ServiceContext, is_placeholder, new_token};
-use crate::disk::Journal;
-use crate::driver::{UnitRecord, prepare_unit};
-use crate::hooks::{Exit, HookEnd, HookReason, StepFacts};
-use crate::package::{FetchError, Release};
-use crate::transaction::{Question, Task, ask};
+use crate::context::placeholder::is_placeholder;
+use crate::context::service::{ServiceContext, new_token};
+use crate::context::unit_record::UnitRecord;
+use crate::host::disk::Journal;
+use crate::host::process::Exit;
+use crate::service::driver::prepare_unit;
+use crate::service::sample::read_voters;
+use crate::service::status::effective_voters;
+use crate::tools::hooks::{HookEnd, HookReason, StepFacts};
+use crate::tools::package_worker::{Question, Task, ask};
+use crate::tools::releases::{FetchError, Release};
 
 /// BOUND: the wait for the first sample with borrowed hooks. The prefetch is repeated after it.
 const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
@@ -63,7 +66,7 @@ pub async fn run_preflight(
 }
 
 /// Checks a prefetched release, so that a problem on any node is known before the first one stops.
-pub(super) struct EarlyChecks {
+pub(crate) struct EarlyChecks {
     pub journal: Arc<Mutex<Journal>>,
     pub status: watch::Receiver<ServiceStatus>,
     pub target_voters: watch::Sender<Option<u32>>,
@@ -81,7 +84,7 @@ impl EarlyChecks {
         let state = self.journal.lock().unwrap_or_else(PoisonError::into_inner).state().clone();
         // A step runs these checks itself, and its `install` may be using the package manager now.
         if state.open_step().is_some_and(|step| !step.opened.reason.is_passive()) {
-            return readiness(context, context.prepared_plan(rollout, target), None).await;
+            return readiness(context, context.plan_prepared_for(rollout, target), None).await;
         }
         if let Some(unit) = &context.unit {
             prepare_unit(unit).await.map_err(FetchError::Unit)?;
@@ -115,7 +118,7 @@ impl EarlyChecks {
             let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
             sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))?;
         }
-        readiness(context, context.prepared_plan(rollout, target), end.as_ref()).await
+        readiness(context, context.plan_prepared_for(rollout, target), end.as_ref()).await
     }
 }
 

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use rollcall_ident::ReleaseIdent;
 use tokio::task::spawn_blocking;
 
-use super::prefetch::has_run;
-use super::{ServiceContext, UnitLink, is_placeholder};
-use crate::disk::{Claims, DiskError, sync_dir};
-use crate::driver::prepare_unit;
-use crate::package::{Release, has_private_files, share_private_files};
-use crate::process::Account;
+use crate::context::placeholder::is_placeholder;
+use crate::context::service::ServiceContext;
+use crate::host::disk::{Claims, DiskError, sync_dir};
+use crate::host::process::Account;
+use crate::service::driver::prepare_unit;
+use crate::service::prefetch::has_run;
+use crate::service::unit_link::UnitLink;
+use crate::tools::releases::{Release, has_private_files, share_private_files};
 
 impl ServiceContext {
     /// Points the link through which a unit reaches its release at `current`. Leaves anything else of that name alone.

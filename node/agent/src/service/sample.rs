@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use rollcall_steps::{Health, Hook, Instance, ServiceFacts};
 
-use super::ServiceContext;
-use super::context::new_token;
-use crate::hooks::{Exit, HookEnd, HookReason};
-use crate::package::Release;
+use crate::context::service::{ServiceContext, new_token};
+use crate::host::process::Exit;
+use crate::tools::hooks::{HookEnd, HookReason};
+use crate::tools::releases::Release;
 use facts::read_facts;
 pub(super) use facts::read_voters;
 use role::{Role, known_role, read_role};
@@ -113,7 +113,7 @@ fn parse_priority(text: &str) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hooks::HookOutput;
+    use crate::tools::hooks::HookOutput;
 
     fn end(exit: Exit, tail: &str) -> HookEnd {
         HookEnd { exit, output: HookOutput::of(tail), took: Duration::ZERO }

@@ -8,10 +8,10 @@ use rollcall_steps::{Sequence, ServiceFacts, ServiceStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::ServiceContext;
-use super::health::HealthView;
-use crate::driver::{Dependents, ProcessView};
-use crate::transaction::StaleView;
+use crate::context::package_state::StaleView;
+use crate::context::process_view::{Dependents, ProcessView};
+use crate::context::service::ServiceContext;
+use crate::service::health::HealthView;
 
 /// Begins the detail of a service whose `undrain` has not succeeded.
 pub const STILL_DRAINED: &str = "it is still drained";
@@ -41,7 +41,7 @@ impl Change {
 }
 
 /// The inputs of a status.
-pub(super) struct Inputs {
+pub(crate) struct Inputs {
     pub current: watch::Receiver<Option<ReleaseIdent>>,
     pub health: watch::Receiver<HealthView>,
     pub process: watch::Receiver<ProcessView>,
@@ -109,7 +109,7 @@ pub(super) fn effective_voters(running: Option<u32>, target: Option<u32>) -> Opt
 
 /// Publishes the status and puts each change into the outbox at once. If only a message changed, reports at most once
 /// per health check interval.
-pub(super) async fn publish_status(
+pub(crate) async fn publish_status(
     context: Arc<ServiceContext>,
     mut inputs: Inputs,
     status: watch::Sender<ServiceStatus>,
@@ -147,7 +147,7 @@ pub(super) async fn publish_status(
 }
 
 /// Repeats a status with facts in each session and at each new level, once the cluster stores them. A hello has none.
-pub(super) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Receiver<ServiceStatus>) {
+pub(crate) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Receiver<ServiceStatus>) {
     let mut repeat_requests = context.node.outbox.repeat_requests();
     let stores_facts = |sequence: &Sequence| sequence.machine.as_ref()?.services.as_ref().map(drop);
     loop {

@@ -12,11 +12,11 @@ use rollcall_release::{MANIFEST, OWN_FILES};
 use rollcall_steps::Hook;
 use rollcall_toml::ConfigTypes;
 
-use super::ServiceContext;
-use crate::disk::ServiceLayout;
-use crate::driver::prepare_unit;
-use crate::package::{Release, allow_traversal};
-use crate::systemd::{Bus, UnitCommand, UnitName};
+use crate::context::service::ServiceContext;
+use crate::host::disk::ServiceLayout;
+use crate::host::systemd::{Bus, UnitCommand, UnitName};
+use crate::service::driver::prepare_unit;
+use crate::tools::releases::{Release, allow_traversal};
 
 /// The entries of a release that are for Rollcall, and not for the service.
 const METADATA: [&str; 3] = ["hooks", MANIFEST, ConfigTypes::FILE];

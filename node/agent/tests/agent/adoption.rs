@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
-use rollcall_node::process::read_stat;
+use rollcall_node::host::process::read_stat;
 use rollcall_proto::v1::{Go, Health};
 
 use crate::support::{Coordinator, Machine, Package, eventually};

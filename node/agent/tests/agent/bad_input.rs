@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use rollcall_node::disk::Journal;
+use rollcall_node::host::disk::Journal;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Failed, Go, Phase, PrefetchReport};

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rollcall_node::process::{environment_value, read_stat};
+use rollcall_node::host::process::{environment_value, read_stat};
 use rollcall_proto::v1::Go;
 use rollcall_proto::v1::step_report::Event;
 

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use rollcall_ident::Digest;
-use rollcall_node::package::{FetchError, PackageStore, Source};
+use rollcall_node::tools::releases::{FetchError, PackageStore, Source};
 
 use crate::downloads::{Scene, fetch_report};
 use crate::like_curl::agent_fetches;

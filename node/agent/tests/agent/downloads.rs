@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use rollcall_ident::Digest;
-use rollcall_node::package::{Downloader, FetchError, PackageStore};
+use rollcall_node::tools::releases::{Downloader, FetchError, PackageStore};
 use rollcall_proto::v1::PrefetchReport;
 use rollcall_proto::v1::report::Kind;
 use tokio::sync::watch;

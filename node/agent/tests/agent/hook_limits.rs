@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use rollcall_node::process::read_stat;
+use rollcall_node::host::process::read_stat;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Go, Health};
 

@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
-use rollcall_node::process::read_stat;
+use rollcall_node::host::process::read_stat;
 use rollcall_proto::v1::Go;
 use rollcall_proto::v1::report::Kind as Reported;
 

@@ -333,7 +333,7 @@ fn a_release_is_checked_without_a_cluster() {
     let output = check(&folder);
     let (found, notes) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
     assert!(output.status.success(), "{found}{notes}");
-    let digest = rollcall_node::package::digest_of_tree(&folder).unwrap();
+    let digest = rollcall_node::tools::releases::digest_of_tree(&folder).unwrap();
     assert_eq!(found, format!("{} {digest}\n", ident(2)));
     assert!(
         notes.lines().any(|line| line.starts_with("note: rollcall.toml:") && line.contains("no-such-user")),

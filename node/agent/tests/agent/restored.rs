@@ -170,7 +170,7 @@ async fn a_copied_data_folder_touches_nothing_of_the_original() {
     // The copy neither started a process nor killed the original's new one.
     assert!(copy.witness().is_empty(), "{:?}", copy.witness());
     assert_eq!(machine.starts("run", 1), 2);
-    assert!(rollcall_node::process::read_stat(again).is_some_and(|stat| !stat.is_zombie));
+    assert!(rollcall_node::host::process::read_stat(again).is_some_and(|stat| !stat.is_zombie));
 }
 
 /// The damaged record is followed by intact ones.

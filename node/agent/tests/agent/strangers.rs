@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 
-use rollcall_node::disk::seal_text;
-use rollcall_node::process::read_stat;
+use rollcall_node::host::disk::seal_text;
+use rollcall_node::host::process::read_stat;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_proto::v1::{Go, Health};

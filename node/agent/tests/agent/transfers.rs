@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rollcall_node::package::DownloadProgress::{Idle, Queued, Receiving};
+use rollcall_node::tools::releases::DownloadProgress::{Idle, Queued, Receiving};
 use rollcall_proto::v1::Report;
 use rollcall_proto::v1::report::Kind;
 use tokio::sync::watch;

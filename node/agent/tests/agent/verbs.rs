@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rollcall_node::process::read_stat;
+use rollcall_node::host::process::read_stat;
 use rollcall_proto::v1::{Go, Health};
 
 use crate::support::{Agent, Coordinator, Machine, Package, eventually, ident, step};

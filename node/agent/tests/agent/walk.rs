@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use bincode::{Kind, decode_envelope};
-use rollcall_node::disk::Journal;
+use rollcall_node::host::disk::Journal;
 use rollcall_proto::v1::Go;
 
 use crate::support::{Agent, Coordinator, Machine, Package, eventually};

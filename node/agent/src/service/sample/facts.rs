@@ -5,9 +5,9 @@ use std::fs;
 use rollcall_ident::mask_secrets;
 use rollcall_steps::ServiceFacts;
 
-use crate::hooks::HookEnd;
-use crate::package::Release;
-use crate::service::is_placeholder;
+use crate::context::placeholder::is_placeholder;
+use crate::tools::hooks::HookEnd;
+use crate::tools::releases::Release;
 
 /// BOUND: the length of a fact, which appears in reports and table cells.
 const FACT_CHARS: usize = 200;

@@ -9,7 +9,8 @@ use std::sync::{Mutex, PoisonError};
 
 use super::sets::names_sets;
 use super::status_file::{Content, StatusFile, first_line, from_last_value};
-use crate::hooks::{Exit, HookEnd, HookOutput};
+use crate::host::process::Exit;
+use crate::tools::hooks::{HookEnd, HookOutput};
 
 /// The last known role of each service, keyed by its status file. Empty after an agent restart.
 static KNOWN: Mutex<BTreeMap<PathBuf, Known>> = Mutex::new(BTreeMap::new());

@@ -11,7 +11,8 @@ use rollcall_ident::SetNames;
 use serde_json::{Map, Value};
 
 use super::status_file::{Content, StatusFile, first_line, from_last_value};
-use crate::hooks::{Exit, HookEnd, STATUS_LINE_BYTES, StatusLines};
+use crate::host::process::Exit;
+use crate::tools::hooks::{HookEnd, STATUS_LINE_BYTES, StatusLines};
 
 /// The sets, or why they are unreadable.
 type Sets = Result<SetNames, String>;
@@ -155,7 +156,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::hooks::HookOutput;
+    use crate::tools::hooks::HookOutput;
 
     fn named(names: &[&str]) -> Sets {
         Ok(SetNames::new(names).unwrap())

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 
-use rollcall_node::process::{find_by_environment, kill_by_environment};
+use rollcall_node::host::process::{find_by_environment, kill_by_environment};
 use tempfile::TempDir;
 
 use super::{Coordinator, GROUP, Package, eventually};
@@ -258,7 +258,7 @@ impl Drop for Machine {
         if redis.exists() {
             let _ = Command::new("redis-cli").arg("-s").arg(redis).args(["shutdown", "nosave"]).output();
         }
-        rollcall_node::contain::remove_empty_cgroups();
+        rollcall_node::tools::contain::remove_empty_cgroups();
     }
 }
 

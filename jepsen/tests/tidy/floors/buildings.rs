@@ -1,0 +1,62 @@
+//! The floors of each crate that has some.
+
+use super::Building;
+
+/// `coordinator/rollout/src`, which ARCHITECTURE.md describes.
+pub const STATE_MACHINE: Building = Building {
+    floors: &["model", "rules", "apply", "derived"],
+    acyclic: &["rules", "derived"],
+    exporting: &["apply"],
+    top_files: &[
+        "lib.rs",
+        "scale_test/alerts.rs",
+        "scale_test/meter.rs",
+        "scale_test/mod.rs",
+        "scale_test/offers.rs",
+        "scale_test/packages.rs",
+        "scale_test/pins.rs",
+        "scale_test/pins.txt",
+        "scale_test/tasks.rs",
+        "scale_test/workloads.rs",
+    ],
+    frozen_folders: &["legacy", "released"],
+    frozen_files: &[
+        ("legacy/digests.rs", "apply"),
+        ("legacy/disruptions.rs", "apply"),
+        ("legacy/lock_soak.rs", "apply"),
+        ("legacy/mod.rs", "apply"),
+        ("legacy/requests.rs", "model"),
+        ("legacy/step_soak.rs", "apply"),
+        ("legacy/steps.rs", "apply"),
+        ("legacy/wording.rs", "model"),
+        ("released/commands.rs", "model"),
+        ("released/convert.rs", "model"),
+        ("released/mod.rs", "model"),
+        ("released/policy.rs", "model"),
+        ("released/records.rs", "model"),
+        ("released/sections.rs", "model"),
+    ],
+    lower_items: &[
+        ("legacy/digests.rs", "rules", &["reached_digest"]),
+        ("legacy/disruptions.rs", "rules", &["cost", "reboots", "stored_scope"]),
+        ("legacy/lock_soak.rs", "model", &["LockSoak"]),
+        ("legacy/lock_soak.rs", "rules", &["lock_waits_for", "unhealthy_service"]),
+        ("legacy/mod.rs", "model", &["Tables"]),
+        ("legacy/mod.rs", "rules", &["hosts"]),
+        ("legacy/step_soak.rs", "model", &["StepSoak"]),
+        ("legacy/steps.rs", "rules", &["scan_steps", "sorts_by_bytes"]),
+    ],
+};
+
+const AGENT_FLOORS: &[&str] = &["host", "tools", "context", "service", "duties", "program"];
+
+/// `node/agent/src`, which docs/internals/agent.md describes.
+pub const AGENT: Building = Building {
+    floors: AGENT_FLOORS,
+    acyclic: AGENT_FLOORS,
+    exporting: &[],
+    top_files: &["lib.rs", "main.rs"],
+    frozen_folders: &[],
+    frozen_files: &[],
+    lower_items: &[],
+};

@@ -1,0 +1,146 @@
+//! Restarts a drained service for a task, with the hooks and the driver that a step uses.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_ident::Fence;
+use rollcall_steps::{Hook, Instance, Reason, ServiceState};
+use tokio::time::timeout;
+
+use super::Service;
+use crate::context::placeholder::is_placeholder;
+use crate::context::service::new_token;
+use crate::duties::step::{NOT_YET, hook_backoff};
+use crate::host::process::Exit;
+use crate::host::systemd::Bus;
+use crate::service::driver::{SWITCHED_OFF, is_switched_off, prepare_unit};
+use crate::service::preflight::run_preflight;
+use crate::tools::hooks::{HookReason, StepFacts};
+use crate::tools::releases::Release;
+
+/// BOUND: a stop or a start, even if the service's own limit is endless.
+const LIMIT: Duration = Duration::from_secs(3600);
+
+impl Service {
+    /// Its process, once a start that is under way has ended.
+    pub async fn settled_instance(&self) -> Option<Instance> {
+        let mut process = self.context().process.subscribe();
+        let _ = timeout(LIMIT, process.wait_for(|view| !view.is_starting)).await;
+        process.borrow().instance.clone()
+    }
+
+    /// Why a task must not start the service.
+    pub async fn reason_to_stay_down(&self) -> Option<String> {
+        let state = self.state();
+        if state.current.is_none() {
+            return Some("it has no release".to_owned());
+        } else if state.is_left_down {
+            return Some("a cancelled step has left it down".to_owned());
+        }
+        let unit = Bus::default().peek(self.context().unit.as_ref()?.as_str()).await.ok()?;
+        is_switched_off(self.context(), &unit, true).await.then(|| format!("{} {SWITCHED_OFF}", unit.id))
+    }
+
+    /// Runs `preflight` as for a restart, because the job may have broken the service's configuration.
+    ///
+    /// # Errors
+    /// Why the service should keep its present process.
+    pub async fn check_before_restart(&self) -> Result<(), String> {
+        let release = self.current_release()?;
+        if release.hook(Hook::Preflight).is_none() || self.context().process.borrow().instance.is_none() {
+            return Ok(());
+        }
+        let polling = async {
+            let mut backoff = hook_backoff();
+            loop {
+                match run_preflight(self.context(), &release, HookReason::Step(Reason::Restart), None, None).await {
+                    Some(end) if end.exit == Exit::Code(NOT_YET) => tokio::time::sleep(backoff.next_delay()).await,
+                    Some(end) if end.exit != Exit::Code(0) => return Err(end.summary(Hook::Preflight)),
+                    _ => return Ok(()),
+                }
+            }
+        };
+        timeout(LIMIT, polling).await.map_err(|_| overdue())?
+    }
+
+    /// Runs `pre-stop`, stops the service, and runs `post-stop`. As in a step, a failure of these hooks is only logged.
+    ///
+    /// # Errors
+    /// Why it may still run.
+    pub async fn stop_for_task(&self, reason: Reason, fence: Fence) -> Result<(), String> {
+        let release = self.current_release()?;
+        if let Some(unit) = &self.context().unit {
+            prepare_unit(unit).await?;
+        }
+        if self.context().process.borrow().instance.is_some() {
+            let _ = self.run_hook(&release, Hook::PreStop, reason, fence).await;
+        }
+        let stopped = timeout(LIMIT, self.supervisor()?.stop()).await.map_err(|_| overdue())?;
+        stopped.map_err(|error| error.to_string())?;
+        let _ = self.run_hook(&release, Hook::PostStop, reason, fence).await;
+        Ok(())
+    }
+
+    /// Runs `init`, and starts the service unless it still runs. After a failure the driver keeps trying.
+    ///
+    /// # Errors
+    /// Why it has not started.
+    pub async fn start_for_task(&self, reason: Reason, fence: Fence) -> Result<(), String> {
+        let release = Arc::new(self.current_release()?);
+        let supervisor = self.supervisor()?;
+        let hook_reason = HookReason::Step(reason);
+        if self.context().process.borrow().instance.is_some() {
+            supervisor.keep_up(release, hook_reason).await;
+            return Ok(());
+        }
+        let start = async {
+            self.context().hand_over(&release);
+            if !is_placeholder(&release.ident) {
+                self.run_hook(&release, Hook::Init, reason, fence).await?;
+            }
+            let started = supervisor.start(Arc::clone(&release), hook_reason, facts(&release, fence));
+            timeout(LIMIT, started).await.map_err(|_| overdue())?.map_err(|error| error.to_string())
+        };
+        let started = start.await.map(drop);
+        if started.is_err() {
+            let _ = timeout(LIMIT, supervisor.keep_up(release, hook_reason)).await;
+        }
+        started
+    }
+
+    async fn run_hook(&self, release: &Release, hook: Hook, reason: Reason, fence: Fence) -> Result<(), String> {
+        let facts = Some(facts(release, fence));
+        let Some(run) = self.context().hook_run(release, hook, HookReason::Step(reason), facts, new_token()) else {
+            return Ok(());
+        };
+        let end = run.run().await;
+        if end.exit == Exit::Code(0) {
+            return Ok(());
+        }
+        tracing::warn!(group = %self.group(), "{}", end.summary(hook));
+        Err(end.summary(hook))
+    }
+
+    pub(crate) fn state(&self) -> ServiceState {
+        self.context().node.sequencer.read(|sequence| {
+            let member = sequence.members.iter().find(|member| member.group == *self.group());
+            member.map(|member| member.state.clone()).unwrap_or_default()
+        })
+    }
+
+    /// The release that runs, or would be started.
+    ///
+    /// # Errors
+    /// It has none, or its files are damaged.
+    pub fn current_release(&self) -> Result<Release, String> {
+        self.context().load(&self.state().current.ok_or("it has no release")?).map_err(|error| error.to_string())
+    }
+}
+
+fn facts(release: &Release, fence: Fence) -> StepFacts {
+    StepFacts::outside(&release.package_ident().to_string(), fence)
+}
+
+fn overdue() -> String {
+    format!("it has taken longer than {LIMIT:?}")
+}

@@ -1,0 +1,121 @@
+//! The installing phase. `install` succeeds at most once per release, service and node. For a systemd unit it
+//! runs again after another release was installed.
+
+use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, Reason, StepOpened, StepState, Target};
+
+use super::engine::{Engine, failure, lock};
+use super::hooks::failure_of;
+use crate::host::backoff::Backoff;
+use crate::host::disk::JournalError;
+use crate::service::logs::Subject;
+use crate::service::prefetch::fetch;
+use crate::tools::releases::Release;
+
+enum Installed {
+    Done {
+        hook_ran: bool,
+    },
+    /// The hook succeeded and asks for a reboot.
+    WantsReboot,
+    Failed(Failure),
+    /// The hook failed, and the orders end the step before the retry.
+    Interrupted,
+}
+
+/// Whether the step promises that its target is installed. A restart and a reboot keep whatever is.
+pub(super) fn installs(step: &StepState) -> bool {
+    !matches!(step.opened.reason, Reason::Restart | Reason::Reboot)
+}
+
+impl Engine {
+    /// Runs the target's `install` hook, unless it already succeeded on this node.
+    pub(super) async fn install(&mut self) -> Result<(), JournalError> {
+        if !installs(&self.step()) {
+            return self.skip_install().await;
+        }
+        self.begin(Phase::Installing).await?;
+        let step = self.step();
+        if self.is_installed(&step.opened.to) && self.package_plan().is_none_or(|plan| plan.changes.is_empty()) {
+            return self.done(Phase::Installing, false).await;
+        }
+        let release = match self.target().await {
+            Ok(release) => release,
+            Err(failure) => return self.fail(Phase::Installing, failure).await,
+        };
+        // The hook may reboot the machine itself.
+        let may_reboot = release.manifest.reboots && step.reboots == 0;
+        if self.is_end_ordered() || (may_reboot && !self.drain_others(Phase::Installing).await?) {
+            return Ok(());
+        }
+        if let Err(error) = self.begin_installation(&release.ident) {
+            return self.fail(Phase::Installing, failure(FailureReason::Io, error)).await;
+        }
+        match self.run_install(&release).await? {
+            Installed::Done { hook_ran } => {
+                self.set_needs_machine(false);
+                if hook_ran && !lock(&self.journal).state().installed.contains(&release.ident.bare()) {
+                    self.context.note_first_installation(&release.ident).await;
+                }
+                self.done(Phase::Installing, hook_ran).await
+            }
+            Installed::WantsReboot if step.reboots >= step.opened.max_reboots => {
+                let detail = format!("install asks for another reboot after {} of them", step.reboots);
+                self.fail(Phase::Installing, failure(FailureReason::MaxReboots, detail)).await
+            }
+            Installed::WantsReboot => self.append(&[Event::RebootAsked { boot_id: self.context.node.boot_id }]).await,
+            Installed::Failed(mut failure) => {
+                if let Some(outcome) = self.take_packages_back().await {
+                    if failure.output.is_empty() {
+                        failure.output = self.context.log_tail(Subject::PackageManager).await;
+                    }
+                    failure.detail = format!("{}; {outcome}", failure.detail);
+                }
+                self.fail(Phase::Installing, failure).await
+            }
+            Installed::Interrupted => Ok(()),
+        }
+    }
+
+    /// Loads the target release. Fetches it again if it disappeared after the preparing phase.
+    pub(super) async fn target(&mut self) -> Result<Release, Failure> {
+        let opened = self.step().opened;
+        if let Ok(release) = self.context.load(&opened.to) {
+            return Ok(release);
+        }
+        let target = self.ordered_target(opened);
+        let unavailable = |error| failure(FailureReason::PackageUnavailable, error);
+        fetch(&self.context, &target).await.map_err(unavailable)?;
+        self.context.load(&target.release).map_err(unavailable)
+    }
+
+    /// The step's target, with its configuration if the orders still carry it.
+    pub(super) fn ordered_target(&self, opened: StepOpened) -> Target {
+        let orders = self.orders.borrow();
+        let step = orders.as_ref().and_then(|orders| orders.step.as_ref()).filter(|step| step.opened.to == opened.to);
+        Target { config: step.and_then(|step| step.config.clone()), release: opened.to, digest: opened.digest }
+    }
+
+    async fn run_install(&mut self, release: &Release) -> Result<Installed, JournalError> {
+        let mut backoff = Backoff::standard();
+        let mut retries = release.manifest.retries(Hook::Install);
+        loop {
+            let Some(end) = self.run_hook(release, Hook::Install, Phase::Installing).await? else {
+                return Ok(Installed::Done { hook_ran: false });
+            };
+            match end.exit.code() {
+                Some(0) => return Ok(Installed::Done { hook_ran: true }),
+                Some(code) if release.manifest.reboot_exit_codes.contains(&code) => return Ok(Installed::WantsReboot),
+                _ if retries == 0 => return Ok(Installed::Failed(failure_of(Hook::Install, end))),
+                _ => {
+                    retries -= 1;
+                    tracing::warn!(group = %self.context.group, exit = %end.exit, retries, "install is tried again");
+                    self.append(&[Event::HookEnded { hook: Hook::Install }]).await?;
+                    self.while_watching_orders(tokio::time::sleep(backoff.next_delay())).await?;
+                    if self.is_end_ordered() {
+                        return Ok(Installed::Interrupted);
+                    }
+                }
+            }
+        }
+    }
+}

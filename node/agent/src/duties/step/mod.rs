@@ -1,0 +1,24 @@
+//! Executes steps. [`rollcall_steps::decide`] chooses the next action; this module performs and journals it. Each part
+//! of a step has its own file.
+
+mod cleanup;
+mod clock;
+mod end;
+mod engine;
+mod hooks;
+mod install;
+mod packages;
+mod prepare;
+mod reboot;
+mod restart;
+mod settle;
+mod start;
+mod startup;
+mod stop;
+mod undrain;
+mod unit;
+mod unit_link;
+
+pub use engine::{Engine, EngineChannels};
+pub(crate) use hooks::{NOT_YET, hook_backoff};
+pub(crate) use reboot::{REBOOT_TRIES, run_reboot_command};

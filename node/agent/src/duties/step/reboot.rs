@@ -1,0 +1,150 @@
+//! Reboots the machine when an `install` hook asks for it.
+
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_steps::{Event, FailureReason, Phase, RebootPermission, Sequence, order_for};
+use tokio::time::{sleep, timeout};
+
+use super::engine::{Engine, failure, lock};
+use crate::host::backoff::Backoff;
+use crate::host::disk::JournalError;
+use crate::host::process::{Exit, Process};
+use crate::host::systemd::{is_shutdown_pending, until_shutdown_is_cancelled};
+
+/// How long to wait for the coordinator to acknowledge the reboot. Otherwise the agent reports it after the reboot.
+const REPORT_LIMIT: Duration = Duration::from_secs(5);
+
+/// BOUND: runs of the reboot command. After the last one the step fails, which restarts the service.
+pub(crate) const REBOOT_TRIES: u32 = 3;
+
+/// BOUND: the wait for the other services' drains, if the cluster has not waited for them.
+const DRAIN_LIMIT: Duration = Duration::from_secs(600);
+
+impl Engine {
+    /// Gets permission and runs the reboot command. Retries if the machine stays up.
+    pub(super) async fn reboot(&mut self) -> Result<(), JournalError> {
+        if !self.may_reboot().await? || !self.drain_others(Phase::Rebooting).await? {
+            return Ok(());
+        }
+        let reached = u32::try_from(self.step().milestones.len()).unwrap_or(u32::MAX);
+        let mut replied_count = self.replied_count.subscribe();
+        let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
+        let _ = self.while_watching_orders(timeout(REPORT_LIMIT, reported)).await?;
+        let (mut backoff, mut last) = (Backoff::standard(), String::new());
+        for _ in 0..REBOOT_TRIES {
+            if self.await_scheduled_reboot().await? {
+                return self.fail_reboot(FailureReason::RebootFailed, "the scheduled reboot was cancelled").await;
+            }
+            if self.is_end_ordered() {
+                return Ok(());
+            }
+            let patience = Duration::from_millis(self.context.node.reboot_patience.0);
+            let outcome = self.run_reboot_command().await?;
+            let pause = if outcome.is_ok() { patience } else { backoff.next_delay() };
+            last = outcome.err().unwrap_or_else(|| format!("it is still up {patience:?} after the command succeeded"));
+            self.while_watching_orders(sleep(pause)).await?;
+            tracing::warn!(group = %self.context.group, "the machine wasn't rebooted: {last}");
+        }
+        self.await_scheduled_reboot().await?;
+        let command = &self.context.node.reboot_command;
+        let detail =
+            format!("reboot_command {command:?} was run {REBOOT_TRIES} times and the machine wasn't rebooted: {last}");
+        self.fail_reboot(FailureReason::RebootFailed, &detail).await
+    }
+
+    /// Waits for the cluster to decide whether the machine's other services may go down. A refusal fails the step,
+    /// which restarts the previous release.
+    async fn may_reboot(&mut self) -> Result<bool, JournalError> {
+        while !self.is_end_ordered() {
+            let step = self.step();
+            let permission = order_for(&step, self.orders.borrow_and_update().as_ref()).map(|order| order.reboot);
+            match permission {
+                Some(RebootPermission::NotNeeded | RebootPermission::Granted) => return Ok(true),
+                Some(RebootPermission::Refused) => {
+                    let detail = "the machine has to reboot, and the cluster needs another service on it; the step is tried \
+                                  again once the machine can be spared";
+                    return self.fail_reboot(FailureReason::RebootRefused, detail).await.map(|()| false);
+                }
+                Some(RebootPermission::Awaited) | None => self.orders_changed().await,
+            }
+        }
+        Ok(false)
+    }
+
+    /// Makes sure that the other services are drained. Returns false if the step ends instead.
+    pub(super) async fn drain_others(&mut self, phase: Phase) -> Result<bool, JournalError> {
+        let node = Arc::clone(&self.context.node);
+        self.set_needs_machine(true);
+        let drained = self
+            .while_watching_orders(timeout(DRAIN_LIMIT, node.sequencer.until(Sequence::drained_for_reboot)))
+            .await?;
+        match drained.unwrap_or_else(|_| Err(format!("the other services have not drained within {DRAIN_LIMIT:?}"))) {
+            _ if self.is_end_ordered() => Ok(false),
+            Ok(()) => Ok(true),
+            Err(why) => self.fail(phase, failure(FailureReason::HookFailed, why)).await.map(|()| false),
+        }
+    }
+
+    pub(super) fn set_needs_machine(&self, is_needed: bool) {
+        self.context.node.sequencer.change_member(&self.context.group, |member| member.needs_machine = is_needed);
+    }
+
+    /// The reboot counts as pending from before the command starts, and stays so unless the command fails.
+    async fn run_reboot_command(&mut self) -> Result<Result<(), String>, JournalError> {
+        let before = lock(&self.journal).state().pending_reboot;
+        self.append(&[Event::RebootPending(Some((self.step().opened.fence, self.context.node.boot_id)))]).await?;
+        let outcome = self.while_watching_orders(run_reboot_command(&self.context.node.reboot_command.clone())).await?;
+        if outcome.is_err() {
+            self.append(&[Event::RebootPending(before)]).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Waits while systemd has scheduled the reboot that this step ordered. Returns whether somebody cancelled it.
+    async fn await_scheduled_reboot(&mut self) -> Result<bool, JournalError> {
+        let own = Some((self.step().opened.fence, self.context.node.boot_id));
+        if lock(&self.journal).state().pending_reboot != own || !is_shutdown_pending().await {
+            return Ok(false);
+        }
+        self.hook_says.send_replace("the reboot is pending".to_owned());
+        let mut cancelled = std::pin::pin!(until_shutdown_is_cancelled());
+        while !self.is_end_ordered() {
+            tokio::select! {
+                () = &mut cancelled => break,
+                () = self.orders_changed() => {}
+            }
+        }
+        self.hook_says.send_replace(String::new());
+        let is_cancelled = !self.is_end_ordered();
+        if is_cancelled {
+            self.append(&[Event::RebootPending(None)]).await?;
+        }
+        Ok(is_cancelled)
+    }
+
+    async fn fail_reboot(&mut self, reason: FailureReason, detail: &str) -> Result<(), JournalError> {
+        if self.is_end_ordered() { Ok(()) } else { self.fail(Phase::Rebooting, failure(reason, detail)).await }
+    }
+}
+
+/// Runs the config's `reboot_command` once.
+pub(crate) async fn run_reboot_command(command: &[String]) -> Result<(), String> {
+    let (program, arguments) = command.split_first().ok_or("it is empty in the agent's config")?;
+    tracing::warn!(?command, "rebooting");
+    let mut command = Command::new(program);
+    command
+        .env_remove(crate::tools::peers::JOIN_VARIABLE)
+        .args(arguments)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    let mut process = Process::spawn(&mut command).await.map_err(|error| error.to_string())?;
+    process.exited().await;
+    match process.reap().map(Exit::from) {
+        Some(Exit::Code(0)) => Ok(()),
+        Some(exit) => Err(format!("the command {exit}")),
+        None => Err("the command's exit status is unknown".to_owned()),
+    }
+}

@@ -1,0 +1,211 @@
+//! Does the node's part of patches, runs and drains. [`rollcall_steps::Sequence::task_action`] chooses each action, and this
+//! module performs and journals it.
+//!
+//! A command or an installation runs below a `keeper`, which outlives the agent and stores the outcome.
+//!
+//! # Invariants
+//! - The journal is on disk before the sequence sees a change, and thus before any action or report that follows from it.
+//! - One action runs at a time.
+
+mod folder;
+mod keeper;
+mod output;
+mod patch_job;
+mod planner;
+mod reboot;
+mod restarts;
+mod run;
+mod work;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(crate) use folder::TaskFolder;
+pub use keeper::run_keeper_if_called;
+pub(crate) use output::task_output;
+pub(crate) use planner::Planner;
+use rollcall_ident::Fence;
+use rollcall_steps::{
+    Fences, Job, JobKind, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskOrder, TaskOutcome,
+    TaskRecord,
+};
+use tokio::sync::watch;
+
+use crate::context::node::NodeContext;
+use crate::duties::roster::Services;
+use crate::host::backoff::Backoff;
+use crate::host::disk::{DiskError, Layout};
+
+/// The longest delay between retries on a full or read-only disk. The task waits meanwhile.
+const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
+
+/// Performs the actions of the node's tasks.
+#[derive(Debug)]
+pub struct TaskRunner {
+    node: Arc<NodeContext>,
+    folder: TaskFolder,
+    services: watch::Receiver<Services>,
+    /// The journal may lack what the node has done under the grants up to this one.
+    doubted: Fence,
+}
+
+impl TaskRunner {
+    /// Puts the task journal into the node's sequence. Call it before the first session.
+    ///
+    /// # Errors
+    /// [`DiskError`] if the journal can't be read.
+    pub fn open(
+        node: Arc<NodeContext>,
+        layout: &Layout,
+        services: watch::Receiver<Services>,
+    ) -> Result<Self, DiskError> {
+        let folder = TaskFolder::of(layout);
+        let journal = folder.load_journal()?;
+        node.sequencer.change(|sequence| sequence.tasks.journal = journal);
+        let doubted = if *node.is_confirmed.borrow() { Fence::default() } else { node.fence.get() };
+        Ok(Self { node, folder, services, doubted })
+    }
+
+    /// Runs until the agent ends.
+    pub async fn run(self) {
+        tokio::join!(self.report(), self.act());
+    }
+
+    /// Sends each report when it becomes due, and again in each session.
+    async fn report(&self) {
+        let mut repeat_requests = self.node.outbox.repeat_requests();
+        let mut reported = Vec::new();
+        loop {
+            let changed = self
+                .node
+                .sequencer
+                .until(|sequence| Some(sequence.tasks.reports(sequence.boot_id)).filter(|due| *due != reported));
+            let due = tokio::select! {
+                due = changed => due,
+                _ = repeat_requests.changed() => Vec::new(),
+            };
+            for report in due.iter().filter(|report| !reported.contains(*report)) {
+                self.node.outbox.push(Report::Task(Box::new(report.clone())), None);
+            }
+            reported = due;
+        }
+    }
+
+    async fn act(&self) {
+        self.node.confirmed().await;
+        let mut may_have_downloads = true;
+        loop {
+            let next = self.node.sequencer.until(|sequence| match sequence.task_action(self.fences()) {
+                None => (may_have_downloads && has_no_patch(sequence)).then_some(None),
+                action => Some(action),
+            });
+            let action = next.await;
+            may_have_downloads = action.is_some();
+            match action {
+                Some(action) => self.perform(&action).await,
+                None => self.planner().discard().await,
+            }
+        }
+    }
+
+    async fn perform(&self, action: &TaskAction) {
+        tracing::debug!(?action, "task");
+        let id = action.id();
+        let order = self.order(id);
+        let event = match (action, &order) {
+            (TaskAction::Await(_), _) => Some(self.await_work(id).await),
+            (TaskAction::Resume(_), _) => self.start_prepared_work(action, None, None).await,
+            (TaskAction::AwaitReboot(_), _) => self.unless_outdated(action, self.await_reboot(id)).await,
+            (_, None) => unreachable!("{action:?} follows from an order"),
+            (TaskAction::Plan(_), Some(order)) => {
+                if let Some(result) = self.unless_outdated(action, self.prepare_patch(order)).await {
+                    self.node.sequencer.change(|sequence| sequence.tasks.note_plan(id, result));
+                }
+                None
+            }
+            (TaskAction::Accept(_, fence), Some(order)) => Some(TaskEvent::Accepted(order.job.kind(), *fence, None)),
+            (TaskAction::Replan(_, fence), Some(order)) => {
+                self.unless_outdated(action, self.prepare_patch(order)).await.map(|result| match result {
+                    Ok(plan) => TaskEvent::Accepted(JobKind::Patch, *fence, Some(plan)),
+                    Err(failure) => TaskEvent::Refused(JobKind::Patch, *fence, failure),
+                })
+            }
+            (TaskAction::Refuse(_, fence, failure), Some(order)) => {
+                Some(TaskEvent::Refused(order.job.kind(), *fence, failure.clone()))
+            }
+            (TaskAction::Reboot(_), _) => self.unless_outdated(action, self.reboot()).await.map(failed),
+            (TaskAction::Start(_), Some(order)) => match &order.job {
+                Job::Patch(job) => self.start_patch(action, order, job).await,
+                Job::Run(job) => self.start_run(action, job).await,
+                Job::Drain => unreachable!("a drain starts nothing"),
+            },
+            (TaskAction::Finish(_), Some(order)) => Some(match &order.job {
+                Job::Patch(job) => self.finish_patch(order, job).await.unwrap_or_else(failed),
+                Job::Run(_) | Job::Drain => self.finish_run(order).await.unwrap_or_else(failed),
+            }),
+            (TaskAction::Confirm(_), Some(order)) => Some(self.confirm_reboot(order).await.unwrap_or_else(failed)),
+        };
+        if let Some(event) = event {
+            self.record(id, event).await;
+        }
+    }
+
+    fn fences(&self) -> Fences {
+        self.node.fence.fences().doubting(self.doubted)
+    }
+
+    /// Completes `work`, unless another action becomes due first.
+    async fn unless_outdated<T>(&self, action: &TaskAction, work: impl Future<Output = T>) -> Option<T> {
+        let is_outdated = |sequence: &Sequence| sequence.task_action(self.fences()).as_ref() != Some(action);
+        tokio::select! {
+            biased;
+            () = self.node.sequencer.until(|sequence| is_outdated(sequence).then_some(())) => None,
+            done = work => Some(done),
+        }
+    }
+
+    /// Journals an event. Retries disk errors without limit, because the task must not continue without the record.
+    async fn record(&self, id: TaskId, event: TaskEvent) {
+        if let TaskEvent::Ended(TaskOutcome::Failed(failure)) | TaskEvent::Refused(_, _, failure) = &event {
+            tracing::error!(rollout = %id.rollout, reason = failure.fault.name(), "{}", failure.detail);
+        }
+        let mut backoff = Backoff::new(Duration::from_millis(250), DISK_RETRY_LIMIT);
+        let journal = loop {
+            let journal = self.node.sequencer.read(|sequence| sequence.tasks.record(id, event.clone()));
+            match self.folder.store_journal(&journal) {
+                Ok(()) => break journal,
+                Err(error) => tracing::error!(rollout = %id.rollout, %error, "the task waits for the disk"),
+            }
+            tokio::time::sleep(backoff.next_delay()).await;
+        };
+        self.node.fence.raise(journal.fence);
+        self.node.sequencer.change(|sequence| sequence.tasks.journal = journal);
+    }
+
+    fn order(&self, id: TaskId) -> Option<TaskOrder> {
+        self.node.sequencer.read(|sequence| sequence.tasks.orders().iter().find(|order| order.id == id).cloned())
+    }
+
+    fn record_of(&self, id: TaskId) -> TaskRecord {
+        let record = self.node.sequencer.read(|sequence| sequence.tasks.journal.get(id).cloned());
+        record.expect("a job acts only after its grant is journalled")
+    }
+
+    fn planner(&self) -> Planner {
+        Planner::new(Arc::clone(&self.node), self.services.borrow().clone(), &self.folder)
+    }
+
+    /// Tells the agent's log and the task's output what the agent does, or leaves undone.
+    fn say(&self, id: TaskId, text: &str) {
+        tracing::info!(rollout = %id.rollout, "{text}");
+        self.folder.of_try(id).append_remark(text);
+    }
+}
+
+fn has_no_patch(sequence: &Sequence) -> bool {
+    sequence.machine.is_some() && sequence.tasks.orders().iter().all(|order| order.job.kind() != JobKind::Patch)
+}
+
+fn failed(failure: TaskFailure) -> TaskEvent {
+    TaskEvent::Ended(TaskOutcome::Failed(failure))
+}

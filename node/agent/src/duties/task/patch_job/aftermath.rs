@@ -1,0 +1,181 @@
+//! Restarts or reboots after a patch's installation, and checks that nothing is left to do.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rollcall_ident::GroupName;
+use rollcall_packages::{PatchCheck, RestartRules};
+use rollcall_steps::{
+    PatchJob, PatchPlan, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
+};
+
+use crate::duties::task::TaskRunner;
+use crate::duties::task::planner::{Planner, without_containers};
+use crate::host::systemd::{self, until_booted};
+use crate::tools::package_worker::{Question, ask};
+
+/// BOUND: the restarts of the units that belong to no group.
+const RESTART_LIMIT: Duration = Duration::from_secs(3600);
+
+/// What still uses replaced files, among the units and services that only the agent may restart.
+struct Stale {
+    groups: BTreeSet<GroupName>,
+    /// The unit in which the agent runs.
+    own_unit: Option<String>,
+}
+
+fn unchecked(why: String) -> TaskFailure {
+    TaskFailure::new(TaskFault::StaleFiles, format!("can't tell what uses replaced files: {why}"))
+}
+
+impl TaskRunner {
+    /// A restarted agent calls this again, and it then does what is left.
+    pub(in crate::duties::task) async fn finish_patch(
+        &self,
+        order: &TaskOrder,
+        job: &PatchJob,
+    ) -> Result<TaskEvent, TaskFailure> {
+        let turn = order.turn.as_ref().expect("a job finishes in its turn");
+        let planner = self.planner();
+        let planned = self.record_of(order.id).plan.unwrap_or_default();
+        let check = planner.check(&job.rules).await.map_err(unchecked)?;
+        let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
+        if !plan.reboot.is_empty() && turn.is_whole_machine {
+            self.say(order.id, &format!("rebooting: {}", plan.reboot));
+            let plan = Some(PatchPlan { restarted_units: Vec::new(), listed_units: Vec::new(), ..plan });
+            return Ok(TaskEvent::RebootBegun {
+                from: self.node.boot_id,
+                kernel: check.expected_kernel,
+                failure: None,
+                plan,
+            });
+        }
+        // The machine may have booted since the installation began.
+        if !planned.reboot.is_empty() && job.rules.reboot != RebootRule::Never {
+            check_kernel(check.expected_kernel.as_deref(), &check)?;
+        }
+        let plan = self.restart_all(order, turn, job, plan, &check).await?;
+        let check = planner.check(&job.rules).await.map_err(unchecked)?;
+        let stale = stale_in(&planner, &check).await?;
+        let mut listed_units = without_containers(&check.listed_units);
+        if let Some(unit) = stale.own_unit {
+            self.restart_agent(order.id, &unit).await?;
+            listed_units.push(unit);
+        }
+        check_restarted(&check, plan.groups.iter().filter(|group| stale.groups.contains(*group)))?;
+        if !stale.groups.is_empty() || !plan.reboot.is_empty() {
+            self.say(order.id, "the packages are installed, and the rest needs a turn that covers more");
+            let groups = planner.with_dependents(stale.groups).into_iter().collect();
+            let rest = PatchPlan { groups, restarted_units: Vec::new(), ..plan };
+            return Ok(TaskEvent::Ended(TaskOutcome::NeedsTurn(rest)));
+        }
+        let plan = plan.with_kernels(check.expected_kernel.as_deref(), &check.running_kernel);
+        if !listed_units.is_empty() {
+            self.say(
+                order.id,
+                &format!("not restarting {}, because that is unsafe or excluded", listed_units.join(" ")),
+            );
+        }
+        Ok(TaskEvent::Ended(TaskOutcome::Done(Some(PatchPlan { listed_units, ..plan }))))
+    }
+
+    /// Restarts the plan's services, further stale ones if the turn covers them, and the other units. Adds them to the plan.
+    async fn restart_all(
+        &self,
+        order: &TaskOrder,
+        turn: &TaskTurn,
+        job: &PatchJob,
+        mut plan: PatchPlan,
+        check: &PatchCheck,
+    ) -> Result<PatchPlan, TaskFailure> {
+        let planner = self.planner();
+        let mut unforeseen = BTreeSet::new();
+        for group in stale_in(&planner, check).await?.groups {
+            let down = planner.with_dependents([group].into());
+            if down.iter().all(|group| turn.covers_group(group)) {
+                unforeseen.extend(down.into_iter().filter(|group| !plan.groups.contains(group)));
+            }
+        }
+        let mut units: BTreeSet<String> = plan.restarted_units.iter().cloned().collect();
+        let rules = planner.restart_rules(&job.rules);
+        let dependencies = self.restart_units(order, RestartRules { is_for_dependencies: true, ..rules.clone() });
+        let meanwhile = async {
+            // The services are down meanwhile.
+            if check.has_stale_dependency {
+                units.extend(dependencies.await?);
+            }
+            Ok(())
+        };
+        self.restart_services(order, &self.owed_restarts(&unforeseen), meanwhile).await?;
+        // ORDER: another unit may need one of the services in order to start.
+        let others = self.restart_units(order, rules).await;
+        units.extend(others.map_err(|why| TaskFailure::new(TaskFault::RestartFailed, why))?);
+        plan.groups.extend(unforeseen);
+        Ok(PatchPlan { restarted_units: units.into_iter().collect(), ..plan })
+    }
+
+    /// Restarts units that belong to no group, and returns them.
+    async fn restart_units(&self, order: &TaskOrder, rules: RestartRules) -> Result<Vec<String>, String> {
+        let restarted: Vec<String> =
+            ask(Question::RestartAfterPatch(self.folder.packages(), rules), RESTART_LIMIT).await?;
+        if !restarted.is_empty() {
+            self.say(order.id, &format!("restarted {}", restarted.join(" ")));
+        }
+        Ok(restarted)
+    }
+
+    /// The cluster verifies the services. This checks the kernel, and the other units that were owed a restart.
+    pub(in crate::duties::task) async fn check_after_reboot(
+        &self,
+        job: &PatchJob,
+        kernel: Option<&str>,
+    ) -> Result<(), TaskFailure> {
+        let planner = self.planner();
+        let mut check = planner.check(&job.rules).await.map_err(unchecked)?;
+        if let Some(failed) = kernel.filter(|kernel| *kernel != check.running_kernel) {
+            planner.folders.note_failed_kernel(failed).map_err(|error| unchecked(error.to_string()))?;
+        }
+        check_kernel(kernel, &check)?;
+        if !check.stale_units.is_empty() {
+            until_booted().await;
+            check = planner.check(&job.rules).await.map_err(unchecked)?;
+        }
+        if check.stale_units.is_empty() {
+            return Ok(());
+        }
+        let detail = format!("{} did not come back after the reboot", check.stale_units.join(" "));
+        Err(TaskFailure::new(TaskFault::RestartFailed, detail))
+    }
+}
+
+async fn stale_in(planner: &Planner, check: &PatchCheck) -> Result<Stale, TaskFailure> {
+    let by_unit = planner.groups_by_unit().await.map_err(unchecked)?;
+    let mut stale = Stale { groups: planner.groups_with(&check.processes), own_unit: None };
+    for unit in &check.protected_units {
+        match by_unit.get(unit) {
+            Some(group) => drop(stale.groups.insert(group.clone())),
+            None => stale.own_unit = Some(unit.clone()),
+        }
+    }
+    Ok(stale)
+}
+
+/// Fails if a unit, PID 1 or one of these restarted services uses a replaced file.
+fn check_restarted<'a>(check: &PatchCheck, groups: impl Iterator<Item = &'a GroupName>) -> Result<(), TaskFailure> {
+    let init = (check.is_init_stale && systemd::is_running()).then(|| "systemd".to_owned());
+    let stale: Vec<String> = groups.map(ToString::to_string).chain(check.stale_units.clone()).chain(init).collect();
+    if stale.is_empty() {
+        return Ok(());
+    }
+    Err(TaskFailure::new(TaskFault::StaleFiles, format!("replaced files are still used by {}", stale.join(" "))))
+}
+
+pub(super) fn check_kernel(expected: Option<&str>, check: &PatchCheck) -> Result<(), TaskFailure> {
+    let Some(expected) = expected.filter(|expected| *expected != check.running_kernel) else { return Ok(()) };
+    let detail = format!(
+        "the machine runs kernel {}, not {expected}, and the patch does not reboot it again. Repair its boot, reboot it, \
+         and retry",
+        check.running_kernel
+    );
+    Err(TaskFailure::new(TaskFault::WrongKernel, detail))
+}

@@ -1,0 +1,185 @@
+//! Prepares and installs a patch, while the services still run. `aftermath` does the rest.
+
+mod aftermath;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io;
+use std::time::{Duration, Instant};
+
+use rollcall_ident::{GroupName, Millis};
+use rollcall_packages::{Error, GuardedUnits, Lock, Transactions};
+use rollcall_steps::{
+    Health, Job, PatchJob, PatchPlan, Progress, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder,
+    TaskOutcome, TaskRecord,
+};
+
+use super::keeper::{End, Outcome, Work};
+use super::planner::occasion;
+use super::{TaskRunner, failed};
+use crate::host::backoff::Backoff;
+use crate::host::disk::{append_private, create_dir};
+use crate::tools::hooks::UNATTENDED;
+use crate::tools::logs::{Source, tail_of};
+use crate::tools::package_worker::{LOCK_PATIENCE, PROGRAM, patch_arguments};
+
+/// BOUND: the least time for the downloads, however short the limit of the installation is.
+const LEAST_DOWNLOAD_LIMIT: Duration = Duration::from_secs(3600);
+
+/// The longest delay between two tries for the package manager's lock.
+const LOCK_RETRY_LIMIT: Duration = Duration::from_secs(2);
+
+fn not_prepared(why: impl ToString) -> TaskFailure {
+    TaskFailure::new(TaskFault::NotPrepared, why.to_string())
+}
+
+impl TaskRunner {
+    /// Plans and downloads. The plan includes what earlier tries have left undone.
+    pub(super) async fn prepare_patch(&self, order: &TaskOrder) -> Result<PatchPlan, TaskFailure> {
+        let Job::Patch(job) = &order.job else { unreachable!("only a patch is planned") };
+        self.folder.create().map_err(not_prepared)?;
+        let planner = self.planner();
+        create_dir(&planner.folders.records).map_err(not_prepared)?;
+        let limit = Duration::from_millis(job.timeout.0).max(LEAST_DOWNLOAD_LIMIT);
+        let patch = planner.prepare(order.id.rollout, &job.rules, &job.sets, limit).await.map_err(not_prepared)?;
+        let earlier = self.earlier_tries(order.id);
+        let plan = planner.describe(&patch, &job.rules, self.left_broken(&earlier)).await.map_err(not_prepared)?;
+        let has_wrong_kernel = |record: &TaskRecord| match &record.progress {
+            Progress::Ended(TaskOutcome::Failed(failure)) => failure.fault == TaskFault::WrongKernel,
+            _ => false,
+        };
+        if plan.reboot.is_empty() && earlier.iter().any(has_wrong_kernel) {
+            let check = planner.check(&job.rules).await.map_err(not_prepared)?;
+            aftermath::check_kernel(check.expected_kernel.as_deref(), &check)?;
+        }
+        Ok(plan.cut())
+    }
+
+    fn earlier_tries(&self, id: TaskId) -> Vec<TaskRecord> {
+        self.node.sequencer.read(|sequence| {
+            let records = sequence.tasks.journal.records.iter();
+            records.filter(|record| record.id.rollout == id.rollout && record.id < id).cloned().collect()
+        })
+    }
+
+    /// The services that these tries were to restart, and that are down or critical. They use no replaced file any more.
+    fn left_broken(&self, tries: &[TaskRecord]) -> BTreeSet<GroupName> {
+        let planned: BTreeSet<&GroupName> =
+            tries.iter().flat_map(|it| &it.plan).flat_map(|plan| &plan.groups).collect();
+        self.node.sequencer.read(|sequence| {
+            let broken = sequence.members.iter().filter(|member| !member.is_up || member.health == Health::Critical);
+            broken.map(|member| member.group.clone()).filter(|group| planned.contains(group)).collect()
+        })
+    }
+
+    pub(super) async fn start_patch(
+        &self,
+        action: &TaskAction,
+        order: &TaskOrder,
+        job: &PatchJob,
+    ) -> Option<TaskEvent> {
+        let (plan, lock) = match self.unless_outdated(action, self.secure_plan(order)).await? {
+            Ok(secured) => secured,
+            Err(failure) => return Some(failed(failure)),
+        };
+        if !order.turn.as_ref().is_some_and(|turn| turn.covers(&plan)) {
+            self.say(order.id, "the patch has grown, and needs a turn that covers more");
+            return Some(TaskEvent::Ended(TaskOutcome::NeedsTurn(plan)));
+        }
+        if let Err(error) = self.prepare_installation(order.id, job) {
+            return Some(failed(not_prepared(error)));
+        }
+        self.start_prepared_work(action, Some(plan), lock.file).await
+    }
+
+    /// Takes the package manager's lock, and plans again if the machine has changed.
+    async fn secure_plan(&self, order: &TaskOrder) -> Result<(PatchPlan, Lock), TaskFailure> {
+        let mut plan = self.record_of(order.id).plan.unwrap_or_default();
+        let mut backoff = Backoff::new(Duration::from_millis(250), LOCK_RETRY_LIMIT);
+        let mut said = String::new();
+        let begun = Instant::now();
+        loop {
+            let why = match self.lock_if_current(order.id).await {
+                Ok(Some(lock)) => return Ok((plan, lock)),
+                Ok(None) => {
+                    plan = self.prepare_patch(order).await?;
+                    "the installed packages keep changing".to_owned()
+                }
+                Err(Error::Busy(why)) => {
+                    if std::mem::replace(&mut said, why.clone()) != why {
+                        self.say(order.id, &format!("waiting: {why}"));
+                    }
+                    tokio::time::sleep(backoff.next_delay()).await;
+                    why
+                }
+                Err(Error::Failed(why)) => return Err(not_prepared(why)),
+            };
+            if begun.elapsed() > LOCK_PATIENCE {
+                return Err(not_prepared(why));
+            }
+        }
+    }
+
+    async fn lock_if_current(&self, id: TaskId) -> Result<Option<Lock>, Error> {
+        let folders = self.folder.packages();
+        let check = move || {
+            let Some(patch) = folders.prepared_patch().filter(|it| it.plan.occasion == occasion(id.rollout)) else {
+                return Ok(None);
+            };
+            let transactions = Transactions::open(folders)?;
+            let lock = transactions.manager().lock(None)?;
+            Ok(transactions.is_current(&patch.plan)?.then_some(lock))
+        };
+        match tokio::task::spawn_blocking(check).await {
+            Ok(checked) => checked,
+            // The runtime is shutting down.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    fn prepare_installation(&self, id: TaskId, job: &PatchJob) -> io::Result<()> {
+        let planner = self.planner();
+        // A package's script neither stops a group's unit, nor starts one that an operator has stopped.
+        let units =
+            GuardedUnits { kept_running: planner.units(), held_down: planner.units(), ..GuardedUnits::default() };
+        let work = Work {
+            program: PROGRAM.into(),
+            is_script: false,
+            arguments: patch_arguments(planner.folders.clone(), occasion(id.rollout), units),
+            has_clean_environment: false,
+            environment: UNATTENDED.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            timeout_ms: job.timeout.0,
+        };
+        let log = self.prepare_work(id, &work).map_err(io::Error::other)?.package_log();
+        // The package manager's log belongs to this try, and stays with it.
+        append_private(&log).and_then(|file: File| file.sync_all())?;
+        let _ = fs::remove_file(planner.folders.log());
+        fs::hard_link(log, planner.folders.log())
+    }
+
+    pub(super) async fn after_installation(&self, record: &TaskRecord, outcome: Outcome) -> TaskEvent {
+        let folder = self.folder.of_try(record.id);
+        let detail = match outcome.end {
+            End::Exited(0) => {
+                let groups: BTreeSet<GroupName> = record.plan.iter().flat_map(|plan| plan.groups.clone()).collect();
+                // The drivers must know the services' processes.
+                let services = self.services.borrow().clone();
+                for service in groups.iter().filter_map(|group| services.managed.get(group)) {
+                    service.settled_instance().await;
+                }
+                return TaskEvent::Worked(self.owed_restarts(&groups));
+            }
+            End::Exited(code) if outcome.was_terminated || code > 128 => return TaskEvent::Interrupted,
+            End::Exited(code) => {
+                let said = tail_of(vec![Source::Own(folder.output())]).await;
+                said.lines().next_back().map_or_else(|| format!("the installation exited with {code}"), str::to_owned)
+            }
+            End::TimedOut { after_ms } => {
+                format!("the installation did not end within {}, and was killed", Millis(after_ms))
+            }
+            End::NotStarted(why) => why,
+        };
+        let output = tail_of(vec![Source::Own(folder.package_log())]).await;
+        failed(TaskFailure { output, ..TaskFailure::new(TaskFault::InstallFailed, detail) })
+    }
+}

@@ -1,0 +1,199 @@
+//! Plans a patch with the package worker, and works out what it means for the node's services.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_ident::{GroupName, RolloutId};
+use rollcall_packages::{
+    Adopted, Folders, LeftOut, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules, Urgency, platform,
+};
+use rollcall_steps::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, VersionSet};
+
+use super::TaskFolder;
+use crate::context::node::NodeContext;
+use crate::duties::roster::Services;
+use crate::host::systemd::{self, Bus};
+use crate::tools::package_worker::{Question, ask, pins_of};
+
+/// BOUND: the time for a plan with a refresh, and for a look at the machine. The peer waits a little longer.
+const QUESTION_LIMIT: Duration = Duration::from_secs(300);
+
+/// Stands for PID 1 among the restarted units.
+const INIT: &str = "init.scope";
+
+/// Knows the node's services at one moment.
+pub(crate) struct Planner {
+    node: Arc<NodeContext>,
+    services: Services,
+    pub(super) folders: Folders,
+}
+
+impl Planner {
+    pub fn new(node: Arc<NodeContext>, services: Services, folder: &TaskFolder) -> Self {
+        Self { node, services, folders: folder.packages() }
+    }
+
+    /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
+    pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
+        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules)? };
+        let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
+        self.describe(&patch, rules, BTreeSet::new()).await
+    }
+
+    /// Plans and downloads the versions of a task.
+    pub(super) async fn prepare(
+        &self,
+        rollout: RolloutId,
+        rules: &PatchRules,
+        sets: &[VersionSet],
+        limit: Duration,
+    ) -> Result<rollcall_packages::PatchPlan, String> {
+        if !sets.iter().any(|set| set.platform == platform()) {
+            return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
+        }
+        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules)? };
+        ask(Question::PreparePatch(self.folders.clone(), wish), limit).await
+    }
+
+    /// Removes the downloads of patches that have ended.
+    pub(super) async fn discard(&self) {
+        if self.folders.prepared_patch().is_some()
+            && let Err(error) = ask::<()>(Question::DiscardPatch(self.folders.clone()), QUESTION_LIMIT).await
+        {
+            tracing::warn!(%error, "can't remove the downloads of a patch");
+        }
+    }
+
+    pub(super) async fn check(&self, rules: &PatchRules) -> Result<PatchCheck, String> {
+        ask(Question::CheckPatch(self.folders.clone(), self.restart_rules(rules)), QUESTION_LIMIT).await
+    }
+
+    /// Fails unless the agent knows the packages and units of all groups. A patch would treat them as nobody's.
+    fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
+        if let Some((group, problem)) = self.services.problems.first_key_value() {
+            return Err(format!("the agent has not taken up {group}, so a patch could disturb it: {problem}"));
+        }
+        let mut adopted = Vec::new();
+        for (group, service) in &self.services.managed {
+            let release = service.state().current.map(|_| service.current_release()).transpose();
+            let release = release.map_err(|why| format!("can't tell which packages {group} has adopted: {why}"))?;
+            let pins = release.map(|release| pins_of(&release)).unwrap_or_default();
+            adopted.extend(pins.into_iter().map(|pin| Adopted { group: group.to_string(), names: pin.names }));
+        }
+        Ok(PatchWish {
+            is_security_only: rules.is_security_only,
+            exclude: rules.exclude.clone(),
+            adopted,
+            no_restart: rules.no_restart.clone(),
+            ..PatchWish::default()
+        })
+    }
+
+    pub(super) fn restart_rules(&self, rules: &PatchRules) -> RestartRules {
+        RestartRules { protected: self.units(), no_restart: rules.no_restart.clone(), is_for_dependencies: false }
+    }
+
+    /// The units of the services.
+    pub(super) fn units(&self) -> Vec<String> {
+        self.services.managed.values().filter_map(|it| Some(it.context().unit.as_ref()?.to_string())).collect()
+    }
+
+    /// The groups by the real names of their units.
+    pub(super) async fn groups_by_unit(&self) -> Result<BTreeMap<String, GroupName>, String> {
+        let mut bus = Bus::default();
+        let mut groups = BTreeMap::new();
+        for unit in self.units() {
+            let state = bus.peek(&unit).await.map_err(|error| format!("{unit}: {error}"))?;
+            groups.extend(self.node.group_of(&state).map(|group| (state.id, group)));
+        }
+        Ok(groups)
+    }
+
+    /// The supervised services that have one of these processes.
+    pub(super) fn groups_with(&self, processes: &[u32]) -> BTreeSet<GroupName> {
+        let supervised = self.services.managed.values().filter(|service| service.context().unit.is_none());
+        let uses = |service: &&crate::duties::roster::Service| {
+            let main = service.context().process.borrow().instance.as_ref().map(|instance| instance.pid);
+            let members = service.context().containers().members().into_iter().map(|member| member.pid);
+            members.chain(main).any(|pid| processes.contains(&pid))
+        };
+        supervised.filter(uses).map(|service| service.group().clone()).collect()
+    }
+
+    /// These groups, and the running ones whose units stop with theirs.
+    pub(super) fn with_dependents(&self, groups: BTreeSet<GroupName>) -> BTreeSet<GroupName> {
+        let process_of = |group: &GroupName| Some(self.services.managed.get(group)?.context().process.borrow().clone());
+        let dependents = groups.iter().filter_map(process_of).flat_map(|process| process.dependents.groups);
+        let running = dependents.filter(|group| process_of(group).is_some_and(|process| process.instance.is_some()));
+        running.chain(groups.iter().cloned()).collect()
+    }
+
+    /// The plan as the cluster is told. The services of `groups` restart in any case.
+    pub(super) async fn describe(
+        &self,
+        patch: &rollcall_packages::PatchPlan,
+        rules: &PatchRules,
+        mut groups: BTreeSet<GroupName>,
+    ) -> Result<PatchPlan, String> {
+        let by_unit = self.groups_by_unit().await?;
+        groups.extend(patch.restarted_units.iter().filter_map(|unit| by_unit.get(unit).cloned()));
+        groups.extend(self.groups_with(&patch.processes));
+        let others = patch.restarted_units.iter().filter(|unit| !by_unit.contains_key(*unit)).cloned();
+        let init = (patch.is_init_stale && systemd::is_running()).then(|| INIT.to_owned());
+        let change = |change: &rollcall_packages::Change| PatchChange {
+            name: change.name.clone(),
+            from: change.from.clone().unwrap_or_default(),
+            to: change.to.clone().unwrap_or_default(),
+            class: class_of(patch.urgencies.get(&change.name)).to_owned(),
+        };
+        let plan = PatchPlan {
+            platform: platform().to_owned(),
+            changes: patch.plan.changes.iter().map(change).collect(),
+            left_out: patch.left_out.iter().map(left_out).collect(),
+            groups: self.with_dependents(groups).into_iter().collect(),
+            restarted_units: others.chain(init).collect(),
+            listed_units: without_containers(&patch.listed_units),
+            ..PatchPlan::default()
+        };
+        let plan = plan.with_reboot(rules.reboot, patch.reboot.as_ref().map(ToString::to_string));
+        Ok(plan.with_kernels(patch.expected_kernel.as_deref(), &rustix::system::uname().release().to_string_lossy()))
+    }
+}
+
+/// The scope of a supervised service restarts with that service.
+pub(super) fn without_containers(units: &[String]) -> Vec<String> {
+    units.iter().filter(|unit| !(unit.starts_with("rollcall-") && unit.ends_with(".scope"))).cloned().collect()
+}
+
+pub(super) fn occasion(rollout: RolloutId) -> Occasion {
+    Occasion { rollout: rollout.to_string(), release: String::new() }
+}
+
+fn own_versions(sets: &[VersionSet]) -> Vec<Pin> {
+    let versions = sets.iter().filter(|set| set.platform == platform()).flat_map(|set| set.versions.clone());
+    versions.map(|(name, version)| Pin { name, version }).collect()
+}
+
+fn class_of(urgency: Option<&Urgency>) -> &'static str {
+    match urgency {
+        Some(Urgency::Security) => "security",
+        Some(Urgency::Other) => "other",
+        Some(Urgency::Unclassified) | None => "unclassified",
+    }
+}
+
+fn left_out(update: &LeftOut) -> LeftOutPackage {
+    let (reason, detail) = match &update.reason {
+        Omission::Held => ("held", String::new()),
+        Omission::Excluded => ("excluded", String::new()),
+        Omission::Phased => ("phased", String::new()),
+        Omission::Blocked(cause) => ("blocked", cause.clone()),
+        Omission::Removes(names) => ("removes", names.join(" ")),
+        Omission::Adopted(group) => ("adopted", group.clone()),
+        Omission::NotSecurity => ("not_security", String::new()),
+        Omission::NotOffered => ("not_offered", String::new()),
+        Omission::NotListed => ("not_in_set", String::new()),
+    };
+    LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }
+}

@@ -1,0 +1,81 @@
+//! Answers a peer's query about the node's packages and units. It runs no hook.
+
+mod deploy_check;
+mod packages;
+
+use std::sync::Arc;
+
+use rollcall_proto::v1::agent_message::Kind;
+use rollcall_proto::v1::{AgentMessage, Inventory, InventoryQuery};
+use tokio::sync::{Mutex, mpsc};
+
+use crate::context::assignments::Assignments;
+use crate::context::node::NodeContext;
+use crate::duties::roster::Services;
+use crate::duties::task::{Planner, TaskFolder};
+use crate::host::disk::Layout;
+
+/// Runs one query at a time, because a refresh takes the package manager's lock.
+#[derive(Debug, Clone)]
+pub struct Inspector {
+    node: Arc<NodeContext>,
+    assignments: Arc<Assignments>,
+    own_groups: Vec<String>,
+    layout: Layout,
+    turn: Arc<Mutex<()>>,
+}
+
+impl Inspector {
+    /// `own_groups` are those of the agent's config.
+    #[must_use]
+    pub fn new(node: Arc<NodeContext>, assignments: Arc<Assignments>, own_groups: Vec<String>, layout: Layout) -> Self {
+        Self { node, assignments, own_groups, layout, turn: Arc::default() }
+    }
+
+    /// Answers in the background, so heartbeats and reports do not wait for the package manager.
+    pub fn answer(&self, query: InventoryQuery, services: &Services, outgoing: mpsc::Sender<AgentMessage>) {
+        let problem = services.problems.iter().find(|(group, _)| group.as_str() == query.group);
+        let mut inventory = Inventory {
+            number: query.number,
+            managed: self.assignments.is_managed(),
+            own_service: self.own_groups.contains(&query.group),
+            assignment_problem: problem.map(|(_, problem)| problem.clone()).unwrap_or_default(),
+            platform: rollcall_packages::platform().to_owned(),
+            ..Inventory::default()
+        };
+        let units =
+            services.managed.iter().filter_map(|(group, it)| Some((it.context().unit.clone()?, group.to_string())));
+        let (turn, units) = (Arc::clone(&self.turn), units.collect::<Vec<_>>());
+        let service = services.managed.iter().find(|(group, _)| group.as_str() == query.group);
+        let service = service.map(|(_, service)| Arc::clone(service.context()));
+        let layout = self.layout.clone();
+        let planner = query
+            .patch
+            .is_some()
+            .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
+        tokio::spawn(async move {
+            if let Some((asked, planner)) = query.patch.as_ref().zip(planner) {
+                let _turn = turn.lock().await;
+                packages::add_patch(asked, &planner, &mut inventory).await;
+            }
+            if let (Some(asked), Ok(group)) = (&query.deploy, query.group.parse())
+                && (inventory.managed || inventory.own_service)
+            {
+                inventory.deploy = Some(deploy_check::check(asked, &group, service.as_deref(), &layout).await);
+                if let Some(service) = service.clone() {
+                    inventory.warnings = deploy_check::warnings(service).await;
+                }
+            }
+            if (inventory.managed || inventory.own_service) && !query.packages.is_empty() {
+                let _turn = turn.lock().await;
+                packages::add_packages(&query, service.as_deref(), &mut inventory).await;
+            }
+            for found in &mut inventory.units {
+                let managed = units.iter().find(|(unit, _)| unit.as_str() == found.name);
+                found.group = managed.map(|(_, group)| group.clone()).unwrap_or_default();
+            }
+            // The session may have ended.
+            let _ = outgoing.send(AgentMessage { kind: Some(Kind::Inventory(inventory)) }).await;
+        });
+    }
+}

@@ -1,0 +1,12 @@
+//! The top floor: the commands of `rollcall-node`, and the agent's connections to peers and browsers.
+
+pub mod app;
+pub mod check;
+pub mod cli;
+pub(crate) mod http;
+pub mod init;
+pub mod inventory;
+pub mod join;
+pub(crate) mod pending;
+pub mod retire;
+pub mod session;

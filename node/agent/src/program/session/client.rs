@@ -1,0 +1,462 @@
+//! The session client: sends a hello, then receives orders and sends reports and heartbeats.
+//!
+//! A session holds no state that matters. It can end at any time, and the agent then connects to another peer.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rollcall_ident::{Feature, Fence, MachineId, Revision};
+use rollcall_proto::v1::agent_message::Kind as Out;
+use rollcall_proto::v1::agent_service_client::AgentServiceClient;
+use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
+use rollcall_proto::v1::peer_message::Kind as In;
+use rollcall_proto::v1::{
+    AgentMessage, AssignmentOrders, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused,
+    SessionSecurity, Welcome,
+};
+use rollcall_steps::{Report, ReportReply, TaskOrder, TaskSupport};
+use rollcall_tls::{Connector, TrustError};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::transport::Channel;
+use tonic::{Code, Streaming};
+
+use super::endpoints::Endpoints;
+use super::log_readers::LogReaders;
+use super::release_list::ReleaseLister;
+use super::security::{Reaction, Security};
+use crate::context::assignments::Assignments;
+use crate::context::node::NodeContext;
+use crate::duties::roster::{Services, wait_for_first_samples};
+use crate::duties::task::TaskFolder;
+use crate::host::disk::{Layout, SessionMemory};
+use crate::program::inventory::Inspector;
+use crate::tools::peers::{DialError, dial, endpoint_at};
+
+/// How long to wait for the welcome. Opening a session writes to the log, so it may have to wait for an election.
+const WELCOME_LIMIT: Duration = Duration::from_secs(10);
+
+/// The agent detects a half-open connection within interval plus limit, before the peer declares the session dead. The
+/// interval starts at the last message received. Pings are a large part of what an idle session costs a peer.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
+const KEEPALIVE_LIMIT: Duration = Duration::from_secs(2);
+
+/// BOUND: the size of a message to the peer. A failure carries at most 4 KiB of output.
+const MESSAGE_BYTES: usize = 1 << 20;
+
+/// BOUND: the size of a message from the peer. Orders have up to 64 tasks, each with a script or 512 KiB of versions.
+const ORDERS_BYTES: usize = 40 << 20;
+
+/// BOUND: messages waiting to be written to the connection.
+const OUTGOING: usize = 64;
+
+/// BOUND: the heartbeat intervals that the agent accepts from a peer.
+const HEARTBEAT_MS: std::ops::RangeInclusive<u64> = 50..=60_000;
+
+/// Delivers each group's orders to its service.
+#[derive(Debug)]
+pub struct Router {
+    services: watch::Receiver<Services>,
+    /// The generation of the services that the last hello named.
+    announced: u64,
+    assignments: Arc<Assignments>,
+    inspector: Inspector,
+    releases: ReleaseLister,
+    tasks: TaskFolder,
+    /// What this session has said about tasks.
+    task_support: Option<TaskSupport>,
+    wants_pending: watch::Sender<bool>,
+    /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
+    revision: u64,
+}
+
+/// Why a session ended.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SessionEnd {
+    #[error(transparent)]
+    Dial(#[from] DialError),
+    #[error("refused: {0}")]
+    Denied(String),
+    #[error("the agent has pinned the cluster's CA")]
+    Pinned,
+    #[error("the node's services have changed")]
+    ServicesChanged,
+    #[error("{0}")]
+    Status(Box<tonic::Status>),
+    #[error("no welcome within {WELCOME_LIMIT:?}")]
+    NoWelcome,
+    #[error("refused ({}): {}", .0.reason, .0.message)]
+    Refused(Refused),
+    #[error("the peer has ended the session")]
+    Ended,
+    #[error("the first message was not a welcome")]
+    Protocol,
+    #[error(
+        "the peer belongs to cluster {found}, this node to {own}: correct `endpoints`, or empty the data folder to let it \
+         join there as a new node"
+    )]
+    OtherCluster { own: String, found: String },
+}
+
+impl From<Box<tonic::Status>> for SessionEnd {
+    fn from(status: Box<tonic::Status>) -> Self {
+        match status.code() {
+            Code::Unauthenticated | Code::PermissionDenied => Self::Denied(status.message().to_owned()),
+            _ => Self::Status(status),
+        }
+    }
+}
+
+impl SessionEnd {
+    /// Whether joining with a new invitation could help.
+    pub(super) fn is_about_credentials(&self) -> bool {
+        matches!(
+            self,
+            Self::Denied(_)
+                | Self::Dial(DialError::Untrusted(TrustError::OtherAuthority { .. }))
+                | Self::Refused(Refused { retry: false, .. })
+        )
+    }
+
+    /// Names a refusal by either side, so that each kind is logged once.
+    pub(super) fn refusal_kind(&self) -> Option<String> {
+        match self {
+            Self::Refused(refused) => Some(refused.reason.clone()),
+            Self::Denied(message) => Some(message.clone()),
+            Self::Dial(DialError::Untrusted(error)) => Some(format!("{:?}", std::mem::discriminant(error))),
+            _ => None,
+        }
+    }
+}
+
+impl Router {
+    /// Creates a router for `services`.
+    #[must_use]
+    pub fn new(
+        services: watch::Receiver<Services>,
+        inspector: Inspector,
+        assignments: Arc<Assignments>,
+        layout: &Layout,
+    ) -> Self {
+        let (releases, tasks) = (ReleaseLister::default(), TaskFolder::of(layout));
+        let wants_pending = watch::Sender::new(false);
+        Self {
+            services,
+            announced: 0,
+            assignments,
+            inspector,
+            releases,
+            tasks,
+            task_support: None,
+            wants_pending,
+            revision: 0,
+        }
+    }
+
+    /// Whether the node is managed and the cluster stores its pending updates. Each session begins with `false`.
+    #[must_use]
+    pub fn wants_pending(&self) -> watch::Receiver<bool> {
+        self.wants_pending.subscribe()
+    }
+
+    /// Waits for a first health sample of every service.
+    pub(super) async fn wait_for_first_sample(&self) {
+        let services = self.services.borrow().clone();
+        wait_for_first_samples(services.managed.values()).await;
+    }
+
+    /// Gives up the assigned services. Call it when the node's invitation excludes one, because a peer then refuses
+    /// every hello that names it.
+    pub(super) fn drop_assignments(&self) {
+        self.assignments.receive(&AssignmentOrders::default());
+    }
+
+    /// The orders for tasks, if the node accepts any. Tells the cluster whether it does.
+    fn accepted_tasks(&mut self, orders: &Orders, node: &NodeContext) -> Vec<TaskOrder> {
+        let is_managed = self.assignments.is_managed();
+        let support = TaskSupport { is_managed, platform: rollcall_packages::platform().to_owned() };
+        if Feature::Tasks.is_in(orders.feature_level) && self.task_support.as_ref() != Some(&support) {
+            self.task_support = Some(support.clone());
+            node.outbox.push(Report::TaskSupport(support), None);
+        }
+        let wants_pending = is_managed && Feature::PendingUpdates.is_in(orders.feature_level);
+        self.wants_pending.send_if_modified(|last| std::mem::replace(last, wants_pending) != wants_pending);
+        let valid = |wire| {
+            let order = rollcall_wire::task_order(wire);
+            order.inspect_err(|error| tracing::error!(%error, "ignoring the invalid order of a task")).ok()
+        };
+        orders.tasks.iter().filter(|_| is_managed).filter_map(valid).collect()
+    }
+
+    fn route(&mut self, orders: &Orders, node: &NodeContext) {
+        if orders.revision < self.revision {
+            tracing::debug!(revision = orders.revision, newest = self.revision, "ignoring orders from a lagging peer");
+            return;
+        }
+        self.revision = orders.revision;
+        tracing::debug!(revision = orders.revision, "orders");
+        let tasks = self.accepted_tasks(orders, node);
+        node.sequencer.change(|sequence| {
+            sequence.tasks.receive(tasks, Revision(orders.revision));
+            sequence.machine = Some(rollcall_wire::machine_orders(orders.machine.as_ref()));
+            for member in &mut sequence.members {
+                let wire = orders.groups.iter().find(|wire| wire.group == member.group.as_str());
+                match wire.map(rollcall_wire::group_orders).transpose() {
+                    Ok(valid) => {
+                        let valid = valid.map(|(_, valid)| valid).unwrap_or_default();
+                        member.orders = Some(valid.at_revision(Revision(orders.revision), node.fence.get()));
+                    }
+                    // The service keeps its previous orders.
+                    Err(error) => tracing::error!(group = %member.group, %error, "ignoring invalid orders"),
+                }
+            }
+        });
+        // ORDER: after the other orders, which say whether the node is in a disruption.
+        if let Some(assignments) = &orders.assignments {
+            self.assignments.receive(assignments);
+        }
+    }
+}
+
+/// The state that lasts from one session to the next.
+pub(super) struct Session {
+    pub(super) node: Arc<NodeContext>,
+    pub(super) memory: SessionMemory,
+    pub(super) router: Router,
+    pub(super) security: Security,
+    /// The cluster's last known feature level, or 0 if the agent has not asked yet.
+    pub(super) feature_level: u32,
+}
+
+impl Session {
+    /// Runs one session, over TLS if there is a connector.
+    pub(super) async fn run(
+        &mut self,
+        endpoint: &str,
+        connector: Option<Connector>,
+        configured: &[String],
+        endpoints: &mut Endpoints,
+    ) -> SessionEnd {
+        let (outgoing, mut incoming) = match self.open(endpoint, connector).await {
+            Ok(streams) => streams,
+            Err(end) => return end,
+        };
+        let welcome = match receive_welcome(&mut incoming).await {
+            Ok(welcome) => welcome,
+            Err(end) => return end,
+        };
+        let own = self.memory.cluster_id();
+        // Accept a cluster that was recovered from ours. The agent then stops serving the old cluster.
+        let is_ours =
+            own.is_empty() || own == welcome.cluster_id || welcome.former_cluster_ids.iter().any(|it| it == own);
+        if !is_ours {
+            return SessionEnd::OtherCluster { own: own.to_owned(), found: welcome.cluster_id };
+        }
+        tracing::info!(endpoint, epoch = welcome.epoch, cluster = welcome.cluster_id, "session");
+        self.node.metrics.note_session(true);
+        self.memory.store(&welcome.cluster_id, welcome.epoch, &welcome.endpoints);
+        endpoints.learn(configured, &welcome.endpoints);
+        endpoints.worked();
+        self.node.downloader.use_peers(self.security.dialer(endpoints.in_order()));
+        if let Some(message) = &welcome.security
+            && let Some(end) = self.receive_security(message, &outgoing).await
+        {
+            return end;
+        }
+        self.node.outbox.begin_session();
+        self.serve(&outgoing, &mut incoming, welcome.heartbeat_interval_ms).await
+    }
+
+    /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
+    /// on.
+    async fn read_feature_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
+        if Feature::HashedMachineIds.is_in(self.feature_level) || matches!(self.node.machine_id, MachineId::Given(_)) {
+            return Ok(());
+        }
+        let options = Some(ReadOptions { stale: true });
+        let mut client = ClusterServiceClient::new(channel.clone());
+        let asked = client.status(ClusterStatusRequest { options });
+        match timeout(WELCOME_LIMIT, asked).await.map_err(|_| SessionEnd::NoWelcome)? {
+            Ok(status) => self.feature_level = status.into_inner().feature_level,
+            Err(status) if status.code() == Code::Unimplemented => {}
+            Err(status) => return Err(Box::new(status).into()),
+        }
+        Ok(())
+    }
+
+    async fn open(
+        &mut self,
+        endpoint: &str,
+        connector: Option<Connector>,
+    ) -> Result<(mpsc::Sender<AgentMessage>, Streaming<PeerMessage>), SessionEnd> {
+        let channel = connect(endpoint, connector).await?;
+        self.read_feature_level(&channel).await?;
+        let mut client = AgentServiceClient::new(channel)
+            .max_decoding_message_size(ORDERS_BYTES)
+            .max_encoding_message_size(MESSAGE_BYTES);
+        let (outgoing, stream) = mpsc::channel(OUTGOING);
+        let hello = AgentMessage { kind: Some(Out::Hello(self.hello())) };
+        outgoing.try_send(hello).expect("the channel is new");
+        let opening = client.session(ReceiverStream::new(stream));
+        let response = timeout(WELCOME_LIMIT, opening).await.map_err(|_| SessionEnd::NoWelcome)?;
+        Ok((outgoing, response.map_err(Box::new)?.into_inner()))
+    }
+
+    fn hello(&mut self) -> Hello {
+        let (node, services) = (&self.node, self.router.services.borrow());
+        self.router.announced = services.generation;
+        Hello {
+            node_id: node.node_id.to_string(),
+            node_name: node.name.to_string(),
+            machine_id: node.machine_id.told_at(self.feature_level),
+            identity_locus: node.identity_locus.clone(),
+            boot_id: node.boot_id.to_string(),
+            agent_version: env!("CARGO_PKG_VERSION").to_owned(),
+            labels: node.labels.clone().into_iter().collect(),
+            services: services.managed.values().map(|s| rollcall_wire::service_status(s.status())).collect(),
+            highest_fence: node.fence.get().0,
+            last_epoch: self.memory.epoch(),
+            cluster_id: self.memory.cluster_id().to_owned(),
+            hosts_peer: node.hosts_peer.clone().unwrap_or_default(),
+            left_behind: services.left_behind.iter().map(ToString::to_string).collect(),
+        }
+    }
+
+    async fn serve(
+        &mut self,
+        outgoing: &mpsc::Sender<AgentMessage>,
+        incoming: &mut Streaming<PeerMessage>,
+        heartbeat_ms: u64,
+    ) -> SessionEnd {
+        let heartbeat_ms = heartbeat_ms.clamp(*HEARTBEAT_MS.start(), *HEARTBEAT_MS.end());
+        let mut heartbeats = interval(Duration::from_millis(heartbeat_ms));
+        heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let (mut services, announced) = (self.router.services.clone(), self.router.announced);
+        let mut log_readers = LogReaders::new(Arc::clone(&self.node), self.router.tasks.clone());
+        self.router.task_support = None;
+        self.router.wants_pending.send_replace(false);
+        loop {
+            let has_changed = async { services.wait_for(|services| services.generation != announced).await.is_ok() };
+            let sent = tokio::select! {
+                true = has_changed => return SessionEnd::ServicesChanged,
+                message = incoming.message() => match message.map_err(Box::new) {
+                    Ok(Some(message)) => match self.receive(message, outgoing, &mut log_readers).await {
+                        Some(end) => return end,
+                        None => Ok(()),
+                    },
+                    Ok(None) => return SessionEnd::Ended,
+                    Err(status) => return status.into(),
+                },
+                () = self.node.outbox.wait_for_unsent() => self.send_reports(outgoing).await,
+                _ = heartbeats.tick() => {
+                    outgoing.send(AgentMessage { kind: Some(Out::Heartbeat(Heartbeat {})) }).await
+                }
+            };
+            if sent.is_err() {
+                return SessionEnd::Ended;
+            }
+        }
+    }
+
+    /// Records the highest fence that the cluster has for this node. Must run before the orders are delivered, because
+    /// services interpret them by this fence.
+    fn record_cluster_fence(&mut self, known: Fence) {
+        let before = self.node.fence.get();
+        if self.node.fence.merge_cluster_fence(known) {
+            tracing::error!(
+                fence = %before, known = %known,
+                "the cluster knows this node by a higher fence than its journals do: the data folder is an older one, or has \
+                 lost what was synced. No step up to that fence is begun, or begun again"
+            );
+        }
+        self.memory.confirm(&self.node.identity_locus, known);
+    }
+
+    async fn send_reports(
+        &self,
+        outgoing: &mpsc::Sender<AgentMessage>,
+    ) -> Result<(), mpsc::error::SendError<AgentMessage>> {
+        for (number, report) in self.node.outbox.take_unsent() {
+            outgoing.send(rollcall_wire::report(number, report)).await?;
+        }
+        Ok(())
+    }
+
+    async fn receive_security(
+        &mut self,
+        message: &SessionSecurity,
+        outgoing: &mpsc::Sender<AgentMessage>,
+    ) -> Option<SessionEnd> {
+        match self.security.receive(message).await {
+            Reaction::Continue => None,
+            Reaction::Reconnect => Some(SessionEnd::Pinned),
+            Reaction::Confirm(stored) => {
+                let sent = outgoing.send(AgentMessage { kind: Some(Out::ChainStored(stored)) }).await;
+                sent.is_err().then_some(SessionEnd::Ended)
+            }
+        }
+    }
+
+    async fn receive(
+        &mut self,
+        message: PeerMessage,
+        outgoing: &mpsc::Sender<AgentMessage>,
+        log_readers: &mut LogReaders,
+    ) -> Option<SessionEnd> {
+        match message.kind {
+            Some(In::Orders(orders)) => {
+                self.record_cluster_fence(Fence(orders.highest_fence));
+                if orders.feature_level > self.feature_level {
+                    self.feature_level = orders.feature_level;
+                    self.node.outbox.request_repeats();
+                }
+                self.router.route(&orders, &self.node);
+                if !self.node.is_confirmed.send_replace(true) {
+                    tracing::warn!("the cluster takes this data folder for the node's: going on with it");
+                }
+            }
+            Some(In::Answer(answer)) => {
+                let reply = ReportReply { refusal: answer.refusal, message: answer.message };
+                self.node.outbox.receive_reply(answer.number, &reply);
+            }
+            Some(In::ListReleases(request)) => {
+                self.router.releases.answer(request, &self.router.services.borrow(), outgoing.clone());
+            }
+            Some(In::InventoryQuery(query)) => {
+                self.router.inspector.answer(query, &self.router.services.borrow(), outgoing.clone());
+            }
+            Some(In::LogQuery(query)) => log_readers.answer(query, &self.router.services.borrow(), outgoing),
+            Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
+            Some(In::Security(message)) => return self.receive_security(&message, outgoing).await,
+            // Ignore message kinds from newer versions.
+            Some(In::Welcome(_)) | None => {}
+        }
+        None
+    }
+}
+
+async fn connect(endpoint: &str, connector: Option<Connector>) -> Result<Channel, DialError> {
+    let endpoint = endpoint_at(endpoint)?
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_LIMIT)
+        .keep_alive_while_idle(true);
+    dial(endpoint, connector).await
+}
+
+async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcome, SessionEnd> {
+    let message = timeout(WELCOME_LIMIT, incoming.message()).await.map_err(|_| SessionEnd::NoWelcome)?;
+    match message.map_err(Box::new)?.and_then(|message| message.kind) {
+        Some(In::Welcome(welcome)) => Ok(welcome),
+        Some(In::Refused(refused)) => Err(SessionEnd::Refused(refused)),
+        Some(
+            In::Orders(_)
+            | In::Answer(_)
+            | In::ListReleases(_)
+            | In::Security(_)
+            | In::InventoryQuery(_)
+            | In::LogQuery(_),
+        ) => Err(SessionEnd::Protocol),
+        None => Err(SessionEnd::Ended),
+    }
+}

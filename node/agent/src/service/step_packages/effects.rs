@@ -1,0 +1,103 @@
+//! Works out what a plan does to the machine's other services.
+
+use std::collections::BTreeSet;
+use std::sync::PoisonError;
+
+use rollcall_ident::GroupName;
+use rollcall_packages::{GuardedUnits, Plan};
+use rollcall_steps::{PackageChange, PackagePlan};
+
+use crate::context::service::ServiceContext;
+use crate::context::unit_record::UnitRecord;
+use crate::host::systemd::{Bus, BusError, Companions, UnitState};
+
+/// The units that go down for a plan, beside the service's own.
+#[derive(Default)]
+struct Restarts {
+    groups: BTreeSet<GroupName>,
+    /// The units of those groups, and what stops with them.
+    of_groups: BTreeSet<String>,
+    /// The units that the packages' scripts may restart.
+    by_scripts: BTreeSet<String>,
+}
+
+impl ServiceContext {
+    fn is_own_unit(&self, unit: &UnitState) -> bool {
+        self.unit.as_ref().is_some_and(|own| unit.is_called(own))
+    }
+
+    fn units_of_neighbours(&self) -> Vec<(String, GroupName)> {
+        let units = self.node.units.lock().unwrap_or_else(PoisonError::into_inner);
+        let others = units.iter().filter(|(_, group)| *group != self.group);
+        others.map(|(unit, group)| (unit.to_string(), group.clone())).collect()
+    }
+
+    async fn restarts_for(&self, plan: &Plan, bus: &mut Bus) -> Result<Restarts, BusError> {
+        let mut restarts = Restarts::default();
+        restarts.groups.extend(plan.moved_groups.iter().filter_map(|group| group.parse().ok()));
+        for name in &plan.shipped_units {
+            let unit = bus.peek(name).await?;
+            if self.is_own_unit(&unit) {
+                continue;
+            }
+            let companions = Companions::find(bus, &unit, &[]).await?;
+            for unit in companions.running().chain([&unit]).filter(|unit| !self.is_own_unit(unit)) {
+                restarts.by_scripts.insert(unit.id.clone());
+                restarts.groups.extend(self.node.group_of(unit));
+            }
+        }
+        let moved = self.units_of_neighbours().into_iter().filter(|(_, group)| restarts.groups.contains(group));
+        for (name, _) in moved.collect::<Vec<_>>() {
+            let unit = bus.peek(&name).await?;
+            let companions = Companions::find(bus, &unit, &[]).await?;
+            // The companions are complete, so the groups found here add no more.
+            for unit in companions.running().chain([&unit]).filter(|unit| !self.is_own_unit(unit)) {
+                restarts.of_groups.insert(unit.id.clone());
+                restarts.groups.extend(self.node.group_of(unit));
+            }
+        }
+        Ok(restarts)
+    }
+
+    /// The plan as the cluster is told.
+    ///
+    /// # Errors
+    /// systemd can't be asked.
+    pub async fn effects_of(&self, plan: &Plan) -> Result<PackagePlan, String> {
+        let (Some(own), false) = (&self.unit, plan.changes.is_empty()) else { return Ok(PackagePlan::default()) };
+        let bus = &mut Bus::default();
+        let failed = |error: BusError| format!("{own}: {error}");
+        let restarts = self.restarts_for(plan, bus).await.map_err(failed)?;
+        let own = bus.peek(own.as_str()).await.map_err(failed)?.id;
+        let dependents = self.process.borrow().dependents.units.clone();
+        let restarted: BTreeSet<String> = restarts.of_groups.union(&restarts.by_scripts).cloned().collect();
+        let stays = |unit: &&String| **unit != own && !restarted.contains(*unit) && !dependents.contains(unit);
+        let change = |it: &rollcall_packages::Change| PackageChange {
+            name: it.name.clone(),
+            from: it.from.clone(),
+            to: it.to.clone(),
+        };
+        Ok(PackagePlan {
+            changes: plan.changes.iter().map(change).collect(),
+            stale_units: plan.using_units.iter().filter(stays).cloned().collect(),
+            restarted_units: restarted.into_iter().collect(),
+            affected_groups: restarts.groups.into_iter().collect(),
+            moved_groups: plan.moved_groups.iter().filter_map(|group| group.parse().ok()).collect(),
+        })
+    }
+
+    /// The units that the plan's scripts must leave alone, after the service's stop. Without an answer from systemd, every
+    /// neighbour keeps running.
+    pub async fn guarded_units(&self, plan: &Plan) -> GuardedUnits {
+        let restarts = self.restarts_for(plan, &mut Bus::default()).await.unwrap_or_default();
+        let mut held_down = UnitRecord::load(&self.layout).companions;
+        held_down.extend(self.unit.iter().map(ToString::to_string));
+        let others = self.units_of_neighbours().into_iter().filter(|(_, group)| !restarts.groups.contains(group));
+        GuardedUnits {
+            kept_running: others.map(|(unit, _)| unit).filter(|unit| !held_down.contains(unit)).collect(),
+            restarted: restarts.of_groups.into_iter().filter(|unit| !held_down.contains(unit)).collect(),
+            held_down,
+            deferred_in: None,
+        }
+    }
+}

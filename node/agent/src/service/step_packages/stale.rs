@@ -1,0 +1,62 @@
+//! Keeps track of the processes that still use files which a package has replaced.
+//!
+//! The agent looks when the service starts, when one of these processes ends, and when `upgrade` asks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use crate::context::package_state::StaleView;
+use crate::context::placeholder::is_placeholder;
+use crate::context::service::ServiceContext;
+use crate::host::process::Process;
+use crate::tools::package_worker::{Question, ask, pins_of};
+
+/// BOUND: the time for one look.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// BOUND: the time between two looks, however often a service replaces its workers.
+const LEAST_INTERVAL: Duration = Duration::from_secs(2);
+
+impl ServiceContext {
+    /// Looks again, if the service runs a release that pins packages.
+    pub async fn look_for_stale_units(&self) -> StaleView {
+        let instance =
+            self.process.borrow().instance.clone().filter(|it| self.unit.is_some() && !is_placeholder(&it.release));
+        let release = instance.as_ref().and_then(|instance| self.store.load(&instance.release).ok());
+        let packages: Vec<String> = release.iter().flat_map(pins_of).flat_map(|pin| pin.names).collect();
+        if !packages.is_empty() {
+            match ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await {
+                Ok(found) => drop(self.packages.stale.send_replace(StaleView { instance, found })),
+                Err(error) => tracing::warn!(group = %self.group, %error, "can't look for replaced files"),
+            }
+        }
+        self.packages.stale.borrow().clone()
+    }
+}
+
+/// Keeps the service's [`StaleView`] current.
+pub async fn watch_stale_units(context: Arc<ServiceContext>) {
+    let (mut process, mut stale) = (context.process.subscribe(), context.packages.stale.subscribe());
+    loop {
+        let instance = process.borrow_and_update().instance.clone();
+        context.look_for_stale_units().await;
+        tokio::time::sleep(LEAST_INTERVAL).await;
+        loop {
+            let mut exits = JoinSet::new();
+            for pid in stale.borrow_and_update().found.units.iter().map(|stale| stale.pid) {
+                exits.spawn(async move {
+                    if let Some(process) = Process::watch(pid) {
+                        process.exited().await;
+                    }
+                });
+            }
+            tokio::select! {
+                _ = stale.changed() => {}
+                Some(_) = exits.join_next() => break,
+                _ = process.wait_for(|view| view.instance.is_some() && view.instance != instance) => break,
+            }
+        }
+    }
+}

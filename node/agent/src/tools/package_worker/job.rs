@@ -1,0 +1,62 @@
+//! What the agent tells its worker.
+
+use std::path::PathBuf;
+
+use rollcall_packages::{Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish};
+use serde::{Deserialize, Serialize};
+
+/// The worker's argument.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Job {
+    /// Does the task, and then becomes the hook. Standard input may be the package manager's lock.
+    Work { folders: Folders, task: Task, hook: Option<PathBuf> },
+    /// Installs the patch that is prepared for this occasion. Standard input may be the package manager's lock.
+    Patch { folders: Folders, occasion: Occasion, units: GuardedUnits },
+    /// Prints the answer as JSON.
+    Answer(Question),
+}
+
+/// Work that goes with a hook.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Task {
+    /// Only tells the hook which packages the release has.
+    Resolve(Vec<Wanted>),
+    /// Plans and downloads.
+    Prepare(Wish),
+    /// Installs the prepared plan.
+    Install(GuardedUnits),
+    /// Plans and installs at once, after another release's hook has changed the packages.
+    Reinstall(Wish, GuardedUnits),
+    /// Takes back what was installed for this occasion.
+    GoBack(Occasion, GuardedUnits),
+    /// Starts the other services that a failed installation has left stopped.
+    StartOwedUnits,
+}
+
+/// A question that changes no package.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Question {
+    /// Gives a [`rollcall_packages::Survey`].
+    Survey(SurveyRequest),
+    /// Gives a [`rollcall_packages::Plan`].
+    Plan(Folders, Wish),
+    /// Gives a [`rollcall_packages::Staleness`], for a service with these packages and this main process.
+    Stale(Vec<String>, Option<u32>),
+    /// Gives a [`rollcall_packages::PatchPlan`].
+    PlanPatch(Folders, PatchWish),
+    /// Gives the same, downloaded. It refreshes the lists only if they do not lead to the wanted versions.
+    PreparePatch(Folders, PatchWish),
+    /// Gives the units that it has restarted.
+    RestartAfterPatch(Folders, RestartRules),
+    /// Gives a [`rollcall_packages::PatchCheck`].
+    CheckPatch(Folders, RestartRules),
+    /// Removes the downloads, and gives `()`.
+    DiscardPatch(Folders),
+    /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches.
+    Pending(Folders),
+    /// Gives the paths whose change may change that.
+    PendingInputs,
+}
