@@ -17,6 +17,7 @@ use crate::context::release_to_adopt::ReleaseToAdopt;
 use crate::host::systemd::UnitName;
 use crate::tools::parsed::{parsed, parsed_option};
 use crate::tools::peers::{CredentialStore, JoinSource};
+use crate::tools::reboot::Rebooter;
 use crate::tools::releases::{DownloadSettings, Source, hide_credentials};
 
 /// BOUND: far larger than any hand-written config.
@@ -38,9 +39,9 @@ pub struct Config {
     /// Free-form labels that rollouts can order nodes by.
     pub labels: BTreeMap<String, String>,
     /// The command that reboots the machine.
-    pub reboot_command: Vec<String>,
+    reboot_command: Vec<String>,
     /// How long to wait for the reboot before the command runs again.
-    pub reboot_patience: Millis,
+    reboot_patience: Millis,
     /// The HTTP listen address. `None` disables HTTP.
     pub http: Option<SocketAddr>,
     /// Further host names by which browsers may reach the HTTP port.
@@ -207,6 +208,12 @@ impl Config {
     #[must_use]
     pub fn credential_store(&self) -> CredentialStore {
         CredentialStore::new(&self.data_dir, &self.name, &self.endpoints)
+    }
+
+    /// The only way to run `reboot_command`.
+    #[must_use]
+    pub fn rebooter(&self) -> Rebooter {
+        Rebooter::new(self.reboot_command.clone(), self.reboot_patience)
     }
 
     /// Reads and checks a config file.

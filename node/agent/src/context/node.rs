@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rollcall_ident::{BootId, Fence, GroupName, MachineId, Millis, NodeId, NodeName, ReleaseIdent};
+use rollcall_ident::{BootId, Fence, GroupName, MachineId, NodeId, NodeName, ReleaseIdent};
 use rollcall_steps::Fences;
 use tokio::sync::watch;
 
@@ -11,6 +11,7 @@ use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::host::systemd::{UnitName, UnitState};
 use crate::tools::metrics::Metrics;
+use crate::tools::reboot::Rebooter;
 use crate::tools::releases::Downloader;
 
 /// What all services of a node share.
@@ -32,10 +33,8 @@ pub struct NodeContext {
     pub labels: BTreeMap<String, String>,
     /// The units of the services that have one.
     pub units: Mutex<Vec<(UnitName, GroupName)>>,
-    /// The command that reboots the machine.
-    pub reboot_command: Vec<String>,
-    /// How long to wait for the reboot before running the command again.
-    pub reboot_patience: Millis,
+    /// Reboots the machine.
+    pub rebooter: Rebooter,
     /// Reports waiting for the coordinator's reply.
     pub outbox: Outbox,
     /// The highest fence that this node has seen.

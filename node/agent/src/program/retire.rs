@@ -6,6 +6,7 @@
 //! - An interrupted run can be repeated, because the journal is removed last.
 
 use std::fs;
+use std::future::pending;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -27,7 +28,9 @@ use crate::host::disk::{
 use crate::host::process::{Exit, kill_by_environment};
 use crate::host::systemd::Bus;
 use crate::program::app::node_context;
-use crate::service::driver::{Found, ServiceStartPolicy, StartBlock, Supervisor, find_running};
+use crate::service::driver::{
+    Found, ServiceStartPolicy, StartBlock, StopCaller, StopFailed, Supervisor, find_running, stop_service,
+};
 use crate::service::removal::{remove_release, uninstall};
 use crate::tools::hooks::{HOOK_TOKEN, HookReason};
 use crate::tools::releases::{PackageStore, Source};
@@ -146,23 +149,40 @@ async fn stop(context: &Arc<ServiceContext>, running: Option<Found>, release: Op
     let pid = running.as_ref().map(|found| found.instance.pid);
     if let Some(pid) = pid {
         println!("{group}: stopping pid {pid}");
-        run_hook(context, release, Hook::PreStop).await;
     }
     // Even without a main process, the stop kills leftover children.
-    let stopped = Supervisor::spawn(Arc::clone(context), running).stop().await?;
+    let supervisor = Supervisor::spawn(Arc::clone(context), running);
+    let stopped = stop_service(&supervisor, &mut LastStop { context, release }, pending()).await?;
     if pid.is_some() {
-        run_hook(context, release, Hook::PostStop).await;
         println!("{group}: {}", if stopped.killed { "killed, as it outlived its stop_timeout" } else { "stopped" });
     }
     Ok(())
 }
 
-async fn run_hook(context: &ServiceContext, release: Option<&ReleaseIdent>, hook: Hook) {
-    let Some(release) = release.and_then(|release| context.load(release).ok()) else { return };
-    let Some(run) = context.hook_run(&release, hook, HookReason::Start, None, new_token()) else { return };
-    let end = run.run().await;
-    if end.exit != Exit::Code(0) {
-        tracing::warn!(group = %context.group, hook = hook.name(), exit = %end.exit, "{}", end.output.tail);
+/// The stop of a service that never starts again. It records nothing.
+struct LastStop<'a> {
+    context: &'a ServiceContext,
+    release: Option<&'a ReleaseIdent>,
+}
+
+impl StopCaller for LastStop<'_> {
+    type Error = StopFailed;
+
+    async fn run_stop_hook(&mut self, hook: Hook) -> Result<(), StopFailed> {
+        let context = self.context;
+        if let Some(release) = self.release.and_then(|release| context.load(release).ok())
+            && let Some(run) = context.hook_run(&release, hook, HookReason::Start, None, new_token())
+        {
+            let end = run.run().await;
+            if end.exit != Exit::Code(0) {
+                tracing::warn!(group = %context.group, hook = hook.name(), exit = %end.exit, "{}", end.output.tail);
+            }
+        }
+        Ok(())
+    }
+
+    fn owes_post_stop(&self, was_running: bool) -> bool {
+        was_running
     }
 }
 

@@ -7,4 +7,5 @@ pub mod metrics;
 pub mod package_worker;
 pub(crate) mod parsed;
 pub mod peers;
+pub mod reboot;
 pub mod releases;

@@ -1,5 +1,6 @@
 //! Restarts a drained service for a task, with the hooks and the driver that a step uses.
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,9 @@ use crate::context::service::new_token;
 use crate::duties::step::{NOT_YET, hook_backoff};
 use crate::host::process::Exit;
 use crate::host::systemd::Bus;
-use crate::service::driver::{SWITCHED_OFF, is_switched_off, prepare_unit};
+use crate::service::driver::{
+    SWITCHED_OFF, StopCaller, StopFailed, Stopped, is_switched_off, prepare_unit, stop_service,
+};
 use crate::service::preflight::run_preflight;
 use crate::tools::hooks::{HookReason, StepFacts};
 use crate::tools::releases::Release;
@@ -67,18 +70,14 @@ impl Service {
     ///
     /// # Errors
     /// Why it may still run.
-    pub async fn stop_for_task(&self, reason: Reason, fence: Fence) -> Result<(), String> {
+    pub async fn stop_for_task(&self, reason: Reason, fence: Fence) -> Result<Stopped, String> {
         let release = self.current_release()?;
         if let Some(unit) = &self.context().unit {
             prepare_unit(unit).await?;
         }
-        if self.context().process.borrow().instance.is_some() {
-            let _ = self.run_hook(&release, Hook::PreStop, reason, fence).await;
-        }
-        let stopped = timeout(LIMIT, self.supervisor()?.stop()).await.map_err(|_| overdue())?;
-        stopped.map_err(|error| error.to_string())?;
-        let _ = self.run_hook(&release, Hook::PostStop, reason, fence).await;
-        Ok(())
+        let supervisor = self.supervisor()?;
+        let mut caller = TaskStop { service: self, release, reason, fence };
+        stop_service(&supervisor, &mut caller, pending()).await.map_err(|error| error.to_string())
     }
 
     /// Runs `init`, and starts the service unless it still runs. After a failure the driver keeps trying.
@@ -134,6 +133,35 @@ impl Service {
     /// It has none, or its files are damaged.
     pub fn current_release(&self) -> Result<Release, String> {
         self.context().load(&self.state().current.ok_or("it has no release")?).map_err(|error| error.to_string())
+    }
+}
+
+/// The stop of a service that a task restarts.
+struct TaskStop<'a> {
+    service: &'a Service,
+    release: Release,
+    reason: Reason,
+    fence: Fence,
+}
+
+impl StopCaller for TaskStop<'_> {
+    type Error = StopFailed;
+
+    async fn run_stop_hook(&mut self, hook: Hook) -> Result<(), StopFailed> {
+        let _ = self.service.run_hook(&self.release, hook, self.reason, self.fence).await;
+        Ok(())
+    }
+
+    async fn await_stop(
+        &mut self,
+        stop: impl Future<Output = Result<Stopped, StopFailed>>,
+    ) -> Result<Stopped, StopFailed> {
+        timeout(LIMIT, stop).await.map_err(|_| StopFailed::Overdue(LIMIT))?
+    }
+
+    /// It also cleans up after a process that had crashed.
+    fn owes_post_stop(&self, _was_running: bool) -> bool {
+        true
     }
 }
 

@@ -21,4 +21,3 @@ mod unit_link;
 
 pub use engine::{Engine, EngineChannels};
 pub(crate) use hooks::{NOT_YET, hook_backoff};
-pub(crate) use reboot::{REBOOT_TRIES, run_reboot_command};

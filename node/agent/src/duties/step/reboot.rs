@@ -1,6 +1,5 @@
 //! Reboots the machine when an `install` hook asks for it.
 
-use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,16 +7,12 @@ use rollcall_steps::{Event, FailureReason, Phase, RebootPermission, Sequence, or
 use tokio::time::{sleep, timeout};
 
 use super::engine::{Engine, failure, lock};
-use crate::host::backoff::Backoff;
 use crate::host::disk::JournalError;
-use crate::host::process::{Exit, Process};
 use crate::host::systemd::{is_shutdown_pending, until_shutdown_is_cancelled};
+use crate::tools::reboot::RebootCaller;
 
 /// How long to wait for the coordinator to acknowledge the reboot. Otherwise the agent reports it after the reboot.
 const REPORT_LIMIT: Duration = Duration::from_secs(5);
-
-/// BOUND: runs of the reboot command. After the last one the step fails, which restarts the service.
-pub(crate) const REBOOT_TRIES: u32 = 3;
 
 /// BOUND: the wait for the other services' drains, if the cluster has not waited for them.
 const DRAIN_LIMIT: Duration = Duration::from_secs(600);
@@ -32,26 +27,9 @@ impl Engine {
         let mut replied_count = self.replied_count.subscribe();
         let reported = async move { replied_count.wait_for(|count| *count >= reached).await.map(|_| ()) };
         let _ = self.while_watching_orders(timeout(REPORT_LIMIT, reported)).await?;
-        let (mut backoff, mut last) = (Backoff::standard(), String::new());
-        for _ in 0..REBOOT_TRIES {
-            if self.await_scheduled_reboot().await? {
-                return self.fail_reboot(FailureReason::RebootFailed, "the scheduled reboot was cancelled").await;
-            }
-            if self.is_end_ordered() {
-                return Ok(());
-            }
-            let patience = Duration::from_millis(self.context.node.reboot_patience.0);
-            let outcome = self.run_reboot_command().await?;
-            let pause = if outcome.is_ok() { patience } else { backoff.next_delay() };
-            last = outcome.err().unwrap_or_else(|| format!("it is still up {patience:?} after the command succeeded"));
-            self.while_watching_orders(sleep(pause)).await?;
-            tracing::warn!(group = %self.context.group, "the machine wasn't rebooted: {last}");
-        }
-        self.await_scheduled_reboot().await?;
-        let command = &self.context.node.reboot_command;
-        let detail =
-            format!("reboot_command {command:?} was run {REBOOT_TRIES} times and the machine wasn't rebooted: {last}");
-        self.fail_reboot(FailureReason::RebootFailed, &detail).await
+        let node = Arc::clone(&self.context.node);
+        let still_up = node.rebooter.reboot(self).await?;
+        self.fail_reboot(FailureReason::RebootFailed, &still_up.to_string()).await
     }
 
     /// Waits for the cluster to decide whether the machine's other services may go down. A refusal fails the step,
@@ -91,18 +69,14 @@ impl Engine {
         self.context.node.sequencer.change_member(&self.context.group, |member| member.needs_machine = is_needed);
     }
 
-    /// The reboot counts as pending from before the command starts, and stays so unless the command fails.
-    async fn run_reboot_command(&mut self) -> Result<Result<(), String>, JournalError> {
-        let before = lock(&self.journal).state().pending_reboot;
-        self.append(&[Event::RebootPending(Some((self.step().opened.fence, self.context.node.boot_id)))]).await?;
-        let outcome = self.while_watching_orders(run_reboot_command(&self.context.node.reboot_command.clone())).await?;
-        if outcome.is_err() {
-            self.append(&[Event::RebootPending(before)]).await?;
-        }
-        Ok(outcome)
+    async fn fail_reboot(&mut self, reason: FailureReason, detail: &str) -> Result<(), JournalError> {
+        if self.is_end_ordered() { Ok(()) } else { self.fail(Phase::Rebooting, failure(reason, detail)).await }
     }
+}
 
-    /// Waits while systemd has scheduled the reboot that this step ordered. Returns whether somebody cancelled it.
+impl RebootCaller for Engine {
+    type Error = JournalError;
+
     async fn await_scheduled_reboot(&mut self) -> Result<bool, JournalError> {
         let own = Some((self.step().opened.fence, self.context.node.boot_id));
         if lock(&self.journal).state().pending_reboot != own || !is_shutdown_pending().await {
@@ -124,27 +98,25 @@ impl Engine {
         Ok(is_cancelled)
     }
 
-    async fn fail_reboot(&mut self, reason: FailureReason, detail: &str) -> Result<(), JournalError> {
-        if self.is_end_ordered() { Ok(()) } else { self.fail(Phase::Rebooting, failure(reason, detail)).await }
+    fn wants_reboot(&mut self) -> bool {
+        !self.is_end_ordered()
     }
-}
 
-/// Runs the config's `reboot_command` once.
-pub(crate) async fn run_reboot_command(command: &[String]) -> Result<(), String> {
-    let (program, arguments) = command.split_first().ok_or("it is empty in the agent's config")?;
-    tracing::warn!(?command, "rebooting");
-    let mut command = Command::new(program);
-    command
-        .env_remove(crate::tools::peers::JOIN_VARIABLE)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let mut process = Process::spawn(&mut command).await.map_err(|error| error.to_string())?;
-    process.exited().await;
-    match process.reap().map(Exit::from) {
-        Some(Exit::Code(0)) => Ok(()),
-        Some(exit) => Err(format!("the command {exit}")),
-        None => Err("the command's exit status is unknown".to_owned()),
+    /// The reboot counts as pending from before the command starts, and stays so unless the command fails.
+    async fn await_command(
+        &mut self,
+        run: impl Future<Output = Result<(), String>>,
+    ) -> Result<Result<(), String>, JournalError> {
+        let before = lock(&self.journal).state().pending_reboot;
+        self.append(&[Event::RebootPending(Some((self.step().opened.fence, self.context.node.boot_id)))]).await?;
+        let outcome = self.while_watching_orders(run).await?;
+        if outcome.is_err() {
+            self.append(&[Event::RebootPending(before)]).await?;
+        }
+        Ok(outcome)
+    }
+
+    async fn pause(&mut self, delay: Duration) -> Result<(), JournalError> {
+        self.while_watching_orders(sleep(delay)).await
     }
 }

@@ -3,7 +3,7 @@
 //! `pre-stop` runs only if there is a process. `post-stop` also cleans up after a process that had crashed. It is skipped
 //! if an earlier step left the service down, because that step already ran it.
 
-use std::pin::pin;
+use std::sync::Arc;
 use std::time::Instant;
 
 use rollcall_steps::{Event, FailureReason, GroupOrders, Hook, Phase, StepState, order_for};
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::engine::{Engine, failure, lock};
 use crate::host::disk::JournalError;
 use crate::host::process::Exit;
-use crate::service::driver::{StopFailed, Stopped, Supervisor};
+use crate::service::driver::{StopCaller, StopFailed, Stopped, stop_service};
 use crate::tools::releases::Release;
 
 impl Engine {
@@ -25,29 +25,17 @@ impl Engine {
         if let Some(failure) = self.target_left_unused().await.or(self.obstacle_to_stop().await) {
             return self.fail(Phase::Stopping, failure).await;
         }
+        let supervisor = Arc::clone(&self.supervisor);
+        let kill_order = until_kill_ordered(self.orders.clone(), self.step());
         let old = self.current_release();
-        let is_running = self.process.borrow().instance.is_some();
-        if let (Some(release), true) = (&old, is_running) {
-            self.run_once(release, Hook::PreStop).await?;
-        }
-        let begun = Instant::now();
-        let stop =
-            stop_or_kill(Supervisor::clone(&self.supervisor), until_kill_ordered(self.orders.clone(), self.step()));
-        let stopped = self.while_watching_orders(stop).await?;
-        self.clock.add_stop(begun.elapsed());
-        match stopped {
-            Ok(stopped) => {
-                // Keep a kill that was journalled before a crash.
-                let killed = stopped.killed || self.step().old_gone == Some(true);
-                self.append(&[Event::OldInstanceGone { killed }]).await?;
+        match stop_service(&supervisor, &mut StepStop { engine: self, old }, kill_order).await {
+            // The journal has the result.
+            Ok(_) => self.done(Phase::Stopping, true).await,
+            Err(StepStopError::Driver(error)) => {
+                self.fail(Phase::Stopping, failure(FailureReason::StopFailed, error)).await
             }
-            Err(error) => return self.fail(Phase::Stopping, failure(FailureReason::StopFailed, error)).await,
+            Err(StepStopError::Journal(error)) => Err(error),
         }
-        let owes_post_stop = lock(&self.journal).state().owes_post_stop(is_running);
-        if let (Some(release), true) = (&old, owes_post_stop) {
-            self.run_once(release, Hook::PostStop).await?;
-        }
-        self.done(Phase::Stopping, true).await
     }
 
     /// Runs a hook at most once per attempt. A failure is only logged.
@@ -65,16 +53,44 @@ impl Engine {
     }
 }
 
-/// Stops the service, and kills it if `to_kill` completes first.
-async fn stop_or_kill(supervisor: Supervisor, to_kill: impl Future<Output = ()>) -> Result<Stopped, StopFailed> {
-    let mut stop = pin!(supervisor.stop());
-    tokio::select! {
-        // ORDER: poll the stop first. The kill only affects a stop that is already waiting.
-        biased;
-        stopped = &mut stop => return stopped,
-        () = to_kill => supervisor.kill_now(),
+/// Journals each part of a step's stop.
+struct StepStop<'a> {
+    engine: &'a mut Engine,
+    old: Option<Arc<Release>>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum StepStopError {
+    #[error(transparent)]
+    Driver(#[from] StopFailed),
+    #[error(transparent)]
+    Journal(#[from] JournalError),
+}
+
+impl StopCaller for StepStop<'_> {
+    type Error = StepStopError;
+
+    async fn run_stop_hook(&mut self, hook: Hook) -> Result<(), StepStopError> {
+        let Some(release) = &self.old else { return Ok(()) };
+        Ok(self.engine.run_once(release, hook).await?)
     }
-    stop.await
+
+    async fn await_stop(
+        &mut self,
+        stop: impl Future<Output = Result<Stopped, StopFailed>>,
+    ) -> Result<Stopped, StepStopError> {
+        let begun = Instant::now();
+        let stopped = self.engine.while_watching_orders(stop).await?;
+        self.engine.clock.add_stop(begun.elapsed());
+        // Keep a kill that was journalled before a crash.
+        let killed = stopped?.killed || self.engine.step().old_gone == Some(true);
+        self.engine.append(&[Event::OldInstanceGone { killed }]).await?;
+        Ok(Stopped { killed })
+    }
+
+    fn owes_post_stop(&self, was_running: bool) -> bool {
+        lock(&self.engine.journal).state().owes_post_stop(was_running)
+    }
 }
 
 /// Completes when an operator orders the kill with `rollcall rollout retry --kill`.

@@ -1,38 +1,36 @@
 //! Reboots the machine for a patch, waits for a command's reboot, and ends the job afterwards.
 
-use std::time::Duration;
+use std::convert::Infallible;
 
 use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
 
 use super::TaskRunner;
-use crate::duties::step::{REBOOT_TRIES, run_reboot_command};
-use crate::host::backoff::Backoff;
 use crate::host::systemd::{is_shutdown_pending_since, shutdown_schedule, until_shutdown_is_cancelled};
+use crate::tools::reboot::RebootCaller;
+
+/// The task journal has this reboot already, so it records nothing.
+struct PatchReboot {
+    /// The shutdown that was scheduled before. It is somebody else's, and may be hours away.
+    earlier: String,
+}
+
+impl RebootCaller for PatchReboot {
+    type Error = Infallible;
+
+    async fn await_scheduled_reboot(&mut self) -> Result<bool, Infallible> {
+        let is_pending = is_shutdown_pending_since(&self.earlier).await;
+        if is_pending {
+            until_shutdown_is_cancelled().await;
+        }
+        Ok(is_pending)
+    }
+}
 
 impl TaskRunner {
     /// Returns only if the machine stays up.
     pub(super) async fn reboot(&self) -> TaskFailure {
-        let command = &self.node.reboot_command;
-        let patience = Duration::from_millis(self.node.reboot_patience.0);
-        let mut backoff = Backoff::standard();
-        let mut last = String::new();
-        // Somebody else's shutdown may be hours away.
-        let earlier = shutdown_schedule();
-        for _ in 0..REBOOT_TRIES {
-            if is_shutdown_pending_since(&earlier).await {
-                break;
-            }
-            let outcome = run_reboot_command(command).await;
-            tokio::time::sleep(if outcome.is_ok() { patience } else { backoff.next_delay() }).await;
-            last = outcome.err().unwrap_or_else(|| format!("it is still up {patience:?} after the command succeeded"));
-        }
-        let detail = if is_shutdown_pending_since(&earlier).await {
-            until_shutdown_is_cancelled().await;
-            "the scheduled reboot was cancelled".to_owned()
-        } else {
-            format!("reboot_command {command:?} was run {REBOOT_TRIES} times and the machine wasn't rebooted: {last}")
-        };
-        TaskFailure::new(TaskFault::RebootFailed, detail)
+        let Ok(still_up) = self.node.rebooter.reboot(&mut PatchReboot { earlier: shutdown_schedule() }).await;
+        TaskFailure::new(TaskFault::RebootFailed, still_up.to_string())
     }
 
     /// Returns only if the machine stays up. A reboot that `lock --reboot` has announced counts until the turn is revoked.

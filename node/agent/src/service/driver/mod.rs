@@ -13,4 +13,5 @@ pub(crate) use output::OutputSink;
 pub use record::{Found, find_running};
 pub use rollcall_release::NO_STOP_TIMEOUT;
 pub use supervise::{StartFailed, StopFailed, Stopped, Supervisor};
+pub(crate) use supervise::{StopCaller, stop_service};
 pub use unit::{SWITCHED_OFF, ServiceStartPolicy, StartBlock, is_switched_off, prepare_unit};

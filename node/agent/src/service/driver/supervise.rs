@@ -2,11 +2,14 @@
 //!
 //! Each driver is an actor that takes the same requests and publishes a [`ProcessView`]. The service outlives the agent.
 
+mod stop;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_steps::Instance;
+pub(crate) use stop::{StopCaller, stop_service};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::actor::{Actor, Request};
@@ -25,7 +28,7 @@ pub(super) const KILL_LIMIT: Duration = Duration::from_secs(60);
 /// The result of a completed stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stopped {
-    /// The process ended uncleanly, or was killed after `stop_timeout` or by [`Supervisor::kill_now`].
+    /// The process ended uncleanly, or was killed after `stop_timeout` or on an operator's order.
     pub killed: bool,
 }
 
@@ -35,6 +38,9 @@ pub enum StopFailed {
     /// This process did not exit after SIGKILL.
     #[error("process {0} is still there {KILL_LIMIT:?} after it was killed")]
     Unkillable(u32),
+    /// The caller has given up waiting.
+    #[error("it has taken longer than {0:?}")]
+    Overdue(Duration),
     /// systemd did not stop the unit.
     #[error("{0}")]
     Unit(String),
@@ -109,10 +115,7 @@ impl Supervisor {
     }
 
     /// Stops the process, if any, and disables restarts.
-    ///
-    /// # Errors
-    /// [`StopFailed`]
-    pub async fn stop(&self) -> Result<Stopped, StopFailed> {
+    async fn stop(&self) -> Result<Stopped, StopFailed> {
         // Subscribe first, so that any later `kill_now` applies to this stop, even before the stop signal is sent.
         let kill = self.kills.subscribe();
         let (reply, answer) = oneshot::channel();
@@ -122,7 +125,7 @@ impl Supervisor {
 
     /// Kills the process that a [`stop`](Self::stop) is waiting for; that stop then reports `killed`. Has no effect if
     /// no stop is in progress, and does not affect later stops.
-    pub fn kill_now(&self) {
+    fn kill_now(&self) {
         self.kills.send_modify(|count| *count += 1);
     }
 

@@ -15,6 +15,7 @@ use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::host::disk::{Identity, Layout, boot_id};
 use crate::tools::metrics::Metrics;
+use crate::tools::reboot::Rebooter;
 use crate::tools::releases::{PackageStore, Source};
 
 const LIMIT: Duration = Duration::from_secs(20);
@@ -31,8 +32,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         boot_id: boot_id().unwrap(),
         labels: BTreeMap::new(),
         units: Default::default(),
-        reboot_command: Vec::new(),
-        reboot_patience: Millis(0),
+        rebooter: Rebooter::new(Vec::new(), Millis(0)),
         outbox: Outbox::default(),
         fence: FenceFloor::default(),
         is_confirmed: watch::Sender::new(true),

@@ -1,0 +1,108 @@
+//! Reboots the machine, for a step and a patch alike.
+//!
+//! The command is private to this module, so nothing else can run it.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use rollcall_ident::Millis;
+
+use crate::host::backoff::Backoff;
+use crate::host::process::{Exit, Process};
+use crate::tools::peers::JOIN_VARIABLE;
+
+/// BOUND: runs of the reboot command. After the last one the caller fails, which brings its services back.
+const TRIES: u32 = 3;
+
+/// The config's `reboot_command` and `reboot_patience`.
+#[derive(Debug, Clone)]
+pub struct Rebooter {
+    command: Vec<String>,
+    /// How long to wait for the reboot before the command runs again.
+    patience: Duration,
+}
+
+/// Why the machine is still up.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StillUp {
+    #[error("the scheduled reboot was cancelled")]
+    Cancelled,
+    #[error("the reboot is not wanted any more")]
+    Unwanted,
+    #[error("reboot_command {command:?} was run {TRIES} times and the machine wasn't rebooted: {last}")]
+    NoEffect { command: Vec<String>, last: String },
+}
+
+/// What differs between the callers of [`Rebooter::reboot`]: what they record, and what they watch meanwhile.
+pub(crate) trait RebootCaller {
+    /// Ends the reboot early.
+    type Error;
+
+    /// Waits while systemd has scheduled the caller's own reboot. Returns whether somebody cancelled it.
+    async fn await_scheduled_reboot(&mut self) -> Result<bool, Self::Error>;
+
+    /// Whether the command may run now.
+    fn wants_reboot(&mut self) -> bool {
+        true
+    }
+
+    /// Waits for one run of the command, which starts when `run` is first polled.
+    async fn await_command(
+        &mut self,
+        run: impl Future<Output = Result<(), String>>,
+    ) -> Result<Result<(), String>, Self::Error> {
+        Ok(run.await)
+    }
+
+    /// Waits between two runs.
+    async fn pause(&mut self, delay: Duration) -> Result<(), Self::Error> {
+        tokio::time::sleep(delay).await;
+        Ok(())
+    }
+}
+
+impl Rebooter {
+    /// Runs nothing yet.
+    #[must_use]
+    pub fn new(command: Vec<String>, patience: Millis) -> Self {
+        Self { command, patience: Duration::from_millis(patience.0) }
+    }
+
+    /// Runs the command, and again if the machine stays up. Returns only if it does so in the end.
+    pub(crate) async fn reboot<C: RebootCaller>(&self, caller: &mut C) -> Result<StillUp, C::Error> {
+        let patience = self.patience;
+        let mut backoff = Backoff::standard();
+        let mut last = String::new();
+        for _ in 0..TRIES {
+            if caller.await_scheduled_reboot().await? {
+                return Ok(StillUp::Cancelled);
+            }
+            if !caller.wants_reboot() {
+                return Ok(StillUp::Unwanted);
+            }
+            let outcome = caller.await_command(run_once(&self.command)).await?;
+            caller.pause(if outcome.is_ok() { patience } else { backoff.next_delay() }).await?;
+            last = outcome.err().unwrap_or_else(|| format!("it is still up {patience:?} after the command succeeded"));
+            tracing::warn!("the machine wasn't rebooted: {last}");
+        }
+        if caller.await_scheduled_reboot().await? {
+            return Ok(StillUp::Cancelled);
+        }
+        Ok(StillUp::NoEffect { command: self.command.clone(), last })
+    }
+}
+
+/// Runs the config's `reboot_command` once.
+async fn run_once(command: &[String]) -> Result<(), String> {
+    let (program, arguments) = command.split_first().ok_or("it is empty in the agent's config")?;
+    tracing::warn!(?command, "rebooting");
+    let mut command = Command::new(program);
+    command.env_remove(JOIN_VARIABLE).args(arguments).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut process = Process::spawn(&mut command).await.map_err(|error| error.to_string())?;
+    process.exited().await;
+    match process.reap().map(Exit::from) {
+        Some(Exit::Code(0)) => Ok(()),
+        Some(exit) => Err(format!("the command {exit}")),
+        None => Err("the command's exit status is unknown".to_owned()),
+    }
+}
