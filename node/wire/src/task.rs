@@ -135,7 +135,7 @@ pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
         retries: report.id.retries,
         fence: report.fence.0,
         event: Some(event),
-        killed_groups: Vec::new(),
+        killed_groups: report.killed_groups.iter().map(ToString::to_string).collect(),
     }
 }
 
@@ -187,7 +187,12 @@ mod tests {
         let plan = PatchPlan { changes: vec![change; 53], ..PatchPlan::default() };
         assert_eq!(patch_plan(plan.clone()).changes.len(), 53);
         let id = TaskId { rollout: RolloutId(3), retries: 0 };
-        let report = task_report(TaskReport { id, fence: Fence(0), news: TaskNews::Planned(plan.cut()) });
+        let report = task_report(TaskReport {
+            id,
+            fence: Fence(0),
+            news: TaskNews::Planned(plan.cut()),
+            killed_groups: Vec::new(),
+        });
         let Some(Event::Planned(plan)) = report.event else { panic!("{report:?}") };
         assert_eq!((plan.changes.len(), plan.more_changes), (50, 3));
     }

@@ -7,7 +7,7 @@ use rollcall_proto::v1::job::Kind;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_proto::v1::{DrainJob, RunJob, Stage};
 
-use crate::support::{Agent, Coordinator, GROUP, Machine, Package, eventually};
+use crate::support::{Agent, Coordinator, GROUP, Machine, Package, eventually, ident};
 
 /// Counts its starts, and ends once the gate `command` is open.
 const GATED: &str = "echo $$ >>starts; echo before
@@ -15,7 +15,11 @@ const GATED: &str = "echo $$ >>starts; echo before
                      echo after; exit 3";
 
 async fn serving(machine: Machine) -> (Machine, Coordinator, Agent) {
-    Package::new(1).write(&machine.depot());
+    serving_release(machine, Package::new(1)).await
+}
+
+async fn serving_release(machine: Machine, release: Package) -> (Machine, Coordinator, Agent) {
+    release.write(&machine.depot());
     let coordinator = Coordinator::start().await;
     let agent = machine.start(&coordinator);
     coordinator.run_step(1, None, 10).await;
@@ -175,6 +179,37 @@ async fn service_restarts_once_between_its_drain_and_its_undrain_if_the_command_
     let begun = witness.iter().filter_map(|line| line.strip_prefix("begin ")?.split(' ').next());
     let begun: Vec<_> = begun.filter(|hook| *hook != "post-run").collect();
     assert_eq!(begun, ["ready-to-update", "drain", "command", "pre-stop", "post-stop", "init", "run", "undrain"]);
+    assert_eq!(coordinator.said().killed_groups(200), [""; 0]);
+}
+
+#[tokio::test]
+async fn kill_is_reported_with_the_end_of_the_job_though_the_agent_dies_in_between() {
+    let stubborn = Package::new(1).service("trap '' TERM", "exec sleep 1000").gate("post-stop");
+    let release = stubborn.manifest("[service]\nstop_timeout = \"300ms\"\n");
+    let (machine, coordinator, agent) = serving_release(managed(), release).await;
+    let job = RunJob { group: GROUP.to_owned(), restart: true, ..command(&["true"]) };
+    coordinator.start_task(Kind::Run(job), 0, 100).await;
+    machine.until_started("post-stop", 1, 1).await;
+    agent.kill();
+    // The next agent must not find out by a kill of its own.
+    fs::write(machine.data().join("pkgs").join(ident(1)).join("hooks/run"), "#!/bin/sh\nexec sleep 1000\n").unwrap();
+    machine.open("post-stop");
+    let _agent = machine.start(&coordinator);
+    succeeds(&coordinator, 100).await;
+    assert_eq!(coordinator.said().killed_groups(100), [GROUP]);
+    let output = coordinator.output(None).await;
+    assert_eq!(output.iter().filter(|line| line.contains("it was killed")).count(), 1, "{output:?}");
+}
+
+#[tokio::test]
+async fn service_that_crashes_in_its_stop_counts_as_killed_even_if_the_job_fails() {
+    let release = Package::new(1).service("trap 'exit 9' TERM", "while :; do sleep 0.05; done");
+    let (machine, coordinator, _agent) =
+        serving_release(managed(), release.hook("init", "[ ! -e $GATES/broken ] || exit 1")).await;
+    let job = RunJob { group: GROUP.to_owned(), restart: true, ..shell(&machine, "touch gates/broken") };
+    coordinator.start_task(Kind::Run(job), 0, 100).await;
+    assert_eq!(failure(&coordinator, 100).await, ("restart_failed".to_owned(), Some(0)));
+    assert_eq!(coordinator.said().killed_groups(100), [GROUP]);
 }
 
 #[tokio::test]

@@ -19,15 +19,18 @@
 //! - A run's command starts at most once for each [`TaskId`], whatever the later grants and stages are.
 //! - Nothing starts, restarts or reboots outside the stage `Act` of the node's newest grant. Only an interrupted
 //!   installation continues before there are orders.
+//! - Each report of a job's end names all services that its try has killed.
 
 mod action;
 mod journal;
+mod kills;
 mod order;
 mod plan;
 mod report;
 
 pub use action::TaskAction;
 pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
+pub use kills::TaskKills;
 pub use order::{Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskOrder, TaskTurn, VersionSet};
 pub use plan::{LeftOutPackage, PatchChange, PatchPlan};
 pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};
@@ -38,6 +41,8 @@ use rollcall_ident::{BootId, Fence, Revision};
 pub struct Tasks {
     /// What the node has done.
     pub journal: TaskJournal,
+    /// The services that it has killed meanwhile.
+    pub kills: TaskKills,
     orders: Vec<TaskOrder>,
     /// That of the orders, or `None` until the first ones arrive.
     revision: Option<Revision>,

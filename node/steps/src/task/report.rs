@@ -1,7 +1,7 @@
 //! What the node tells the cluster about its tasks.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{BootId, Fence};
+use rollcall_ident::{BootId, Fence, GroupName};
 
 use super::{PatchPlan, Progress, TaskId, TaskOrder, Tasks};
 use crate::Stage;
@@ -24,6 +24,8 @@ pub struct TaskReport {
     pub fence: Fence,
     /// What the cluster lacks.
     pub news: TaskNews,
+    /// With [`TaskNews::Ended`]: the groups whose service was killed when this try stopped it.
+    pub killed_groups: Vec<GroupName>,
 }
 
 /// The content of a [`TaskReport`].
@@ -120,19 +122,26 @@ impl Tasks {
     }
 
     fn report_for(&self, order: &TaskOrder, boot_id: BootId) -> Option<TaskReport> {
+        let news = self.news_for(order, boot_id)?;
+        let killed_groups = if matches!(news, TaskNews::Ended(_)) { self.killed_groups(order.id) } else { Vec::new() };
+        let fence = order.turn.as_ref().map(|turn| turn.fence).unwrap_or_default();
+        Some(TaskReport { id: order.id, fence, news, killed_groups })
+    }
+
+    fn news_for(&self, order: &TaskOrder, boot_id: BootId) -> Option<TaskNews> {
         let Some(turn) = &order.turn else {
             let news = match self.plan_of(order.id)?.clone() {
                 Ok(plan) => TaskNews::Planned(plan),
                 Err(failure) => TaskNews::Ended(TaskOutcome::Failed(failure)),
             };
-            return Some(TaskReport { id: order.id, fence: Fence::default(), news });
+            return Some(news);
         };
         let Some(record) = self.journal.get(order.id).filter(|record| record.fence == turn.fence) else {
             // The node never acts on such a turn, and nothing else ends it.
             let is_overtaken = turn.stage == Stage::Act && turn.fence < self.journal.fence;
             let detail = "the cluster was restored to an earlier turn, whose outcome this node no longer has";
             let news = TaskNews::Ended(TaskOutcome::Failed(TaskFailure::new(TaskFault::UnknownOutcome, detail)));
-            return is_overtaken.then_some(TaskReport { id: order.id, fence: turn.fence, news });
+            return is_overtaken.then_some(news);
         };
         let news = match &record.progress {
             _ if turn.stage > Stage::Act => return None,
@@ -144,6 +153,6 @@ impl Tasks {
             _ if record.is_rebooting_from(boot_id) && !turn.is_rebooting => TaskNews::Rebooting,
             _ => return None,
         };
-        Some(TaskReport { id: order.id, fence: turn.fence, news })
+        Some(news)
     }
 }

@@ -1,10 +1,10 @@
 //! The actions and reports that [`Tasks`](rollcall_steps::Tasks) derives.
 
 use proptest::prelude::*;
-use rollcall_ident::{BootId, Fence, Millis, Revision, RolloutId};
+use rollcall_ident::{BootId, Fence, GroupName, Millis, Revision, RolloutId};
 use rollcall_steps::{
     Fences, Job, PatchChange, PatchJob, PatchPlan, PatchRules, RunJob, Sequence, Stage, TaskAction, TaskEvent,
-    TaskFault, TaskId, TaskNews, TaskOrder, TaskOutcome, TaskTurn,
+    TaskFailure, TaskFault, TaskId, TaskNews, TaskOrder, TaskOutcome, TaskTurn,
 };
 
 const ID: TaskId = TaskId { rollout: RolloutId(3), retries: 0 };
@@ -18,6 +18,10 @@ fn run() -> Job {
 
 fn patch() -> Job {
     Job::Patch(PatchJob { rules: PatchRules::default(), sets: Vec::new(), timeout: Millis(1) })
+}
+
+fn group() -> GroupName {
+    "app.default".parse().unwrap()
 }
 
 fn turn(fence: u64, stage: Stage) -> TaskTurn {
@@ -70,9 +74,18 @@ impl Node {
     }
 
     fn reboot(&mut self) {
-        let journal = self.sequence.tasks.journal.clone();
+        let before = self.sequence.tasks.clone();
         self.sequence = Sequence::new(BootId([self.sequence.boot_id.0[0].wrapping_add(1); 16]));
-        self.sequence.tasks.journal = journal;
+        self.sequence.tasks.journal = before.journal;
+        self.sequence.tasks.kills = before.kills;
+    }
+
+    fn kill(&mut self, id: TaskId) {
+        self.sequence.tasks.kills = self.sequence.tasks.record_kill(id, group());
+    }
+
+    fn reported_kills(&self) -> Vec<GroupName> {
+        self.sequence.tasks.reports(self.sequence.boot_id).pop().unwrap().killed_groups
     }
 
     fn begin_reboot(&mut self) {
@@ -190,6 +203,37 @@ fn refuses_to_start(mut node: Node) {
     let Some(TaskAction::Refuse(ID, fence, failure)) = node.action() else { panic!("{:?}", node.action()) };
     node.record(ID, TaskEvent::Refused(node.job.kind(), fence, failure));
     assert_eq!((node.action(), node.fault()), (None, Some(TaskFault::UnknownOutcome)));
+}
+
+#[test]
+fn a_kill_is_reported_with_each_kind_of_end_and_with_nothing_else() {
+    let failed = TaskOutcome::Failed(TaskFailure::new(TaskFault::RestartFailed, "it did not start"));
+    for outcome in [DONE, failed, TaskOutcome::NeedsTurn(PatchPlan::default())] {
+        let mut node = Node::working(patch());
+        node.kill(ID);
+        node.kill(ID);
+        node.begin_reboot();
+        assert_eq!((node.news(), node.reported_kills()), (Some(TaskNews::Rebooting), vec![]));
+        node.reboot();
+        node.order(ID, Some(turn(7, Stage::Act)));
+        node.record(ID, TaskEvent::Ended(outcome));
+        assert_eq!(node.reported_kills(), [group()]);
+    }
+}
+
+#[test]
+fn a_kill_belongs_to_its_try_and_is_forgotten_with_it() {
+    let mut node = Node::working(run());
+    node.kill(ID);
+    let retry = TaskId { retries: 1, ..ID };
+    node.order(retry, Some(turn(9, Stage::Act)));
+    node.record(retry, TaskEvent::Accepted(node.job.kind(), Fence(9), None));
+    node.record(retry, TaskEvent::Ended(DONE));
+    assert_eq!(node.reported_kills(), []);
+
+    node.sequence.tasks.journal.records.retain(|record| record.id == retry);
+    node.kill(retry);
+    assert_eq!(node.sequence.tasks.kills, [(retry, group())].into());
 }
 
 /// What happens to a node that is ordered to run a command.

@@ -15,6 +15,7 @@ use std::sync::{Arc, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
 
+pub(crate) use restart::KillRecord;
 use rollcall_ident::GroupName;
 use rollcall_steps::ServiceState;
 pub use service::{Service, wait_for_first_samples};

@@ -15,11 +15,20 @@ use crate::duties::step::{NOT_YET, hook_backoff};
 use crate::host::process::Exit;
 use crate::host::systemd::Bus;
 use crate::service::driver::{
-    SWITCHED_OFF, StopCaller, StopFailed, Stopped, is_switched_off, prepare_unit, stop_service,
+    BeforeKill, SWITCHED_OFF, StopCaller, StopFailed, Stopped, is_switched_off, prepare_unit, stop_service,
 };
 use crate::service::preflight::run_preflight;
 use crate::tools::hooks::{HookReason, StepFacts};
 use crate::tools::releases::Release;
+
+/// Where a task records that a service was killed. It may hear of one kill twice.
+pub(crate) trait KillRecord: Clone + Send + 'static {
+    /// Tries once, because the kill must not wait for the disk.
+    fn try_store(&self);
+
+    /// Completes when the kill is on disk.
+    async fn store(&self);
+}
 
 /// BOUND: a stop or a start, even if the service's own limit is endless.
 const LIMIT: Duration = Duration::from_secs(3600);
@@ -70,13 +79,18 @@ impl Service {
     ///
     /// # Errors
     /// Why it may still run.
-    pub async fn stop_for_task(&self, reason: Reason, fence: Fence) -> Result<Stopped, String> {
+    pub(crate) async fn stop_for_task(
+        &self,
+        reason: Reason,
+        fence: Fence,
+        kill: impl KillRecord,
+    ) -> Result<Stopped, String> {
         let release = self.current_release()?;
         if let Some(unit) = &self.context().unit {
             prepare_unit(unit).await?;
         }
         let supervisor = self.supervisor()?;
-        let mut caller = TaskStop { service: self, release, reason, fence };
+        let mut caller = TaskStop { service: self, release, reason, fence, kill };
         stop_service(&supervisor, &mut caller, pending()).await.map_err(|error| error.to_string())
     }
 
@@ -137,14 +151,15 @@ impl Service {
 }
 
 /// The stop of a service that a task restarts.
-struct TaskStop<'a> {
+struct TaskStop<'a, K> {
     service: &'a Service,
     release: Release,
     reason: Reason,
     fence: Fence,
+    kill: K,
 }
 
-impl StopCaller for TaskStop<'_> {
+impl<K: KillRecord> StopCaller for TaskStop<'_, K> {
     type Error = StopFailed;
 
     async fn run_stop_hook(&mut self, hook: Hook) -> Result<(), StopFailed> {
@@ -152,11 +167,20 @@ impl StopCaller for TaskStop<'_> {
         Ok(())
     }
 
+    fn before_kill(&self) -> BeforeKill {
+        let kill = self.kill.clone();
+        Box::new(move || kill.try_store())
+    }
+
     async fn await_stop(
         &mut self,
         stop: impl Future<Output = Result<Stopped, StopFailed>>,
     ) -> Result<Stopped, StopFailed> {
-        timeout(LIMIT, stop).await.map_err(|_| StopFailed::Overdue(LIMIT))?
+        let stopped = timeout(LIMIT, stop).await.map_err(|_| StopFailed::Overdue(LIMIT))??;
+        if stopped.killed {
+            self.kill.store().await;
+        }
+        Ok(stopped)
     }
 
     /// It also cleans up after a process that had crashed.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use bincode::Kind;
 use rollcall_ident::RolloutId;
 use rollcall_packages::Folders;
-use rollcall_steps::{TaskId, TaskJournal};
+use rollcall_steps::{TaskId, TaskJournal, TaskKills};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -52,6 +52,22 @@ impl TaskFolder {
         write_private(&self.journal(), &bincode::seal(Kind::TASK_JOURNAL, journal))
     }
 
+    /// A damaged file counts as empty.
+    pub(super) fn load_kills(&self) -> Result<TaskKills, DiskError> {
+        let text = read_sealed_text(&self.kills())?.unwrap_or_default();
+        let kill = |line: &str| {
+            let (name, group) = line.split_once(' ')?;
+            Some((try_named(name)?, group.parse().ok()?))
+        };
+        Ok(text.lines().filter_map(kill).collect())
+    }
+
+    /// Writes one line for each kill, such as `r42.0 redis.default`.
+    pub(super) fn store_kills(&self, kills: &TaskKills) -> Result<(), DiskError> {
+        let lines: Vec<String> = kills.iter().map(|(id, group)| format!("{} {group}", name_of_try(*id))).collect();
+        write_private(&self.kills(), seal_text(&lines.join("\n")).as_bytes())
+    }
+
     pub(super) fn create(&self) -> Result<(), DiskError> {
         create_dir(&self.0)?;
         protect(&self.0);
@@ -64,7 +80,7 @@ impl TaskFolder {
     }
 
     pub(super) fn of_try(&self, id: TaskId) -> TryFolder {
-        TryFolder(self.0.join(format!("{}.{}", id.rollout, id.retries)))
+        TryFolder(self.0.join(name_of_try(id)))
     }
 
     /// The last try of a task that has a folder.
@@ -85,17 +101,26 @@ impl TaskFolder {
     }
 
     fn tries(&self) -> Vec<TaskId> {
-        let id_of = |name: &str| {
-            let (rollout, retries) = name.split_once('.')?;
-            Some(TaskId { rollout: rollout.parse().ok()?, retries: retries.parse().ok()? })
-        };
         let entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
-        entries.filter_map(|entry| id_of(entry.file_name().to_str()?)).collect()
+        entries.filter_map(|entry| try_named(entry.file_name().to_str()?)).collect()
     }
 
     fn journal(&self) -> PathBuf {
         self.0.join("journal")
     }
+
+    fn kills(&self) -> PathBuf {
+        self.0.join("kills")
+    }
+}
+
+fn name_of_try(id: TaskId) -> String {
+    format!("{}.{}", id.rollout, id.retries)
+}
+
+fn try_named(name: &str) -> Option<TaskId> {
+    let (rollout, retries) = name.split_once('.')?;
+    Some(TaskId { rollout: rollout.parse().ok()?, retries: retries.parse().ok()? })
 }
 
 impl TryFolder {

@@ -9,6 +9,7 @@
 
 mod folder;
 mod keeper;
+mod kill;
 mod output;
 mod patch_job;
 mod planner;
@@ -40,7 +41,7 @@ use crate::host::disk::{DiskError, Layout};
 const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
 
 /// Performs the actions of the node's tasks.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct TaskRunner {
     node: Arc<NodeContext>,
     folder: TaskFolder,
@@ -61,7 +62,11 @@ impl TaskRunner {
     ) -> Result<Self, DiskError> {
         let folder = TaskFolder::of(layout);
         let journal = folder.load_journal()?;
-        node.sequencer.change(|sequence| sequence.tasks.journal = journal);
+        let kills = folder.load_kills()?;
+        node.sequencer.change(|sequence| {
+            sequence.tasks.journal = journal;
+            sequence.tasks.kills = kills;
+        });
         let doubted = if *node.is_confirmed.borrow() { Fence::default() } else { node.fence.get() };
         Ok(Self { node, folder, services, doubted })
     }
@@ -164,20 +169,16 @@ impl TaskRunner {
         }
     }
 
-    /// Journals an event. Retries disk errors without limit, because the task must not continue without the record.
+    /// Journals an event.
     async fn record(&self, id: TaskId, event: TaskEvent) {
         if let TaskEvent::Ended(TaskOutcome::Failed(failure)) | TaskEvent::Refused(_, _, failure) = &event {
             tracing::error!(rollout = %id.rollout, reason = failure.fault.name(), "{}", failure.detail);
         }
-        let mut backoff = Backoff::new(Duration::from_millis(250), DISK_RETRY_LIMIT);
-        let journal = loop {
+        let store = || {
             let journal = self.node.sequencer.read(|sequence| sequence.tasks.record(id, event.clone()));
-            match self.folder.store_journal(&journal) {
-                Ok(()) => break journal,
-                Err(error) => tracing::error!(rollout = %id.rollout, %error, "the task waits for the disk"),
-            }
-            tokio::time::sleep(backoff.next_delay()).await;
+            self.folder.store_journal(&journal).map(|()| journal)
         };
+        let journal = until_stored(id, store).await;
         self.node.fence.raise(journal.fence);
         self.node.sequencer.change(|sequence| sequence.tasks.journal = journal);
     }
@@ -199,6 +200,18 @@ impl TaskRunner {
     fn say(&self, id: TaskId, text: &str) {
         tracing::info!(rollout = %id.rollout, "{text}");
         self.folder.of_try(id).append_remark(text);
+    }
+}
+
+/// Retries disk errors without limit, because the task must not continue without the record.
+async fn until_stored<T>(id: TaskId, store: impl Fn() -> Result<T, DiskError>) -> T {
+    let mut backoff = Backoff::new(Duration::from_millis(250), DISK_RETRY_LIMIT);
+    loop {
+        match store() {
+            Ok(stored) => return stored,
+            Err(error) => tracing::error!(rollout = %id.rollout, %error, "the task waits for the disk"),
+        }
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

@@ -7,6 +7,7 @@ use rollcall_ident::GroupName;
 use rollcall_steps::{OwedRestart, Progress, TaskFailure, TaskFault, TaskId, TaskOrder};
 
 use super::TaskRunner;
+use super::kill::Kill;
 use crate::duties::roster::Service;
 use crate::host::disk::write_atomic;
 use crate::host::systemd::Bus;
@@ -46,7 +47,8 @@ impl TaskRunner {
         for service in &due {
             self.say(order.id, &format!("restarting {}", service.group()));
             stopped.push(service);
-            if let Err(problem) = service.stop_for_task(reason, fence).await {
+            let kill = Kill { runner: self.clone(), id: order.id, group: service.group().clone() };
+            if let Err(problem) = service.stop_for_task(reason, fence, kill).await {
                 problems.push(format!("{} did not stop: {problem}", service.group()));
                 break;
             }

@@ -5,6 +5,7 @@
 //!   lock                      held while an agent runs
 //!   locks/                    the socket and the record of `rollcall-node lock`
 //!   tasks/journal             what the node has done for patches, runs and drains
+//!   tasks/kills               the services that were killed when a task stopped them
 //!   tasks/r42.0/              the work, the outcome and the output of one try
 //!   tasks/packages/           the records of the patches' transactions
 //!   identity, identity.copy   the node's UUID

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use super::log::bound_log;
 use super::output::{OutputSink, find_writer, supervise_adopted_writer};
 use super::record::{Found, mark_of, mark_prefix, store_record};
-use super::supervise::KILL_LIMIT;
+use super::supervise::{BeforeKill, KILL_LIMIT};
 use super::{NO_STOP_TIMEOUT, StartFailed, StopFailed, Stopped, leftovers};
 use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
@@ -57,6 +57,7 @@ pub(super) enum Request {
     Stop {
         /// A change on this channel kills the process at once.
         kill: watch::Receiver<u64>,
+        before_kill: BeforeKill,
         reply: oneshot::Sender<Result<Stopped, StopFailed>>,
     },
 }
@@ -170,9 +171,9 @@ impl Actor {
                 }
                 let _ = reply.send(started.map_err(StartFailed::Spawn));
             }
-            Request::Stop { kill, reply } => {
+            Request::Stop { kill, before_kill, reply } => {
                 self.wanted = None;
-                let stopped = self.stop(kill).await;
+                let stopped = self.stop(kill, before_kill).await;
                 let _ = reply.send(stopped);
             }
         }
@@ -327,7 +328,7 @@ impl Actor {
         };
     }
 
-    async fn stop(&mut self, kill: watch::Receiver<u64>) -> Result<Stopped, StopFailed> {
+    async fn stop(&mut self, kill: watch::Receiver<u64>, before_kill: BeforeKill) -> Result<Stopped, StopFailed> {
         match std::mem::replace(&mut self.state, State::Down) {
             State::Down | State::Due(_) => {
                 self.remove_leftovers().await?;
@@ -342,7 +343,7 @@ impl Actor {
                 Ok(Stopped { killed: false })
             }
             State::Up { process, instance, since } => {
-                let stopped = self.stop_process(process, &instance, kill).await;
+                let stopped = self.stop_process(process, &instance, kill, before_kill).await;
                 match stopped {
                     Ok(stopped) => {
                         self.view.send_modify(|view| {
@@ -367,6 +368,7 @@ impl Actor {
         mut process: Process,
         instance: &Instance,
         mut kill: watch::Receiver<u64>,
+        before_kill: BeforeKill,
     ) -> Result<Stopped, (Box<Process>, StopFailed)> {
         let settings = self.context.load(&instance.release).map(|release| release.manifest.service);
         let settings = settings.unwrap_or_else(|error| {
@@ -388,6 +390,7 @@ impl Actor {
         let killed = why_killed.is_some();
         if let Some(why) = why_killed {
             tracing::warn!(group = %self.context.group, pid = instance.pid, "killed: {why}");
+            before_kill();
             process.signal_group(Signal::KILL);
             if timeout(KILL_LIMIT, process.exited()).await.is_err() {
                 return Err((Box::new(process), StopFailed::Unkillable(instance.pid)));

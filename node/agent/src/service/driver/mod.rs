@@ -12,6 +12,6 @@ pub(crate) use leftovers::exited as leftovers_exited;
 pub(crate) use output::OutputSink;
 pub use record::{Found, find_running};
 pub use rollcall_release::NO_STOP_TIMEOUT;
+pub(crate) use supervise::{BeforeKill, StopCaller, stop_service};
 pub use supervise::{StartFailed, StopFailed, Stopped, Supervisor};
-pub(crate) use supervise::{StopCaller, stop_service};
 pub use unit::{SWITCHED_OFF, ServiceStartPolicy, StartBlock, is_switched_off, prepare_unit};

@@ -32,6 +32,9 @@ pub struct Stopped {
     pub killed: bool,
 }
 
+/// Runs before the agent sends SIGKILL, so that a record of the kill survives a crash. systemd gives no such warning.
+pub(crate) type BeforeKill = Box<dyn FnOnce() + Send>;
+
 /// Why the service did not stop.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StopFailed {
@@ -115,11 +118,11 @@ impl Supervisor {
     }
 
     /// Stops the process, if any, and disables restarts.
-    async fn stop(&self) -> Result<Stopped, StopFailed> {
+    async fn stop(&self, before_kill: BeforeKill) -> Result<Stopped, StopFailed> {
         // Subscribe first, so that any later `kill_now` applies to this stop, even before the stop signal is sent.
         let kill = self.kills.subscribe();
         let (reply, answer) = oneshot::channel();
-        self.send(Request::Stop { kill, reply }).await;
+        self.send(Request::Stop { kill, before_kill, reply }).await;
         wait_for_reply(answer).await
     }
 

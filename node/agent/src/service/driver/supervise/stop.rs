@@ -6,7 +6,7 @@ use std::pin::pin;
 
 use rollcall_steps::Hook;
 
-use super::{StopFailed, Stopped, Supervisor};
+use super::{BeforeKill, StopFailed, Stopped, Supervisor};
 
 /// What differs between the callers of [`stop_service`]: how they run a hook, and what they record.
 pub(crate) trait StopCaller {
@@ -15,6 +15,11 @@ pub(crate) trait StopCaller {
 
     /// Runs `pre-stop` or `post-stop`. A failure of the hook is only logged.
     async fn run_stop_hook(&mut self, hook: Hook) -> Result<(), Self::Error>;
+
+    /// What the caller does ahead of a kill.
+    fn before_kill(&self) -> BeforeKill {
+        Box::new(|| ())
+    }
 
     /// Waits for the driver, and records its result before `post-stop` runs.
     async fn await_stop(
@@ -39,15 +44,20 @@ pub(crate) async fn stop_service<C: StopCaller>(
     if was_running {
         caller.run_stop_hook(Hook::PreStop).await?;
     }
-    let stopped = caller.await_stop(stop_or_kill(supervisor, kill_order)).await?;
+    let stop = stop_or_kill(supervisor, kill_order, caller.before_kill());
+    let stopped = caller.await_stop(stop).await?;
     if caller.owes_post_stop(was_running) {
         caller.run_stop_hook(Hook::PostStop).await?;
     }
     Ok(stopped)
 }
 
-async fn stop_or_kill(supervisor: &Supervisor, kill_order: impl Future<Output = ()>) -> Result<Stopped, StopFailed> {
-    let mut stop = pin!(supervisor.stop());
+async fn stop_or_kill(
+    supervisor: &Supervisor,
+    kill_order: impl Future<Output = ()>,
+    before_kill: BeforeKill,
+) -> Result<Stopped, StopFailed> {
+    let mut stop = pin!(supervisor.stop(before_kill));
     tokio::select! {
         // ORDER: poll the stop first. The kill only affects a stop that is already waiting.
         biased;

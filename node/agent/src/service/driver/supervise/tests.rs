@@ -14,6 +14,7 @@ use crate::context::node::{FenceFloor, NodeContext};
 use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::host::disk::{Identity, Layout, boot_id};
+use crate::host::process::read_stat;
 use crate::tools::metrics::Metrics;
 use crate::tools::reboot::Rebooter;
 use crate::tools::releases::{PackageStore, Source};
@@ -92,14 +93,18 @@ async fn kill_now_affects_only_a_stop_in_progress() {
     wait_for_file(&folder.join("ready")).await;
     // No stop is in progress, so this must affect neither the process nor the next stop.
     supervisor.kill_now();
+    let pid = supervisor.view().borrow().instance.as_ref().unwrap().pid;
+    let (warning, warned) = oneshot::channel();
+    let before_kill = Box::new(move || warning.send(read_stat(pid).is_some_and(|stat| !stat.is_zombie)).unwrap());
     let stopping = tokio::spawn({
         let supervisor = supervisor.clone();
-        async move { supervisor.stop().await }
+        async move { supervisor.stop(before_kill).await }
     });
     wait_for_file(&folder.join("asked")).await;
     assert!(!stopping.is_finished() && supervisor.view().borrow().instance.is_some());
     supervisor.kill_now();
     let stopped = tokio::time::timeout(LIMIT, stopping).await.unwrap().unwrap().unwrap();
     assert_eq!(stopped, Stopped { killed: true });
+    assert_eq!(warned.await, Ok(true), "the caller hears of the kill while the process lives");
     assert!(supervisor.view().borrow().instance.is_none());
 }

@@ -134,7 +134,7 @@ impl UnitActor {
                 let started = self.start(&release).await;
                 let _ = reply.send(self.unless_shutting_down(started).await.map_err(StartFailed::Unit));
             }
-            Request::Stop { kill, reply } => {
+            Request::Stop { kill, reply, .. } => {
                 let stopped = self.stop(Some(kill)).await;
                 let _ = reply.send(self.unless_shutting_down(stopped).await.map_err(StopFailed::Unit));
             }

@@ -29,6 +29,15 @@ impl Said {
         })
     }
 
+    /// The killed groups in the last report under this grant.
+    pub fn killed_groups(&self, fence: u64) -> Vec<String> {
+        let killed = self.reports.iter().rev().find_map(|report| match &report.kind {
+            Some(Reported::Task(task)) if task.fence == fence => Some(task.killed_groups.clone()),
+            _ => None,
+        });
+        killed.unwrap()
+    }
+
     fn has_done(&self, fence: u64, stage: Stage) -> bool {
         self.reports.iter().any(|report| match &report.kind {
             Some(Reported::Machine(machine)) => machine.sequence.iter().any(|sequence| {
