@@ -65,6 +65,6 @@ pub use status::{Impossible, Status, StatusKind, TRANSITIONS};
 pub use step::{HookMark, StepState, lost_step_events};
 pub use task::{
     Job, JobKind, LeftOutPackage, OwedRestart, PatchChange, PatchJob, PatchPlan, PatchRules, Progress, RebootRule,
-    RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskKills, TaskNews, TaskOrder,
-    TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, VersionSet,
+    RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskKills, TaskLane, TaskNews,
+    TaskOrder, TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, VersionSet,
 };

@@ -20,7 +20,7 @@ pub enum OrderError {
     #[error("{0} is not a `go` that this agent knows")]
     Go(i32),
     /// A task has an unknown job.
-    #[error("the task's job is none that this agent knows: patch, run, drain")]
+    #[error("the task's job is none that this agent knows: patch, run, run_now, drain")]
     Job,
     /// A task's turn has an unknown stage.
     #[error("{0} is not a stage that this agent knows")]

@@ -27,16 +27,11 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
             sets: version_sets(&patch.sets),
             timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
         }),
-        v1::job::Kind::Run(run) => Job::Run(RunJob {
-            arguments: run.arguments.clone(),
-            script: run.script.clone(),
-            script_name: run.script_name.clone(),
-            group: optional(&run.group)?,
-            restarts: run.restart,
-            timeout: timeout_or(run.timeout_ms, RUN_TIMEOUT),
-        }),
+        v1::job::Kind::Run(run) => {
+            Job::Run(RunJob { group: optional(&run.group)?, restarts: run.restart, ..command(run) })
+        }
         v1::job::Kind::Drain(_) => Job::Drain,
-        v1::job::Kind::RunNow(_) => return Err(OrderError::Job),
+        v1::job::Kind::RunNow(run) => Job::RunNow(command(run)),
     };
     Ok(TaskOrder {
         id: TaskId { rollout: wire.rollout_id.parse()?, retries: wire.retries },
@@ -44,6 +39,18 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
         wants_plan: wire.wants_plan,
         turn: (wire.fence != 0).then(|| task_turn(wire)).transpose()?,
     })
+}
+
+/// The command alone, without a service to drain or restart.
+fn command(wire: &v1::RunJob) -> RunJob {
+    RunJob {
+        arguments: wire.arguments.clone(),
+        script: wire.script.clone(),
+        script_name: wire.script_name.clone(),
+        group: None,
+        restarts: false,
+        timeout: timeout_or(wire.timeout_ms, RUN_TIMEOUT),
+    }
 }
 
 fn task_turn(wire: &v1::TaskOrder) -> Result<TaskTurn, OrderError> {

@@ -55,13 +55,13 @@ impl Agent {
             TaskAction::Start(id) => match self.job(id) {
                 Job::Patch(job) => self.start_installation(id, &job).await,
                 Job::Run(job) => self.start_command(id, &job).await,
-                Job::Drain => unreachable!("a drain starts nothing"),
+                Job::RunNow(_) | Job::Drain => unreachable!("only a patch or a run starts something in a turn"),
             },
             TaskAction::Await(id) => self.await_process(id).await,
             TaskAction::Resume(id) => self.install(id, None).await,
             TaskAction::Finish(id) => match self.job(id) {
                 Job::Patch(job) => self.finish_patch(id, &job).await,
-                Job::Run(_) | Job::Drain => self.finish_run(id).await,
+                Job::Run(_) | Job::RunNow(_) | Job::Drain => self.finish_run(id).await,
             },
             TaskAction::Reboot(id) => {
                 let fence = self.record_of(id).fence;

@@ -8,3 +8,6 @@ pub(crate) const WRITER_MARK: &str = "ROLLCALL_LOG_WRITER";
 
 /// Environment variable with the folder of a task's try. It identifies the job's processes.
 pub(crate) const TASK_FOLDER: &str = "ROLLCALL_TASK_DIR";
+
+/// The first argument of a task's keeper. The second is the folder of its try.
+pub(crate) const KEEPER: &str = "task-keeper";

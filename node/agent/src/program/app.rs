@@ -15,7 +15,7 @@ use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::duties::lock::LockServer;
 use crate::duties::roster::{Roster, RosterError};
-use crate::duties::task::{TaskFolder, TaskRunner};
+use crate::duties::task::{TaskFolder, TaskRunners};
 use crate::host::disk::{
     DataDirLock, DiskError, Identity, Layout, Located, LockError, SessionMemory, boot_id, create_data_dir,
     highest_fence, machine_id, protect_service_files,
@@ -73,7 +73,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     tasks.spawn(async move {
         tokio::join!(reporter.sequencer.report_to(&reporter.outbox), locks.run());
     });
-    tasks.spawn(TaskRunner::open(Arc::clone(&node), &layout, roster.services())?.run());
+    tasks.spawn(TaskRunners::open(&node, &layout, roster.services())?.run());
     let own_groups = config.services.iter().map(|service| service.group.to_string()).collect();
     let router = Router::new(
         roster.services(),

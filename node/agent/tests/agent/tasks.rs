@@ -235,11 +235,98 @@ async fn drained_service_stays_so_through_a_restart_of_the_agent() {
 #[tokio::test]
 async fn unmanaged_node_says_so_and_runs_nothing() {
     let (machine, coordinator, _agent) = serving(Machine::new()).await;
+    coordinator.order_now("r8", &shell(&machine, "echo $$ >starts"), 90, Stage::Ready);
     coordinator.grant_task(Kind::Run(shell(&machine, "echo $$ >starts")), 0, 100);
     let said = coordinator.until("its part in tasks", |said| said.task_support().is_some()).await;
     assert!(!said.task_support().unwrap().managed);
     coordinator.advance_task(Stage::Act);
     coordinator.undrain(100).await;
-    assert_eq!(coordinator.said().task_events(100).count(), 0);
+    let said = coordinator.said();
+    assert_eq!(said.task_events(100).chain(said.task_events(90)).count(), 0);
     assert!(!machine.data().join("tasks/journal").exists() && pids(&machine, "starts").is_empty());
+}
+
+#[tokio::test]
+async fn commands_without_a_turn_run_beside_a_run_and_beside_each_other() {
+    let (machine, coordinator, _agent) = serving(managed()).await;
+    coordinator.start_task(Kind::Run(shell(&machine, GATED)), 0, 100).await;
+    until_starts(&machine, 1).await;
+    coordinator.start_now("r8", &shell(&machine, "echo $$ >>starts; exec sleep 100"), 200).await;
+    until_starts(&machine, 2).await;
+    // Enough tries for the agent to remove old ones.
+    for number in 20..37 {
+        coordinator.start_now(&format!("r{number}"), &command(&["true"]), 200 + number).await;
+        succeeds(&coordinator, 200 + number).await;
+    }
+    coordinator.start_now("r9", &shell(&machine, "kill $(tail -n 1 starts)"), 50).await;
+    succeeds(&coordinator, 50).await;
+    assert_eq!(failure(&coordinator, 200).await, ("command_failed".to_owned(), Some(143)));
+    machine.open("command");
+    assert_eq!(failure(&coordinator, 100).await, ("command_failed".to_owned(), Some(3)));
+}
+
+#[tokio::test]
+async fn command_without_a_turn_outlives_the_agent_and_touches_no_service_and_no_fence() {
+    let (machine, coordinator, agent) = serving(managed()).await;
+    let job = shell(&machine, GATED);
+    coordinator.grant_now("r7", &job, 90).await;
+    coordinator.order_now("r7", &job, 0, Stage::Unspecified);
+    coordinator.start_now("r7", &job, 100).await;
+    until_starts(&machine, 1).await;
+    // A step with a lower fence still goes through.
+    Package::new(2).write(&machine.depot());
+    assert_eq!(machine.starts("drain", 1), 0);
+    coordinator.run_step(2, Some(1), 20).await;
+    agent.kill();
+    let _agent = machine.start(&coordinator);
+    let said = coordinator.until("the next session", |said| said.hellos.len() == 2).await;
+    assert_eq!(said.hellos[1].highest_fence, 20);
+    let (reader, first) = coordinator.open_output(None, true).await;
+    assert_eq!(first, ["before"]);
+    machine.open("command");
+    assert_eq!(coordinator.rest_of_output(reader).await, ["after"]);
+    assert_eq!(failure(&coordinator, 100).await, ("command_failed".to_owned(), Some(3)));
+
+    coordinator.order_now("r7", &job, 200, Stage::Ready);
+    assert_eq!(failure(&coordinator, 200).await, ("command_failed".to_owned(), Some(3)));
+    assert_eq!(pids(&machine, "starts").len(), 1);
+}
+
+#[tokio::test]
+async fn restored_data_folder_does_not_repeat_a_command_without_a_turn() {
+    let (machine, coordinator, agent) = serving(managed()).await;
+    let job = shell(&machine, GATED);
+    coordinator.grant_now("r8", &job, 100).await;
+    let backup = machine.back_up("after one acceptance, before the other");
+    coordinator.order_now("r8", &job, 100, Stage::Act);
+    coordinator.start_now("r9", &job, 200).await;
+    until_starts(&machine, 2).await;
+    agent.kill();
+    machine.kill_everything();
+    machine.restore(&backup);
+    let _agent = machine.start(&coordinator);
+    for fence in [100, 200] {
+        assert_eq!(failure(&coordinator, fence).await, ("unknown_outcome".to_owned(), None));
+    }
+    assert_eq!(pids(&machine, "starts").len(), 2);
+}
+
+#[tokio::test]
+async fn lock_in_a_command_without_a_turn_asks_for_one_even_while_a_run_has_its_own() {
+    let (machine, coordinator, _agent) = serving(managed()).await;
+    let locking = |file: &str| format!("{} lock -- touch {file}", env!("CARGO_BIN_EXE_rollcall-node"));
+    coordinator.start_task(Kind::Run(shell(&machine, &format!("{}; {GATED}", locking("in-turn")))), 0, 100).await;
+    until_starts(&machine, 1).await;
+    coordinator
+        .start_now(
+            "r8",
+            &shell(
+                &machine,
+                &format!("{} & while [ -d gates ]; do sleep 0.02; done; kill $!", locking("without-turn")),
+            ),
+            200,
+        )
+        .await;
+    coordinator.until_lock_is_claimed().await;
+    assert!(machine.path().join("in-turn").exists() && !machine.path().join("without-turn").exists());
 }

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{BootId, Fence};
 
-use super::{JobKind, Progress, TaskFailure, TaskFault, TaskId, TaskOrder, TaskRecord, TaskTurn, Tasks};
+use super::{JobKind, Progress, TaskFailure, TaskFault, TaskId, TaskLane, TaskOrder, TaskRecord, TaskTurn, Tasks};
 use crate::{Fences, Stage};
 
 /// The next piece of work. `Plan`, `Replan`, `Reboot`, `AwaitReboot` and a wait within `Start` end early if another
@@ -62,12 +62,29 @@ impl Tasks {
             return Some(action);
         }
         match turn.filter(|(_, turn)| turn.stage <= Stage::Act) {
-            Some((order, turn)) => self.action_in_turn(order, turn, boot_id, fences),
+            Some((order, turn)) => self.action_under_grant(order, turn, boot_id, fences.lost()),
             None => {
                 let unplanned = self.orders.iter().find(|order| order.lacks_plan() && self.plan_of(order.id).is_none());
                 unplanned.map(|order| TaskAction::Plan(order.id))
             }
         }
+    }
+
+    /// The next action of each command without a turn. The caller performs them side by side.
+    ///
+    /// If the data folder is an older copy, `doubted` is the highest fence that [`Self::now_journal`] had in it. Commands
+    /// may then have started under the grants up to that one. Otherwise it is zero.
+    #[must_use]
+    pub fn actions_now(&self, boot_id: BootId, doubted: Fence) -> Vec<TaskAction> {
+        let working =
+            self.now_journal.records.iter().filter(|record| matches!(record.progress, Progress::Working { .. }));
+        let mut actions: Vec<TaskAction> = working.map(|record| TaskAction::Await(record.id)).collect();
+        for (order, grant) in self.grants(TaskLane::Now).filter(|(_, grant)| grant.stage <= Stage::Act) {
+            if !actions.contains(&TaskAction::Await(order.id)) {
+                actions.extend(self.action_under_grant(order, grant, boot_id, doubted));
+            }
+        }
+        actions
     }
 
     /// The work that goes on without an order for it.
@@ -85,17 +102,17 @@ impl Tasks {
         }
     }
 
-    fn action_in_turn(
+    fn action_under_grant(
         &self,
         order: &TaskOrder,
         turn: &TaskTurn,
         boot_id: BootId,
-        fences: Fences,
+        lost: Fence,
     ) -> Option<TaskAction> {
         let id = order.id;
-        let record = self.journal.get(id);
+        let record = self.journal_of(order.job.lane()).get(id);
         if record.is_none_or(|record| record.progress == Progress::Open)
-            && let Some(failure) = lost_work(order.job.kind(), turn, record, fences)
+            && let Some(failure) = lost_work(order.job.kind(), turn, record, lost)
         {
             return Some(TaskAction::Refuse(id, turn.fence, failure));
         }
@@ -117,9 +134,9 @@ impl Tasks {
 }
 
 /// Fails a job that the journal has not begun, if an older copy of the journal may hide that it has.
-fn lost_work(kind: JobKind, turn: &TaskTurn, record: Option<&TaskRecord>, fences: Fences) -> Option<TaskFailure> {
+fn lost_work(kind: JobKind, turn: &TaskTurn, record: Option<&TaskRecord>, lost: Fence) -> Option<TaskFailure> {
     let lacks_grant = turn.is_accepted && record.is_none_or(|record| record.fence != turn.fence);
-    let is_lost = turn.is_rebooting || (kind == JobKind::Run && (lacks_grant || turn.fence <= fences.lost()));
+    let is_lost = turn.is_rebooting || (kind == JobKind::Run && (lacks_grant || turn.fence <= lost));
     let detail = "the node's data folder is older than this turn, so the job may have run already";
     is_lost.then(|| TaskFailure::new(TaskFault::UnknownOutcome, detail))
 }

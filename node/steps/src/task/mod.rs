@@ -15,10 +15,13 @@
 //! | `Rebooting`, in the same boot | `Reboot` or `AwaitReboot` | `RebootCancelled`, `Ended` |
 //! | `Rebooting`, in a later boot | `Confirm` | `Ended` |
 //!
+//! A [`Job::RunNow`] takes no turn. It follows the same table up to `Await`, which ends it, but has a journal of its own
+//! ([`TaskLane`]). [`Tasks::actions_now`] derives its actions.
+//!
 //! # Invariants
 //! - A run's command starts at most once for each [`TaskId`], whatever the later grants and stages are.
 //! - Nothing starts, restarts or reboots outside the stage `Act` of the node's newest grant. Only an interrupted
-//!   installation continues before there are orders.
+//!   installation continues before there are orders, and a command without a turn needs only its own grant.
 //! - Each report of a job's end names all services that its try has killed.
 
 mod action;
@@ -31,7 +34,9 @@ mod report;
 pub use action::TaskAction;
 pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
 pub use kills::TaskKills;
-pub use order::{Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskOrder, TaskTurn, VersionSet};
+pub use order::{
+    Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder, TaskTurn, VersionSet,
+};
 pub use plan::{LeftOutPackage, PatchChange, PatchPlan};
 pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};
 use rollcall_ident::{BootId, Fence, Revision};
@@ -39,9 +44,11 @@ use rollcall_ident::{BootId, Fence, Revision};
 /// Everything that decides what the node does for its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Tasks {
-    /// What the node has done.
+    /// What the node has done in turns.
     pub journal: TaskJournal,
-    /// The services that it has killed meanwhile.
+    /// The commands that it has run without one.
+    pub now_journal: TaskJournal,
+    /// The services that its jobs have killed.
     pub kills: TaskKills,
     orders: Vec<TaskOrder>,
     /// That of the orders, or `None` until the first ones arrive.
@@ -74,10 +81,33 @@ impl Tasks {
     /// The journal after `event`. Store it, raise the node's fence to its own, and then put it into [`Self::journal`].
     #[must_use]
     pub fn record(&self, id: TaskId, event: TaskEvent) -> TaskJournal {
-        let mut journal = self.journal.clone();
+        self.record_in(TaskLane::InTurn, id, event)
+    }
+
+    /// The lane's journal after `event`. Only the fence of [`TaskLane::InTurn`] raises the node's.
+    #[must_use]
+    pub fn record_in(&self, lane: TaskLane, id: TaskId, event: TaskEvent) -> TaskJournal {
+        let mut journal = self.journal_of(lane).clone();
         journal.apply(id, event);
         journal.forget_old(|rollout| self.orders.iter().any(|order| order.id.rollout == rollout));
         journal
+    }
+
+    /// The journal of a lane.
+    #[must_use]
+    pub fn journal_of(&self, lane: TaskLane) -> &TaskJournal {
+        match lane {
+            TaskLane::InTurn => &self.journal,
+            TaskLane::Now => &self.now_journal,
+        }
+    }
+
+    /// Replaces the journal of a lane with one that is stored.
+    pub fn set_journal(&mut self, lane: TaskLane, journal: TaskJournal) {
+        match lane {
+            TaskLane::InTurn => self.journal = journal,
+            TaskLane::Now => self.now_journal = journal,
+        }
     }
 
     /// Whether the orders come from a peer that knows this grant. Only then does a missing turn mean that it is over.
@@ -89,10 +119,15 @@ impl Tasks {
     /// The order that has a turn.
     #[must_use]
     pub fn turn(&self) -> Option<(&TaskOrder, &TaskTurn)> {
-        self.orders.iter().find_map(|order| Some((order, order.turn.as_ref()?)))
+        self.grants(TaskLane::InTurn).next()
     }
 
-    /// Whether a job's process may run, or its reboot is pending. A restarted agent knows that before it has orders.
+    fn grants(&self, lane: TaskLane) -> impl Iterator<Item = (&TaskOrder, &TaskTurn)> {
+        let orders = self.orders.iter().filter(move |order| order.job.lane() == lane);
+        orders.filter_map(|order| Some((order, order.turn.as_ref()?)))
+    }
+
+    /// Whether the process of a turn may run, or its reboot is pending. A restarted agent knows that before it has orders.
     #[must_use]
     pub fn is_working(&self, boot_id: BootId) -> bool {
         self.journal.records.iter().any(|record| matches!(record.progress, Progress::Working { .. }))

@@ -17,7 +17,7 @@ pub struct TaskOrder {
     pub job: Job,
     /// The cluster lacks a patch's plan for this try.
     pub wants_plan: bool,
-    /// `None` while the step has no turn.
+    /// `None` while the step has no grant. That of a [`Job::RunNow`] is no turn, and passes only `Ready` and `Act`.
     pub turn: Option<TaskTurn>,
 }
 
@@ -54,6 +54,8 @@ pub enum Job {
     Patch(PatchJob),
     /// Runs a command.
     Run(RunJob),
+    /// Runs a command without a turn. Its grant covers no service, and its `group` and `restarts` are not set.
+    RunNow(RunJob),
     /// Only drains the services.
     Drain,
 }
@@ -63,10 +65,19 @@ pub enum Job {
 pub enum JobKind {
     /// [`Job::Patch`]
     Patch,
-    /// [`Job::Run`]
+    /// [`Job::Run`] and [`Job::RunNow`]
     Run,
     /// [`Job::Drain`]
     Drain,
+}
+
+/// Whether a job takes a turn. Each lane has its own journal, and neither affects the other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TaskLane {
+    /// One job at a time, under the node's newest grant.
+    InTurn,
+    /// Commands that run side by side. Their grants are not among the node's fences.
+    Now,
 }
 
 /// A patch.
@@ -152,12 +163,21 @@ impl TaskTurn {
 }
 
 impl Job {
+    /// Its lane.
+    #[must_use]
+    pub fn lane(&self) -> TaskLane {
+        match self {
+            Self::Patch(_) | Self::Run(_) | Self::Drain => TaskLane::InTurn,
+            Self::RunNow(_) => TaskLane::Now,
+        }
+    }
+
     /// Its kind.
     #[must_use]
     pub fn kind(&self) -> JobKind {
         match self {
             Self::Patch(_) => JobKind::Patch,
-            Self::Run(_) => JobKind::Run,
+            Self::Run(_) | Self::RunNow(_) => JobKind::Run,
             Self::Drain => JobKind::Drain,
         }
     }

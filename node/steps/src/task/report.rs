@@ -3,7 +3,7 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::{BootId, Fence, GroupName};
 
-use super::{PatchPlan, Progress, TaskId, TaskOrder, Tasks};
+use super::{PatchPlan, Progress, TaskId, TaskLane, TaskOrder, Tasks};
 use crate::Stage;
 
 /// Whether and how the node takes part in tasks.
@@ -136,9 +136,10 @@ impl Tasks {
             };
             return Some(news);
         };
-        let Some(record) = self.journal.get(order.id).filter(|record| record.fence == turn.fence) else {
+        let lane = order.job.lane();
+        let Some(record) = self.journal_of(lane).get(order.id).filter(|record| record.fence == turn.fence) else {
             // The node never acts on such a turn, and nothing else ends it.
-            let is_overtaken = turn.stage == Stage::Act && turn.fence < self.journal.fence;
+            let is_overtaken = lane == TaskLane::InTurn && turn.stage == Stage::Act && turn.fence < self.journal.fence;
             let detail = "the cluster was restored to an earlier turn, whose outcome this node no longer has";
             let news = TaskNews::Ended(TaskOutcome::Failed(TaskFailure::new(TaskFault::UnknownOutcome, detail)));
             return is_overtaken.then_some(news);

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 use rollcall_ident::{BootId, Fence, GroupName, Millis, Revision, RolloutId};
 use rollcall_steps::{
     Fences, Job, PatchChange, PatchJob, PatchPlan, PatchRules, RunJob, Sequence, Stage, TaskAction, TaskEvent,
-    TaskFailure, TaskFault, TaskId, TaskNews, TaskOrder, TaskOutcome, TaskTurn,
+    TaskFailure, TaskFault, TaskId, TaskLane, TaskNews, TaskOrder, TaskOutcome, TaskTurn,
 };
 
 const ID: TaskId = TaskId { rollout: RolloutId(3), retries: 0 };
@@ -14,6 +14,11 @@ fn run() -> Job {
     let arguments = vec!["true".to_owned()];
     let (script, script_name) = Default::default();
     Job::Run(RunJob { arguments, script, script_name, group: None, restarts: false, timeout: Millis(1) })
+}
+
+fn run_now() -> Job {
+    let Job::Run(command) = run() else { unreachable!() };
+    Job::RunNow(command)
 }
 
 fn patch() -> Job {
@@ -56,12 +61,17 @@ impl Node {
     }
 
     fn record(&mut self, id: TaskId, event: TaskEvent) {
-        self.sequence.tasks.journal = self.sequence.tasks.record(id, event);
+        let lane = self.job.lane();
+        let journal = self.sequence.tasks.record_in(lane, id, event);
+        self.sequence.tasks.set_journal(lane, journal);
         self.fences.raise(self.sequence.tasks.journal.fence);
     }
 
     fn action(&self) -> Option<TaskAction> {
-        self.sequence.task_action(self.fences)
+        match self.job.lane() {
+            TaskLane::InTurn => self.sequence.task_action(self.fences),
+            TaskLane::Now => self.sequence.tasks.actions_now(self.sequence.boot_id, self.fences.lost()).pop(),
+        }
     }
 
     fn news(&self) -> Option<TaskNews> {
@@ -77,6 +87,7 @@ impl Node {
         let before = self.sequence.tasks.clone();
         self.sequence = Sequence::new(BootId([self.sequence.boot_id.0[0].wrapping_add(1); 16]));
         self.sequence.tasks.journal = before.journal;
+        self.sequence.tasks.now_journal = before.now_journal;
         self.sequence.tasks.kills = before.kills;
     }
 
@@ -191,11 +202,13 @@ fn a_patch_reboots_once_and_only_after_the_cluster_has_heard_of_it() {
 
 #[test]
 fn a_command_of_a_grant_that_the_journal_has_lost_does_not_start() {
-    let mut restored = Node::new(run());
-    restored.record(ID, TaskEvent::Accepted(restored.job.kind(), Fence(7), None));
-    restored.fences = restored.fences.doubting(Fence(7));
-    refuses_to_start(restored);
-    refuses_to_start(Node::new(run()));
+    for job in [run(), run_now()] {
+        let mut restored = Node::new(job.clone());
+        restored.record(ID, TaskEvent::Accepted(restored.job.kind(), Fence(7), None));
+        restored.fences = restored.fences.doubting(Fence(7));
+        refuses_to_start(restored);
+        refuses_to_start(Node::new(job));
+    }
 }
 
 fn refuses_to_start(mut node: Node) {
@@ -234,6 +247,52 @@ fn a_kill_belongs_to_its_try_and_is_forgotten_with_it() {
     node.sequence.tasks.journal.records.retain(|record| record.id == retry);
     node.kill(retry);
     assert_eq!(node.sequence.tasks.kills, [(retry, group())].into());
+}
+
+#[test]
+fn a_command_without_a_turn_starts_once_under_the_grant_that_reaches_its_stage() {
+    let mut node = Node::new(run_now());
+    node.order(ID, None);
+    assert_eq!((node.action(), node.news()), (None, None));
+    for fence in [7, 9] {
+        node.order(ID, Some(turn(fence, Stage::Ready)));
+        assert_eq!(node.action(), Some(TaskAction::Accept(ID, Fence(fence))));
+        node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(fence), None));
+        assert_eq!((node.action(), node.news()), (None, Some(TaskNews::Accepted(None))));
+    }
+    node.order(ID, Some(turn(9, Stage::Act)));
+    assert_eq!(node.action(), Some(TaskAction::Start(ID)));
+    node.record(ID, TaskEvent::Begun(node.sequence.boot_id, None));
+    assert!(node.sequence.is_at_rest());
+    assert_eq!((node.sequence.task_action(node.fences), node.fences.highest()), (None, Fence(0)));
+
+    node.reboot();
+    assert_eq!(node.action(), Some(TaskAction::Await(ID)), "without orders");
+    node.record(ID, TaskEvent::Interrupted);
+    node.order(ID, Some(turn(11, Stage::Act)));
+    node.record(ID, TaskEvent::Accepted(node.job.kind(), Fence(11), None));
+    assert_eq!((node.action(), node.fault()), (None, Some(TaskFault::UnknownOutcome)));
+}
+
+#[test]
+fn commands_without_a_turn_neither_overtake_a_turn_or_each_other_nor_are_overtaken() {
+    let mut node = Node::working(run());
+    let earlier = TaskId { rollout: RolloutId(4), retries: 0 };
+    let later = TaskId { rollout: RolloutId(5), retries: 0 };
+    let order = |id, job, fence| TaskOrder { id, job, wants_plan: false, turn: Some(turn(fence, Stage::Act)) };
+    let orders = vec![order(earlier, run_now(), 5), order(later, run_now(), 9), order(ID, run(), 7)];
+    node.sequence.tasks.receive(orders, Revision(100));
+    assert_eq!(node.sequence.tasks.reports(node.sequence.boot_id), []);
+    node.record(ID, TaskEvent::Worked(Vec::new()));
+
+    node.job = run_now();
+    for (id, fence) in [(later, 9), (earlier, 5)] {
+        node.record(id, TaskEvent::Accepted(node.job.kind(), Fence(fence), None));
+    }
+    node.record(later, TaskEvent::Begun(node.sequence.boot_id, None));
+    let actions = node.sequence.tasks.actions_now(node.sequence.boot_id, Fence(0));
+    assert_eq!(actions, [TaskAction::Await(later), TaskAction::Start(earlier)]);
+    assert_eq!(node.sequence.task_action(node.fences), Some(TaskAction::Finish(ID)));
 }
 
 /// What happens to a node that is ordered to run a command.

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use crate::host::marks::KEEPER;
 use crate::host::process::{all_pids, read_stat};
 
 /// BOUND: the processes that a message names.
@@ -15,8 +16,17 @@ pub(super) fn holders(file: &Path) -> Vec<u32> {
 }
 
 /// Whether this process or an ancestor has `file` open. `sudo` closes inherited files, but keeps the ancestry.
+///
+/// The ancestors end at a task's keeper. The agent above it has the file of any turn open, in order to wait for it.
 pub(super) fn is_inherited(file: &Path) -> bool {
-    lineage(std::process::id()).any(|pid| has_open(pid, file))
+    lineage(std::process::id())
+        .find(|pid| has_open(*pid, file) || is_keeper(*pid))
+        .is_some_and(|pid| has_open(pid, file))
+}
+
+fn is_keeper(pid: u32) -> bool {
+    let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    arguments.split(|byte| *byte == 0).nth(1) == Some(KEEPER.as_bytes())
 }
 
 /// The sessions of these processes and their descendants. A daemon that has detached is not a descendant.

@@ -1,4 +1,4 @@
-//! The files in `data_dir/tasks`. Only the agent's user can enter that folder.
+//! The files in `data_dir/tasks` and `data_dir/tasks-now`. Only the agent's user can enter these folders.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use bincode::Kind;
 use rollcall_ident::RolloutId;
 use rollcall_packages::Folders;
-use rollcall_steps::{TaskId, TaskJournal, TaskKills};
+use rollcall_steps::{Progress, TaskId, TaskJournal, TaskKills, TaskLane, TaskOrder};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,10 +17,10 @@ use crate::host::disk::{
     write_private,
 };
 
-/// BOUND: the tries whose output is kept. Each has at most 16 MiB.
+/// BOUND: the tries whose output is kept, beside those in use. Each has at most 16 MiB.
 const KEPT_TRIES: usize = 16;
 
-/// The folder of all tasks.
+/// The folder of all tasks of one lane.
 #[derive(Debug, Clone)]
 pub(crate) struct TaskFolder(PathBuf);
 
@@ -29,13 +29,26 @@ pub(crate) struct TaskFolder(PathBuf);
 pub(super) struct TryFolder(pub PathBuf);
 
 impl TaskFolder {
+    /// That of the jobs that take a turn.
     pub fn of(layout: &Layout) -> Self {
         Self(tasks_folder(layout.root()))
     }
 
-    /// Has the file that a job's keeper holds, as the caller of a lock holds its own.
-    pub fn for_locks(&self) -> LockFolder {
-        LockFolder::at(self.0.clone())
+    /// Version 0.4 does not look into that of the commands without a turn.
+    pub(super) fn of_lane(layout: &Layout, lane: TaskLane) -> Self {
+        match lane {
+            TaskLane::InTurn => Self::of(layout),
+            TaskLane::Now => Self(layout.root().join("tasks-now")),
+        }
+    }
+
+    /// Has the file that a job's keeper holds, as the caller of a lock holds its own. `rollcall-node lock` takes only that
+    /// of the turns for a turn.
+    pub(super) fn for_locks(&self, lane: TaskLane, id: TaskId) -> LockFolder {
+        LockFolder::at(match lane {
+            TaskLane::InTurn => self.0.clone(),
+            TaskLane::Now => self.of_try(id).0,
+        })
     }
 
     /// A damaged journal counts as empty. The orders then show which grant it lacks.
@@ -88,12 +101,16 @@ impl TaskFolder {
         self.tries().into_iter().filter(|id| id.rollout == rollout).max()
     }
 
-    /// Removes the folders of all but the journal's last tries.
-    pub(super) fn remove_old_tries(&self, journal: &TaskJournal) {
+    /// Removes the folders of all but the journal's last tries, and those that are ordered or still run.
+    pub(super) fn remove_old_tries(&self, journal: &TaskJournal, orders: &[TaskOrder]) {
+        let is_in_use = |id: &TaskId| {
+            orders.iter().any(|order| order.id == *id)
+                || journal.get(*id).is_some_and(|record| matches!(record.progress, Progress::Working { .. }))
+        };
         let mut tries = self.tries();
         // A try that the journal has forgotten is older than those that it has.
         tries.sort_by_key(|id| (journal.records.iter().position(|record| record.id == *id), *id));
-        for id in tries.into_iter().rev().skip(KEPT_TRIES) {
+        for id in tries.into_iter().rev().skip(KEPT_TRIES).filter(|id| !is_in_use(id)) {
             if let Err(error) = fs::remove_dir_all(self.of_try(id).0) {
                 tracing::warn!(rollout = %id.rollout, %error, "can't remove the output of an old task");
             }

@@ -14,14 +14,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 
 use super::folder::{TryFolder, load_json, store_json};
-use crate::host::marks::TASK_FOLDER;
+use crate::host::marks::{KEEPER, TASK_FOLDER};
 use crate::host::process::{Process, ProcessKey, kill_all, read_stat, signal_process};
 use crate::service::driver::{OutputSink, leftovers_exited};
 use crate::tools::contain::relatives_of;
 use crate::tools::releases::hook_command;
-
-/// The keeper's first argument. The second is the folder of its try.
-pub(super) const NAME: &str = "task-keeper";
 
 /// The wait between SIGTERM and SIGKILL.
 const KILL_GRACE: Duration = Duration::from_secs(5);
@@ -66,7 +63,7 @@ pub(super) enum End {
 #[must_use]
 pub fn run_keeper_if_called() -> Option<ExitCode> {
     let mut arguments = std::env::args_os().skip(1);
-    arguments.next().filter(|name| name == NAME)?;
+    arguments.next().filter(|name| name == KEEPER)?;
     let folder = TryFolder(arguments.next()?.into());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = runtime.and_then(|runtime| runtime.block_on(keep(&folder)));

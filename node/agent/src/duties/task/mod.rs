@@ -5,11 +5,12 @@
 //!
 //! # Invariants
 //! - The journal is on disk before the sequence sees a change, and thus before any action or report that follows from it.
-//! - One action runs at a time.
+//! - One action runs at a time in turns, and one for each command without a turn.
 
 mod folder;
 mod keeper;
 mod kill;
+mod now;
 mod output;
 mod patch_job;
 mod planner;
@@ -27,8 +28,8 @@ pub(crate) use output::task_output;
 pub(crate) use planner::Planner;
 use rollcall_ident::Fence;
 use rollcall_steps::{
-    Fences, Job, JobKind, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskOrder, TaskOutcome,
-    TaskRecord,
+    Fences, Job, JobKind, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskLane, TaskOrder,
+    TaskOutcome, TaskRecord,
 };
 use tokio::sync::watch;
 
@@ -41,48 +42,54 @@ use crate::host::disk::{DiskError, Layout};
 const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
 
 /// Performs the actions of the node's tasks.
+#[derive(Debug)]
+pub struct TaskRunners {
+    in_turn: TaskRunner,
+    now: TaskRunner,
+}
+
+/// Performs the actions of one lane.
 #[derive(Debug, Clone)]
-pub struct TaskRunner {
+struct TaskRunner {
+    lane: TaskLane,
     node: Arc<NodeContext>,
     folder: TaskFolder,
     services: watch::Receiver<Services>,
     /// The journal may lack what the node has done under the grants up to this one.
     doubted: Fence,
+    /// That of the journal when the agent started.
+    fence_at_start: Fence,
 }
 
-impl TaskRunner {
-    /// Puts the task journal into the node's sequence. Call it before the first session.
+impl TaskRunners {
+    /// Puts the task journals into the node's sequence. Call it before the first session.
     ///
     /// # Errors
-    /// [`DiskError`] if the journal can't be read.
+    /// [`DiskError`] if one can't be read.
     pub fn open(
-        node: Arc<NodeContext>,
+        node: &Arc<NodeContext>,
         layout: &Layout,
         services: watch::Receiver<Services>,
     ) -> Result<Self, DiskError> {
-        let folder = TaskFolder::of(layout);
-        let journal = folder.load_journal()?;
-        let kills = folder.load_kills()?;
-        node.sequencer.change(|sequence| {
-            sequence.tasks.journal = journal;
-            sequence.tasks.kills = kills;
-        });
-        let doubted = if *node.is_confirmed.borrow() { Fence::default() } else { node.fence.get() };
-        Ok(Self { node, folder, services, doubted })
+        let in_turn = TaskRunner::open(TaskLane::InTurn, node, layout, services.clone())?;
+        let now = TaskRunner::open(TaskLane::Now, node, layout, services)?;
+        let kills = in_turn.folder.load_kills()?;
+        node.sequencer.change(|sequence| sequence.tasks.kills = kills);
+        Ok(Self { in_turn, now })
     }
 
     /// Runs until the agent ends.
     pub async fn run(self) {
-        tokio::join!(self.report(), self.act());
+        tokio::join!(self.report(), self.in_turn.act(), self.now.act_side_by_side());
     }
 
     /// Sends each report when it becomes due, and again in each session.
     async fn report(&self) {
-        let mut repeat_requests = self.node.outbox.repeat_requests();
+        let node = &self.in_turn.node;
+        let mut repeat_requests = node.outbox.repeat_requests();
         let mut reported = Vec::new();
         loop {
-            let changed = self
-                .node
+            let changed = node
                 .sequencer
                 .until(|sequence| Some(sequence.tasks.reports(sequence.boot_id)).filter(|due| *due != reported));
             let due = tokio::select! {
@@ -90,10 +97,26 @@ impl TaskRunner {
                 _ = repeat_requests.changed() => Vec::new(),
             };
             for report in due.iter().filter(|report| !reported.contains(*report)) {
-                self.node.outbox.push(Report::Task(Box::new(report.clone())), None);
+                node.outbox.push(Report::Task(Box::new(report.clone())), None);
             }
             reported = due;
         }
+    }
+}
+
+impl TaskRunner {
+    fn open(
+        lane: TaskLane,
+        node: &Arc<NodeContext>,
+        layout: &Layout,
+        services: watch::Receiver<Services>,
+    ) -> Result<Self, DiskError> {
+        let folder = TaskFolder::of_lane(layout, lane);
+        let journal = folder.load_journal()?;
+        let fence_at_start = journal.fence;
+        node.sequencer.change(|sequence| sequence.tasks.set_journal(lane, journal));
+        let doubted = if *node.is_confirmed.borrow() { Fence::default() } else { node.fence.get().max(fence_at_start) };
+        Ok(Self { lane, node: Arc::clone(node), folder, services, doubted, fence_at_start })
     }
 
     async fn act(&self) {
@@ -141,12 +164,12 @@ impl TaskRunner {
             (TaskAction::Reboot(_), _) => self.unless_outdated(action, self.reboot()).await.map(failed),
             (TaskAction::Start(_), Some(order)) => match &order.job {
                 Job::Patch(job) => self.start_patch(action, order, job).await,
-                Job::Run(job) => self.start_run(action, job).await,
+                Job::Run(job) | Job::RunNow(job) => self.start_run(action, job).await,
                 Job::Drain => unreachable!("a drain starts nothing"),
             },
             (TaskAction::Finish(_), Some(order)) => Some(match &order.job {
                 Job::Patch(job) => self.finish_patch(order, job).await.unwrap_or_else(failed),
-                Job::Run(_) | Job::Drain => self.finish_run(order).await.unwrap_or_else(failed),
+                Job::Run(_) | Job::RunNow(_) | Job::Drain => self.finish_run(order).await.unwrap_or_else(failed),
             }),
             (TaskAction::Confirm(_), Some(order)) => Some(self.confirm_reboot(order).await.unwrap_or_else(failed)),
         };
@@ -159,9 +182,16 @@ impl TaskRunner {
         self.node.fence.fences().doubting(self.doubted)
     }
 
+    fn is_due(&self, action: &TaskAction, sequence: &Sequence) -> bool {
+        match self.lane {
+            TaskLane::InTurn => sequence.task_action(self.fences()).as_ref() == Some(action),
+            TaskLane::Now => self.actions_now(sequence).contains(action),
+        }
+    }
+
     /// Completes `work`, unless another action becomes due first.
     async fn unless_outdated<T>(&self, action: &TaskAction, work: impl Future<Output = T>) -> Option<T> {
-        let is_outdated = |sequence: &Sequence| sequence.task_action(self.fences()).as_ref() != Some(action);
+        let is_outdated = |sequence: &Sequence| !self.is_due(action, sequence);
         tokio::select! {
             biased;
             () = self.node.sequencer.until(|sequence| is_outdated(sequence).then_some(())) => None,
@@ -175,12 +205,15 @@ impl TaskRunner {
             tracing::error!(rollout = %id.rollout, reason = failure.fault.name(), "{}", failure.detail);
         }
         let store = || {
-            let journal = self.node.sequencer.read(|sequence| sequence.tasks.record(id, event.clone()));
+            let journal = self.node.sequencer.read(|sequence| sequence.tasks.record_in(self.lane, id, event.clone()));
             self.folder.store_journal(&journal).map(|()| journal)
         };
         let journal = until_stored(id, store).await;
-        self.node.fence.raise(journal.fence);
-        self.node.sequencer.change(|sequence| sequence.tasks.journal = journal);
+        if self.lane == TaskLane::InTurn {
+            self.node.fence.raise(journal.fence);
+        }
+        // ORDER: no wait since the store, or another command's event would build on the old journal.
+        self.node.sequencer.change(|sequence| sequence.tasks.set_journal(self.lane, journal));
     }
 
     fn order(&self, id: TaskId) -> Option<TaskOrder> {
@@ -188,7 +221,7 @@ impl TaskRunner {
     }
 
     fn record_of(&self, id: TaskId) -> TaskRecord {
-        let record = self.node.sequencer.read(|sequence| sequence.tasks.journal.get(id).cloned());
+        let record = self.node.sequencer.read(|sequence| sequence.tasks.journal_of(self.lane).get(id).cloned());
         record.expect("a job acts only after its grant is journalled")
     }
 

@@ -35,7 +35,7 @@ impl TaskRunner {
 
     /// Returns only if the machine stays up. A reboot that `lock --reboot` has announced counts until the turn is revoked.
     pub(super) async fn await_reboot(&self, id: TaskId) -> TaskEvent {
-        if self.await_keeper().await {
+        if self.await_keeper(id).await {
             let granted = self.record_of(id).fence;
             let revoked = self.node.sequencer.until(|sequence| {
                 let has_turn = sequence.tasks.turn().is_some_and(|(order, _)| order.id == id);

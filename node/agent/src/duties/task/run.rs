@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use nix::unistd::{User, geteuid};
 use rollcall_ident::Millis;
 use rollcall_steps::{
-    Job, OwedRestart, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome,
+    Job, OwedRestart, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskLane, TaskOrder, TaskOutcome,
 };
 
 use super::keeper::{End, Outcome, Work};
@@ -67,7 +67,7 @@ impl TaskRunner {
         variables.map(|(name, value)| (name.to_owned(), value)).into()
     }
 
-    /// A command that has begun a reboot keeps the turn until then, even if it has failed.
+    /// A command that has begun a reboot keeps the turn until then, even if it has failed. One without a turn ends at once.
     pub(super) async fn after_command(
         &self,
         id: TaskId,
@@ -76,6 +76,9 @@ impl TaskRunner {
         announces_reboot: bool,
     ) -> TaskEvent {
         let failure = failure_of(outcome.end);
+        if self.lane == TaskLane::Now {
+            return failure.map_or(TaskEvent::Ended(TaskOutcome::Done(None)), failed);
+        }
         let earlier = fs::read_to_string(self.folder.of_try(id).earlier_shutdown()).unwrap_or_default();
         if is_same_boot && (announces_reboot || is_shutdown_pending_since(&earlier).await) {
             self.say(id, "the node keeps its turn until it has rebooted");

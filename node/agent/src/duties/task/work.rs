@@ -4,14 +4,14 @@ use std::fs::{self, File};
 use std::io;
 use std::process::{Command, Stdio};
 
-use rollcall_steps::{JobKind, PatchPlan, Progress, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId};
+use rollcall_steps::{JobKind, PatchPlan, Progress, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskLane};
 
 use super::folder::{TryFolder, load_json, store_json};
-use super::keeper::{self, Outcome, Work};
+use super::keeper::{Outcome, Work};
 use super::{TaskRunner, failed};
 use crate::host::backoff::Backoff;
 use crate::host::disk::{DiskError, create_dir};
-use crate::host::marks::TASK_FOLDER;
+use crate::host::marks::{KEEPER, TASK_FOLDER};
 use crate::host::process::{Process, kill_by_environment};
 use crate::tools::package_worker::PROGRAM;
 use crate::tools::peers::JOIN_VARIABLE;
@@ -21,7 +21,9 @@ impl TaskRunner {
     pub(super) fn prepare_work(&self, id: TaskId, work: &Work) -> Result<TryFolder, DiskError> {
         let folder = self.folder.of_try(id);
         create_dir(&folder.0)?;
-        self.node.sequencer.read(|sequence| self.folder.remove_old_tries(&sequence.tasks.journal));
+        self.node.sequencer.read(|sequence| {
+            self.folder.remove_old_tries(sequence.tasks.journal_of(self.lane), sequence.tasks.orders())
+        });
         // A patch may have had an earlier turn.
         for file in [folder.outcome(), folder.agent_restart()] {
             let _ = fs::remove_file(file);
@@ -53,12 +55,12 @@ impl TaskRunner {
     }
 
     async fn spawn_keeper(&self, id: TaskId, input: Option<File>) -> io::Result<()> {
-        let locks = self.folder.for_locks();
+        let locks = self.folder.for_locks(self.lane, id);
         locks.renew_command_file()?;
         let held = locks.open_command_file()?;
         held.lock_shared()?;
         let mut command = Command::new(PROGRAM);
-        command.arg(keeper::NAME).arg(self.folder.of_try(id).0).current_dir("/");
+        command.arg(KEEPER).arg(self.folder.of_try(id).0).current_dir("/");
         command.env_remove(JOIN_VARIABLE).env_remove("NOTIFY_SOCKET");
         command.stdin(input.map_or_else(Stdio::null, Stdio::from)).stdout(held).stderr(Stdio::null());
         let mut keeper = Process::spawn(&mut command).await.map_err(io::Error::other)?;
@@ -72,7 +74,7 @@ impl TaskRunner {
 
     /// Waits for the keeper, whichever agent has started it.
     pub(super) async fn await_work(&self, id: TaskId) -> TaskEvent {
-        let announces_reboot = self.await_keeper().await;
+        let announces_reboot = self.await_keeper(id).await;
         let folder = self.folder.of_try(id);
         let record = self.record_of(id);
         let is_same_boot = matches!(record.progress, Progress::Working { boot_id, .. } if boot_id == self.node.boot_id);
@@ -89,12 +91,14 @@ impl TaskRunner {
     }
 
     /// Completes when nothing holds the command file. Returns whether `rollcall-node lock --reboot` has run in the job.
-    pub(super) async fn await_keeper(&self) -> bool {
+    pub(super) async fn await_keeper(&self, id: TaskId) -> bool {
         let mut backoff = Backoff::standard();
         loop {
-            match self.folder.for_locks().wait_for_command().await {
+            match self.folder.for_locks(self.lane, id).wait_for_command().await {
                 Ok(announces_reboot) => return announces_reboot,
-                Err(error) => tracing::error!(%error, "can't watch the job's process; the node keeps its turn"),
+                // Somebody has removed the folder, and no outcome can be stored there.
+                Err(error) if self.lane == TaskLane::Now && error.kind() == io::ErrorKind::NotFound => return false,
+                Err(error) => tracing::error!(%error, "can't watch the job's process; the job stays open"),
             }
             tokio::time::sleep(backoff.next_delay()).await;
         }

@@ -8,6 +8,7 @@
 //!   tasks/kills               the services that were killed when a task stopped them
 //!   tasks/r42.0/              the work, the outcome and the output of one try
 //!   tasks/packages/           the records of the patches' transactions
+//!   tasks-now/                a journal and tries like these, for the commands that take no turn
 //!   identity, identity.copy   the node's UUID
 //!   session                   cluster id, epoch, endpoints received from the cluster
 //!   tls/, tls.lock            the key and certificates for a secure cluster

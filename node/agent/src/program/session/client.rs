@@ -29,7 +29,6 @@ use super::security::{Reaction, Security};
 use crate::context::assignments::Assignments;
 use crate::context::node::NodeContext;
 use crate::duties::roster::{Services, wait_for_first_samples};
-use crate::duties::task::TaskFolder;
 use crate::host::disk::{Layout, SessionMemory};
 use crate::program::inventory::Inspector;
 use crate::tools::peers::{DialError, dial, endpoint_at};
@@ -63,7 +62,7 @@ pub struct Router {
     assignments: Arc<Assignments>,
     inspector: Inspector,
     releases: ReleaseLister,
-    tasks: TaskFolder,
+    layout: Layout,
     /// What this session has said about tasks.
     task_support: Option<TaskSupport>,
     wants_pending: watch::Sender<bool>,
@@ -139,15 +138,14 @@ impl Router {
         assignments: Arc<Assignments>,
         layout: &Layout,
     ) -> Self {
-        let (releases, tasks) = (ReleaseLister::default(), TaskFolder::of(layout));
         let wants_pending = watch::Sender::new(false);
         Self {
             services,
             announced: 0,
             assignments,
             inspector,
-            releases,
-            tasks,
+            releases: ReleaseLister::default(),
+            layout: layout.clone(),
             task_support: None,
             wants_pending,
             revision: 0,
@@ -333,7 +331,7 @@ impl Session {
         let mut heartbeats = interval(Duration::from_millis(heartbeat_ms));
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut services, announced) = (self.router.services.clone(), self.router.announced);
-        let mut log_readers = LogReaders::new(Arc::clone(&self.node), self.router.tasks.clone());
+        let mut log_readers = LogReaders::new(Arc::clone(&self.node), self.router.layout.clone());
         self.router.task_support = None;
         self.router.wants_pending.send_replace(false);
         loop {

@@ -16,7 +16,8 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
-use crate::duties::task::{TaskFolder, task_output};
+use crate::duties::task::task_output;
+use crate::host::disk::Layout;
 use crate::service::logs::Subject;
 use crate::tools::logs::{Entry, Extent, Reading, read_sources, read_sources_until};
 
@@ -29,7 +30,7 @@ const CHUNK_BYTES: usize = 16 << 10;
 /// The readers of one session, by number. Dropping it ends them.
 pub(super) struct LogReaders {
     node: Arc<NodeContext>,
-    tasks: TaskFolder,
+    layout: Layout,
     readers: BTreeMap<u64, Reader>,
 }
 
@@ -40,8 +41,8 @@ struct Reader {
 }
 
 impl LogReaders {
-    pub fn new(node: Arc<NodeContext>, tasks: TaskFolder) -> Self {
-        Self { node, tasks, readers: BTreeMap::new() }
+    pub fn new(node: Arc<NodeContext>, layout: Layout) -> Self {
+        Self { node, layout, readers: BTreeMap::new() }
     }
 
     /// Answers in the background.
@@ -82,9 +83,9 @@ impl LogReaders {
         queries.try_send(number).expect("the channel is new");
         let task = if let Some(log_selection::Source::Task(rollout)) = &selection.source {
             let rollout = rollout.parse().map_err(|error| format!("task: {error}"))?;
-            let (node, folder) = (Arc::clone(&self.node), self.tasks.clone());
+            let (node, layout) = (Arc::clone(&self.node), self.layout.clone());
             tokio::spawn(async move {
-                let (sources, end) = task_output(node, &folder, rollout, extent.follows).await;
+                let (sources, end) = task_output(node, &layout, rollout, extent.follows).await;
                 serve(read_sources_until(sources, extent, end), numbers, outgoing).await;
             })
         } else {

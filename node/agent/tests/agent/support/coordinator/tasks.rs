@@ -1,11 +1,11 @@
-//! The scripted coordinator's side of a task, and of reading its output. The task is always `r7`.
+//! The scripted coordinator's side of a task, and of reading its output. Turns and output are always those of `r7`.
 
 use rollcall_ident::Feature;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_proto::v1::{
-    Job, LogQuery, LogSelection, MachineOrders, SequenceOrder, ServiceOrder, Stage, TaskOrder, TaskSupport, job,
-    log_entry, log_query, log_selection,
+    Job, LogQuery, LogSelection, MachineOrders, RunJob, SequenceOrder, ServiceOrder, Stage, TaskOrder, TaskSupport,
+    job, log_entry, log_query, log_selection,
 };
 
 use super::{Coordinator, GROUP, Said};
@@ -73,6 +73,43 @@ impl Coordinator {
         self.advance_task(Stage::Act);
     }
 
+    /// Orders a command without a turn, beside the other tasks. It counts as accepted in the stage of the job.
+    pub fn order_now(&self, task: &str, job: &RunJob, fence: u64, stage: Stage) {
+        let order = TaskOrder {
+            rollout_id: task.to_owned(),
+            job: Some(Job { kind: Some(job::Kind::RunNow(job.clone())) }),
+            fence,
+            stage: stage.into(),
+            accepted: stage == Stage::Act,
+            ..TaskOrder::default()
+        };
+        self.said.send_modify(|said| {
+            said.for_node.tasks.retain(|other| other.rollout_id != task);
+            said.for_node.tasks.push(order);
+            said.for_node.feature_level = Feature::Tasks.level();
+            said.revision = fence.max(said.revision + 1);
+        });
+    }
+
+    /// Grants a command without a turn, and waits for the acceptance.
+    pub async fn grant_now(&self, task: &str, job: &RunJob, fence: u64) {
+        self.order_now(task, job, fence, Stage::Ready);
+        self.until("the acceptance", |said| said.task_events(fence).any(|event| matches!(event, Event::Accepted(_))))
+            .await;
+    }
+
+    /// Grants a command without a turn, and lets it start.
+    pub async fn start_now(&self, task: &str, job: &RunJob, fence: u64) {
+        self.grant_now(task, job, fence).await;
+        self.order_now(task, job, fence, Stage::Act);
+    }
+
+    /// Waits until the node asks for a lock.
+    pub async fn until_lock_is_claimed(&self) {
+        let claims = |kind: &Reported| matches!(kind, Reported::Machine(machine) if machine.lock.is_some());
+        self.until("the claim of a lock", |said| said.reports.iter().flat_map(|report| &report.kind).any(claims)).await;
+    }
+
     /// Moves the accepted turn to a stage.
     pub fn advance_task(&self, stage: Stage) {
         let order = self.said().for_node.tasks.remove(0);
@@ -108,7 +145,8 @@ impl Coordinator {
     fn order_task(&self, order: TaskOrder, stage: Stage) {
         self.said.send_modify(|said| {
             said.set_stage(order.fence, stage);
-            said.for_node.tasks = vec![TaskOrder { stage: stage.into(), ..order }];
+            said.for_node.tasks.retain(|other| other.rollout_id != TASK);
+            said.for_node.tasks.insert(0, TaskOrder { stage: stage.into(), ..order });
         });
     }
 
