@@ -6,9 +6,7 @@ use rollcall_ident::{NodeId, RolloutId};
 use super::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
-use crate::model::policy::TimeoutAction;
-use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Phase, Presence, SkipCause, Turn};
-use crate::model::testing::planted::{Planted, is_planted};
+use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Presence};
 use crate::rules::notices;
 
 impl Transition<'_> {
@@ -40,18 +38,12 @@ impl Transition<'_> {
 
     fn fire(&mut self, key: DeadlineKey) {
         match key {
-            DeadlineKey::ReadyTimeout(_, node) | DeadlineKey::DrainTimeout(_, node)
-                if self.awaits_passive_hook(node) =>
-            {
-                self.time_out_passive_hook(node)
-            }
-            DeadlineKey::LockTimeout(node)
-                if self.state.held_lock(node).is_some() && self.awaits_passive_hook(node) =>
-            {
-                self.time_out_passive_hook(node)
-            }
-            DeadlineKey::LockTimeout(node) => self.time_out_lock(node),
-            DeadlineKey::TaskTimeout(node) => self.time_out_task_turn(node),
+            // A lock that has yielded its turn asks again.
+            DeadlineKey::LockTimeout(node) if self.state.held_lock(node).is_none() => self.refresh_lock(node),
+            DeadlineKey::ReadyTimeout(_, node)
+            | DeadlineKey::DrainTimeout(_, node)
+            | DeadlineKey::LockTimeout(node)
+            | DeadlineKey::TaskTimeout(node) => self.time_out_turn(node, key),
             DeadlineKey::Silence(node, fence) => self.time_out_silence((node, fence)),
             // Every entry reconciles the tasks.
             DeadlineKey::AlertWatch(rollout) => {
@@ -62,19 +54,6 @@ impl Transition<'_> {
             DeadlineKey::LostAfter(node) => self.note_departed(node),
             DeadlineKey::Soak(node) | DeadlineKey::MinHealthyTime(_, node) | DeadlineKey::HealthyDeadline(_, node) => {
                 self.verify(node)
-            }
-            DeadlineKey::ReadyTimeout(rollout, node) => {
-                let action = self.policy_of(rollout).ready_timeout_action;
-                if action != TimeoutAction::Force || !self.force(rollout, node, key, Phase::Draining) {
-                    self.fail_step_for(rollout, node, key.name(), Cause::NotReadyInTime.into());
-                }
-            }
-            DeadlineKey::DrainTimeout(rollout, node) => {
-                let action = self.policy_of(rollout).drain_timeout_action;
-                if action != TimeoutAction::Force || !self.force(rollout, node, key, Phase::Stopping) {
-                    let detail = Cause::NotDrainedInTime.into();
-                    self.turn(rollout, node, Turn::Fail { reason: key.name().to_owned(), detail });
-                }
             }
             DeadlineKey::RebootTimeout(rollout, _) => self.add_pause_cause(rollout, PauseCause::NodeAway),
             DeadlineKey::ProgressDeadline(rollout) => self.add_pause_cause(rollout, PauseCause::ProgressDeadline),
@@ -88,19 +67,6 @@ impl Transition<'_> {
         }
     }
 
-    /// Stops waiting for a hook that has timed out. Returns false if the step already waits for something else, such as
-    /// `preflight`, which nothing skips.
-    fn force(&mut self, id: RolloutId, node: NodeId, key: DeadlineKey, next: Phase) -> bool {
-        let step = self.step(id, node);
-        if step.turn.is_some() {
-            return true;
-        }
-        if step.phase == Phase::Granted {
-            self.enter(id, node, Phase::Preparing);
-        }
-        self.go_past_hook(id, node, next, Cause::TimedOut { key: key.name().to_owned() })
-    }
-
     pub(crate) fn health_detail(&self, rollout: RolloutId, node: NodeId) -> Reason {
         let rollout = self.state.rollouts.get(&rollout);
         rollout.map_or_else(|| Cause::NotAMember.into(), |it| notices::health_detail(self.state, &it.group, node))
@@ -112,15 +78,7 @@ impl Transition<'_> {
         let Presence::Away { since } = node.presence else { return };
         node.presence = Presence::Departed { since };
         self.emit(Event::NodeDeparted { node: id, name: self.state.name_of(id) });
-        let holder = self.state.step_of(id).map(|(_, rollout)| rollout);
-        if let Some(rollout) = holder.filter(|_| is_planted(Planted::DepartedLosesToken)) {
-            self.waive_recovery(id);
-            self.skip_step(rollout, id, SkipCause::Offline);
-            return;
-        }
-        if let Some(rollout) = holder.filter(|rollout| !self.step(*rollout, id).phase.is_past_b()) {
-            self.add_pause_cause(rollout, PauseCause::NodeAway);
-        }
+        self.note_departure(id);
         self.touch_services(id);
     }
 }

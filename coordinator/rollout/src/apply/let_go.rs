@@ -1,6 +1,6 @@
 //! `node let-go`: an operator lets an unhealthy member take one turn, although other members are worse off.
 
-use rollcall_ident::{Feature, NodeId};
+use rollcall_ident::NodeId;
 
 use super::Transition;
 use crate::model::answer::{Cause, Rejection, Reply};
@@ -10,7 +10,6 @@ use crate::model::state::{Group, Service};
 
 impl Transition<'_> {
     pub(super) fn let_node_go(&mut self, id: NodeId) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::OrderedHealth)?;
         self.expect_node_unchanged(id)?;
         let node = &self.state.nodes[&id];
         let name = node.name.clone();

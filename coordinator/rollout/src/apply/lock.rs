@@ -1,16 +1,15 @@
-//! The transitions of a lock. `model/state/lock.rs` has the diagram.
+//! The transitions of a lock. `model/state/lock.rs` has the diagram, and `turn` the rules of its turn.
 
 use rollcall_ident::{Feature, NodeId, SessionEpoch};
 
 use super::Transition;
+use super::turn::CommitPoint;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
-use crate::model::disruption::{Scope, Work};
+use crate::model::disruption::Work;
 use crate::model::history::Event;
-use crate::model::policy::{Policy, TimeoutAction};
 use crate::model::state::{AlarmKey, DeadlineKey, Lock, LockChange, LockClaim, LockPhase, LockProgress, QueuePlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
-use crate::rules::gate::{Point, admit, may_commit};
 use crate::rules::lock_queue::first_in_queues;
 
 impl Transition<'_> {
@@ -21,7 +20,6 @@ impl Transition<'_> {
         epoch: SessionEpoch,
         claim: Option<&LockClaim>,
     ) -> Result<(), Rejection> {
-        self.expect_feature(Feature::Locks)?;
         self.node_mut(id)?.capable_session = Some(epoch);
         // A restart may wait for this agent.
         self.touched.extend(self.state.nodes[&id].services.keys().cloned());
@@ -75,8 +73,8 @@ impl Transition<'_> {
         (lock.claim, lock.is_claimed) = (claim.clone(), true);
         match (lock.phase, claim.progress) {
             (Running, Drained) if is_planted(Planted::CommandNotAwaited) => self.release_lock(id),
-            (Preparing, Prepared) => self.pass_lock_commit_point(id, Draining),
-            (Draining, Drained) => self.pass_lock_commit_point(id, Running),
+            (Preparing, Prepared) => self.pass_commit_point(id, CommitPoint::A),
+            (Draining, Drained) => self.pass_commit_point(id, CommitPoint::B),
             (Preparing | Draining | Running | TurningBack, Ended) => self.enter_lock_phase(id, Verifying),
             // The command may still run: a delayed copy of an older report began the verification.
             (Verifying | Finishing, Drained) => self.enter_lock_phase(id, Running),
@@ -109,47 +107,10 @@ impl Transition<'_> {
         if self.state.locks().get(&id).is_none_or(|lock| lock.place.is_none()) {
             return Err(MaintenanceRejection::NoWaitingLock(self.state.name_of(id)).into());
         }
-        admit(self.state, &self.state.nodes[&id], None, Point::Grant).map_err(Rejection::NotGrantable)?;
-        let fence = self.open_disruption(id, Work::Command, Scope::Machine);
+        let fence = self.begin_turn(id, Work::Command)?;
         self.lock_mut(id).grant = Some((fence, self.now));
         self.enter_lock_phase(id, LockPhase::Preparing);
         Ok(Reply::Granted(fence))
-    }
-
-    pub(super) fn pass_lock_commit_point(&mut self, id: NodeId, next: LockPhase) {
-        let is_allowed = may_commit(self.state, &self.state.nodes[&id], None);
-        if is_allowed && next == LockPhase::Draining && self.awaits_silence(id) {
-            return;
-        }
-        self.enter_lock_phase(id, if is_allowed { next } else { LockPhase::TurningBack });
-    }
-
-    /// Handles the lock's deadline. An older agent does not say whose hook runs, so all groups must agree to skip it.
-    pub(super) fn time_out_lock(&mut self, id: NodeId) {
-        let is_forced = |action: fn(&Policy) -> TimeoutAction| {
-            let mut groups = self.state.groups_of(&self.state.nodes[&id]).peekable();
-            groups.peek().is_some() && groups.all(|(group, _)| action(&group.policy) == TimeoutAction::Force)
-        };
-        match self.state.locks()[&id].phase {
-            LockPhase::Waiting => self.refresh_lock(id),
-            LockPhase::Preparing if is_forced(|policy| policy.ready_timeout_action) => {
-                self.pass_lock_commit_point(id, LockPhase::Draining)
-            }
-            LockPhase::Draining if is_forced(|policy| policy.drain_timeout_action) => {
-                self.pass_lock_commit_point(id, LockPhase::Running)
-            }
-            LockPhase::Preparing | LockPhase::Draining => {
-                self.note_overdue(id);
-                self.enter_lock_phase(id, LockPhase::TurningBack);
-            }
-            _ => self.note_overdue(id),
-        }
-    }
-
-    pub(super) fn note_overdue(&mut self, id: NodeId) {
-        self.lock_mut(id).is_overdue = true;
-        self.end_silences_of_node(id);
-        self.emit_lock(id, LockChange::Overdue);
     }
 
     /// Revokes the lock of a node that has no token. Only a lock that is held needs `force`.

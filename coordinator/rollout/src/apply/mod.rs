@@ -4,7 +4,8 @@
 //! decision that the planner or `explain` also needs belongs in `rules`.
 //!
 //! A [`Transition`] fires the due deadlines, runs the command, and reconciles the rollouts that were touched. Each
-//! family of commands has its own file. All of them change steps through `step.rs`.
+//! family of commands has its own file. All of them change steps through `step.rs`, and `turn` takes a node down and
+//! brings it back.
 //!
 //! # Invariants
 //! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
@@ -26,15 +27,12 @@ mod cluster;
 mod concerns;
 mod deadline;
 mod digests;
-mod disruption;
 mod group;
 mod index;
 mod kept_placement;
 mod let_go;
 mod lock;
-mod machine;
 mod member;
-mod neighbours;
 mod offers;
 mod operator;
 mod out;
@@ -55,15 +53,13 @@ mod restart;
 mod rollback;
 mod rollout;
 mod rollout_commands;
-mod sequence;
 mod session;
+mod shared_machines;
 mod step;
 mod step_report;
-mod stopping;
 mod store;
 mod task;
-mod undrainable;
-mod verification;
+mod turn;
 mod window;
 
 pub use access::{NewCa, RecoveredAccess};
@@ -76,12 +72,13 @@ use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
 
 use crate::model::access::{AccessCommand, Patterns, Proof};
 use crate::model::alerts::AlertCommand;
-use crate::model::answer::{Reason, Rejection, Reply};
+use crate::model::answer::{MaintenanceRejection, Reason, Rejection, Reply};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
 use crate::model::notify::NotifyCommand;
 use crate::model::state::State;
 use crate::rules::downgrade::Choice;
+use crate::rules::level::feature_of_command;
 use crate::{legacy, released};
 
 /// The result of applying an entry.
@@ -239,6 +236,7 @@ impl Transition<'_> {
     }
 
     fn run(&mut self, command: &Command) -> Result<Reply, Rejection> {
+        feature_of_command(command).map_or(Ok(()), |feature| self.expect_feature(feature))?;
         match command {
             Command::InitCluster { cluster_id } => self.init_cluster(*cluster_id),
             Command::AddPeer { address } => self.add_peer(address).map(Reply::PeerAdded),
@@ -307,6 +305,10 @@ impl Transition<'_> {
             Command::Alerts(command) => self.change_alerting(command),
             Command::SetProfile(patch) => self.set_profile(patch),
         }
+    }
+
+    fn expect_feature(&self, feature: Feature) -> Result<(), Rejection> {
+        if self.state.has(feature) { Ok(()) } else { Err(MaintenanceRejection::LevelTooLow.into()) }
     }
 
     pub(crate) fn emit(&mut self, event: Event) {

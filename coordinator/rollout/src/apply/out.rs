@@ -15,7 +15,6 @@ impl Transition<'_> {
         until: Option<WallTime>,
         waives_majority: bool,
     ) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::NodesOut)?;
         self.expect_future("until", until)?;
         self.expect_node_unchanged(id)?;
         let reason = self.reason.map(str::to_owned);
@@ -47,7 +46,6 @@ impl Transition<'_> {
     }
 
     pub(super) fn bring_node_in(&mut self, id: NodeId) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::NodesOut)?;
         self.expect_node_unchanged(id)?;
         let node = self.node_mut(id)?;
         if node.out.is_none() {

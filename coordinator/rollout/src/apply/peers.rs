@@ -65,7 +65,6 @@ impl Transition<'_> {
     }
 
     pub(super) fn confirm_peer_host(&mut self, id: NodeId) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::ConfirmedHosts)?;
         self.expect_node_unchanged(id)?;
         let revision = self.revision;
         let node = self.node_mut(id)?;

@@ -48,7 +48,6 @@ impl Transition<'_> {
 
     /// Counts arriving bytes as progress of the rollout that waits for them.
     pub(super) fn apply_download(&mut self, id: NodeId, report: &DownloadReport) -> Result<(), Rejection> {
-        self.expect_feature(Feature::Facts)?;
         self.member_service(id, &report.group)?;
         let active = self.state.active_update(&report.group).filter(|it| it.id == report.rollout);
         if active.is_some_and(|rollout| rollout.unfetched.contains_key(&id)) {

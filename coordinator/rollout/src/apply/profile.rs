@@ -1,7 +1,5 @@
 //! Sets the cluster's name and the URL of its page.
 
-use rollcall_ident::Feature;
-
 use super::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
@@ -9,7 +7,6 @@ use crate::model::state::{Profile, ProfilePatch};
 
 impl Transition<'_> {
     pub(super) fn set_profile(&mut self, patch: &ProfilePatch) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::ClusterProfile)?;
         let name = patch.name.as_ref().unwrap_or(&self.state.profile.name).clone();
         let page_url = patch.page_url.as_ref().unwrap_or(&self.state.profile.page_url).clone();
         self.state.profile = Profile { name: name.clone(), page_url: page_url.clone() };

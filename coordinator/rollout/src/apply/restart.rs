@@ -2,7 +2,7 @@
 //!
 //! They leave the group's target and its skipped members alone, have no rollback, and never quarantine a release.
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::answer::{Cause, MaintenanceRejection, NameList, Rejection, Reply};
@@ -10,16 +10,11 @@ use crate::model::history::Event;
 use crate::model::state::{Group, Instance, Phase, Replaced, RolloutKind, SkipCause, Source, Step, StepFailure};
 
 impl Transition<'_> {
-    pub(super) fn expect_feature(&self, feature: Feature) -> Result<(), Rejection> {
-        if self.state.has(feature) { Ok(()) } else { Err(MaintenanceRejection::LevelTooLow.into()) }
-    }
-
     pub(super) fn is_restart(&self, id: RolloutId) -> bool {
         self.state.rollouts.get(&id).is_some_and(|rollout| rollout.kind.is_restart())
     }
 
     pub(super) fn start_restart(&mut self, name: &GroupName, reboots: bool) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::Restarts)?;
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         self.expect_group_unchanged(group)?;
         self.check_restart(group, reboots)?;

@@ -162,36 +162,6 @@ impl Transition<'_> {
         self.policy_of(rollout.id).max_failure_ratio.is_exceeded_by(bad, rollout.steps.len() + rollout.unchanged.len())
     }
 
-    /// Treats an updated member that became unhealthy as a failure of the rollout.
-    pub(super) fn handle_unhealthy_member(&mut self, id: RolloutId, node: NodeId) {
-        if !self.state.disruptions.contains_key(&node) {
-            self.end_silences_of_node(node);
-        }
-        let Some(rollout) = self.state.rollouts.get(&id) else { return };
-        let (status, is_noted) = (rollout.status, rollout.pause_causes.contains(&PauseCause::MemberUnhealthy));
-        let is_tolerated = self.policy_of(id).failure_action == FailureAction::Continue
-            && rollout.going_back.is_none()
-            && !self.exceeds_failure_ratio(rollout);
-        let is_out = self.state.groups[&rollout.group].discounted.contains_key(&node);
-        if is_noted || is_tolerated || is_out || rollout.awaits_own_approval() {
-            return;
-        }
-        let group = rollout.group.clone();
-        if self.state.is_disrupted(node, &group) && !self.state.disruptions[&node].updates(&group) {
-            // The member is checked again when the disruption ends.
-            return;
-        }
-        let detail = self.health_detail(id, node);
-        let name = self.state.name_of(node);
-        let why = Cause::MemberUnhealthy { node: name.clone() }.because(detail.causes());
-        self.emit(Event::MemberWentBad { rollout: id, group, node, name, detail });
-        if status == RolloutStatus::Paused {
-            self.add_pause_cause(id, PauseCause::MemberUnhealthy);
-        } else {
-            self.apply_failure_action(id, PauseCause::MemberUnhealthy, why);
-        }
-    }
-
     /// Whether a failure counts against the release: it was started and did not become healthy.
     pub(super) fn blames_release(&self, failure: Option<&StepFailure>) -> bool {
         let was_started = |failure: &StepFailure| matches!(failure.phase, Phase::Starting | Phase::Verifying);

@@ -5,11 +5,11 @@
 use rollcall_ident::{Feature, GroupName, Millis, NodeId, PeerId, SessionEpoch};
 
 use super::Transition;
-use crate::model::answer::{Cause, Rejection, Reply};
+use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::log::Hello;
 use crate::model::policy::Policy;
-use crate::model::state::{AlarmKey, DeadlineKey, Node, Phase, Presence, Session, SkipCause, is_old_agent};
+use crate::model::state::{AlarmKey, DeadlineKey, Node, Presence, Session, SkipCause, is_old_agent};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// BOUND: how many ids of removed nodes are kept.
@@ -109,7 +109,7 @@ impl Transition<'_> {
             open.services.values_mut().for_each(|service| service.due = None);
         }
         self.update_memberships(hello, before.as_ref())?;
-        self.restart_step_deadlines(id);
+        self.note_return(id);
         self.refresh_lock(id);
         self.verify(id);
         Ok(Reply::SessionOpened(epoch))
@@ -169,46 +169,6 @@ impl Transition<'_> {
         Ok(())
     }
 
-    fn note_reboot_in_step(&mut self, id: NodeId) {
-        let Some((_, rollout)) = self.state.step_of(id) else { return };
-        let max_reboots = self.policy_of(rollout).max_reboots;
-        let step = self.step_mut(rollout, id);
-        if !step.phase.is_past_b() {
-            return;
-        }
-        step.reboots += 1;
-        let (phase, reboots) = (step.phase, step.reboots);
-        let (group, name) = self.names_of(rollout, id);
-        self.emit(Event::StepRebooted { rollout, group, node: id, name, reboots });
-        // In these phases the agent fails the step itself and restarts the earlier release.
-        let is_left_to_agent =
-            self.state.has(Feature::AgentEndsRebootLoop) && matches!(phase, Phase::Installing | Phase::Rebooting);
-        if reboots > max_reboots && !is_left_to_agent {
-            self.fail_step_for(rollout, id, "max_reboots", Cause::TooManyReboots { reboots, max_reboots }.into());
-        } else if phase == Phase::Rebooting {
-            self.enter(rollout, id, Phase::Installing);
-        }
-    }
-
-    /// Restarts the step deadlines that were suspended while the node was away.
-    fn restart_step_deadlines(&mut self, id: NodeId) {
-        self.follow_presence_with_silence(id);
-        let Some((_, rollout)) = self.state.step_of(id) else { return };
-        self.state.deadlines.clear(&DeadlineKey::RebootTimeout(rollout, id));
-        let now = self.now;
-        if let Some(rollout) = self.state.rollouts.get_mut(&rollout) {
-            rollout.progress_at = now;
-        }
-        let step = self.step(rollout, id);
-        if step.phase != Phase::Verifying {
-            return;
-        }
-        self.legacy_set_healthy_deadline(rollout, id);
-        if self.is_obsolete(rollout, id) {
-            self.end_obsolete_step(rollout, id);
-        }
-    }
-
     /// Whether the node has a session.
     pub(crate) fn is_connected(&self, id: NodeId) -> bool {
         self.state.nodes.get(&id).is_some_and(|node| node.session().is_some())
@@ -237,15 +197,7 @@ impl Transition<'_> {
         self.state.deadlines.set(DeadlineKey::StaleAfter(id), since.cluster_time + stale_after);
         self.state.deadlines.set(DeadlineKey::LostAfter(id), since.cluster_time + lost_after);
         self.emit(Event::SessionClosed { node: id, name, epoch });
-        self.follow_presence_with_silence(id);
-        self.refresh_lock(id);
-        if let Some((_, rollout)) = self.state.step_of(id) {
-            // INVARIANT I-07: the node keeps its token. The timeout only pauses the rollout.
-            let timeout = self.policy_of(rollout).reboot_timeout;
-            self.state.deadlines.set(DeadlineKey::RebootTimeout(rollout, id), since.cluster_time + timeout);
-            self.state.deadlines.clear(&DeadlineKey::HealthyDeadline(rollout, id));
-            self.observe_health(rollout, id);
-        }
+        self.note_absence(id);
         self.touch_services(id);
         self.verify(id);
         Ok(Reply::Done)

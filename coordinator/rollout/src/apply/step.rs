@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, GroupName, Millis, NodeId, NodeName, RolloutId};
+use rollcall_ident::{GroupName, Millis, NodeId, NodeName, RolloutId};
 
 use super::Transition;
-use crate::legacy;
 use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::disruption::{Stage, Work};
 use crate::model::history::Event;
@@ -14,9 +13,8 @@ use crate::model::policy::{FailureAction, Policy};
 use crate::model::state::{
     DeadlineKey, Instance, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way,
 };
-use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
-use crate::rules::gate::{self, Point};
+use crate::rules::turn_rules::{TurnRule, WorkKind};
 
 /// The failure reason of a step whose token was revoked.
 pub(super) const REVOKED: &str = "revoked";
@@ -30,14 +28,11 @@ impl Transition<'_> {
         }
         let candidate = Candidate::new(self.state, rollout, node)
             .ok_or_else(|| Rejection::NotAMember { node, group: rollout.group.clone() })?;
-        if !is_planted(Planted::GrantUnchecked) {
-            candidate.admit(Point::Grant).map_err(Rejection::NotGrantable)?;
-        }
         let (group, from) = (rollout.group.clone(), candidate.service.release.clone());
         // A rollback has no batches.
         let is_forward = step.way == Way::Forward;
         let (batch, is_new) = (is_forward.then_some(rollout.batch.number), is_forward && step.batch.is_none());
-        let fence = self.open_disruption(node, Work::Step(group.clone(), id), legacy::stored_scope(&candidate));
+        let fence = self.begin_turn(node, Work::Step(group.clone(), id))?;
         self.pin_contents(id, node);
         self.touch_member(&group, node);
         self.touch_other_hosts(node);
@@ -183,21 +178,6 @@ impl Transition<'_> {
         self.fail_step(id, node, StepFailure { phase, reason, detail, output: String::new() });
     }
 
-    /// Fails the attempt because the node's service of `group` has not become healthy.
-    pub(super) fn fail_step_for_service(
-        &mut self,
-        id: RolloutId,
-        node: NodeId,
-        group: &GroupName,
-        reason: &str,
-        detail: Reason,
-    ) {
-        let service = self.state.nodes[&node].services.get(group).filter(|_| self.state.has(Feature::LogTails));
-        let output = service.map(|service| service.facts.log_tail.clone()).unwrap_or_default();
-        let phase = self.step(id, node).phase;
-        self.fail_step(id, node, StepFailure { phase, reason: reason.to_owned(), detail, output });
-    }
-
     /// Fails the current attempt. Queues the step again if attempts remain, and otherwise applies `failure_action`.
     pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, mut failure: StepFailure) {
         failure.detail = self.stored(failure.detail);
@@ -205,7 +185,8 @@ impl Transition<'_> {
         let is_obsolete = self.is_obsolete(id, node);
         let is_revoked = failure.reason == REVOKED;
         // Another attempt would find the packages installed, and the next member would break its neighbour too.
-        let broke_neighbour = failure.reason == NEIGHBOUR_UNHEALTHY && self.state.has(Feature::NeighbourChecks);
+        let broke_neighbour =
+            failure.reason == NEIGHBOUR_UNHEALTHY && self.state.follows(WorkKind::Step, TurnRule::ChecksNeighbours);
         let would_continue = self.policy_of(id).failure_action == FailureAction::Continue
             && self.state.rollouts[&id].going_back.is_none();
         let why = Cause::StepFailed { node: self.state.name_of(node), failure: failure.reason.clone() }.into();
@@ -231,27 +212,6 @@ impl Transition<'_> {
             self.add_pause_cause(id, PauseCause::StepFailed);
         } else {
             self.apply_failure_action(id, PauseCause::StepFailed, why);
-        }
-    }
-
-    /// Checks the gates again at a commit point. The step enters `next` if they pass, and turns back otherwise.
-    pub(super) fn pass_commit_point(&mut self, id: RolloutId, node: NodeId, next: Phase) {
-        let Some(rollout) = self.state.rollouts.get(&id) else { return };
-        let Some(candidate) = Candidate::new(self.state, rollout, node) else { return };
-        // The scope may have changed since the grant, by a reboot, a dependent or a plan. Its new services were not asked.
-        let has_scope = candidate.node.services.len() == 1
-            || legacy::stored_scope(&candidate) == self.state.disruptions[&node].scope;
-        if !has_scope || !gate::may_commit(self.state, candidate.node, Some(&candidate)) {
-            return self.turn_back_if_uncommitted(id, node);
-        }
-        if next == Phase::Draining && self.awaits_silence(node) {
-            return;
-        }
-        self.enter(id, node, next);
-        if next == Phase::Stopping {
-            self.commit_to_plan(id, node);
-            self.grant_announced_reboot(id, node);
-            self.note_replaced(id, node);
         }
     }
 

@@ -3,13 +3,15 @@
 
 use std::cmp::Ordering;
 
-use rollcall_ident::{Feature, Fence, NodeId, RolloutId};
+use rollcall_ident::{Fence, NodeId, RolloutId};
 
 use super::Transition;
+use super::turn::CommitPoint;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::log::{NodeReport, Report, StepEvent, StepReport};
 use crate::model::state::{FetchFacts, Phase, ServiceFacts, SkipCause, StepFailure, Turn};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::level::feature_of_report;
 
 impl Transition<'_> {
     /// Applies a batch of reports. Each is accepted or rejected on its own.
@@ -28,33 +30,27 @@ impl Transition<'_> {
             let paused: Vec<_> = self.state.rollouts.keys().copied().collect();
             paused.into_iter().for_each(|id| self.remove_pause_causes(id, |_| true));
         }
+        feature_of_report(&report.report).map_or(Ok(()), |feature| self.expect_feature(feature))?;
         match &report.report {
             Report::Status(status) => self.update_service(report.node, status, Some(&ServiceFacts::default())),
             Report::Checked(checked) => self.apply_checked_status(report.node, checked, &ServiceFacts::default()),
-            Report::Described(checked, facts) => self
-                .expect_feature(Feature::Facts)
-                .and_then(|()| self.apply_checked_status(report.node, checked, facts)),
+            Report::Described(checked, facts) => self.apply_checked_status(report.node, checked, facts),
             Report::Step(step) => self.apply_step_report(report.node, highest, step),
             Report::Prefetch(prefetch) => self.apply_prefetch(report.node, prefetch, false, &FetchFacts::default()),
             Report::FetchedToReboot(prefetch) => {
                 self.apply_prefetch(report.node, prefetch, true, &FetchFacts::default())
             }
             Report::Fetched(fetched) => {
-                self.expect_feature(Feature::Facts)?;
                 self.apply_prefetch(report.node, &fetched.prefetch, fetched.reboots, &fetched.facts)
             }
             Report::Downloading(download) => self.apply_download(report.node, download),
             Report::Machine(claim) => self.apply_claim(report.node, report.epoch, claim.as_ref()),
             Report::Sequence(sequence) => self.apply_sequence_report(report.node, report.epoch, sequence),
             Report::TaskSupport(support) => {
-                self.expect_feature(Feature::Tasks)?;
                 self.node_mut(report.node).map(|node| node.task_support = Some(support.clone()))
             }
             Report::Task(task) => self.apply_task_report(report.node, task),
-            Report::Pending(pending) => {
-                self.expect_feature(Feature::PendingUpdates)?;
-                self.node_mut(report.node).map(|node| node.pending = Some(pending.clone()))
-            }
+            Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);
                 Ok(())
@@ -111,13 +107,13 @@ impl Transition<'_> {
                     self.enter(id, node, Phase::Preparing);
                 }
                 if phase.is_before_a() {
-                    self.pass_commit_point(id, node, Phase::Draining);
+                    self.pass_commit_point(node, CommitPoint::A);
                 }
                 Ok(())
             }
             StepEvent::Drained if phase == Phase::Draining => {
                 if turn.is_none() {
-                    self.pass_commit_point(id, node, Phase::Stopping);
+                    self.pass_commit_point(node, CommitPoint::B);
                 }
                 Ok(())
             }

@@ -1,4 +1,4 @@
-//! The alert gate, which [`admit`](super::gate::admit) asks, and the alerts that fail a rollout.
+//! The alert gate, which [`Waiter::admit`] asks, and the alerts that fail a rollout.
 
 use rollcall_ident::{GroupName, Millis, Revision, RolloutId};
 
@@ -6,7 +6,8 @@ use crate::model::alerts::{Alert, AlertWait, RolloutAlerts, Watch};
 use crate::model::answer::{InnerWait, WaitingOn};
 use crate::model::state::{Group, PauseCause, Rollout, RolloutKind, RolloutOf, Service, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::turn_queue::Waiter;
+use crate::rules::turn_rules::TurnRule;
+use crate::rules::waiter::Waiter;
 
 /// Whether the alerts of the groups that the turn concerns let it begin.
 ///
@@ -14,10 +15,10 @@ use crate::rules::turn_queue::Waiter;
 pub(crate) fn allow_grant(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
     for group in gating_groups(waiter) {
         is_known_and_quiet(waiter, group)?;
-        match (waiter.step, waiter.task) {
-            (Some(step), _) if step.group.name == group.name => first_is_watched(waiter.state, step.rollout, group),
-            (_, Some(step)) => first_is_watched(waiter.state, step.task, group),
-            _ => Ok(()),
+        match waiter {
+            Waiter::Step(step) if step.group.name == group.name => first_is_watched(step.state, step.rollout, group),
+            Waiter::Task(step) => first_is_watched(step.state, step.task, group),
+            Waiter::Step(_) | Waiter::Lock(..) => Ok(()),
         }
         .map_err(WaitingOn::Alerts)?;
     }
@@ -26,12 +27,13 @@ pub(crate) fn allow_grant(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
 
 /// Whether a step may begin its drain. `ready-to-update` can take long, so an alert may have come since the grant.
 pub(crate) fn allow_drain(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
-    // A lock that is turned back fails its caller, and its hooks yield the turn if they are not ready.
-    let Some(alerts) = alerts_of(waiter) else { return Ok(()) };
+    if !waiter.state().follows(waiter.kind(), TurnRule::RechecksAlerts) {
+        return Ok(());
+    }
     for group in gating_groups(waiter) {
-        let Some(watch) = waiter.state.alerting.watches.get(&group.name) else { continue };
+        let Some(watch) = waiter.state().alerting.watches.get(&group.name) else { continue };
         has_no_problem(watch)
-            .and_then(|()| is_quiet(watch, &group.name, Some(alerts)))
+            .and_then(|()| is_quiet(watch, &group.name, waiter.alerts()))
             .map_err(|wait| for_group(waiter, group, wait))?;
     }
     Ok(())
@@ -40,25 +42,26 @@ pub(crate) fn allow_drain(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
 /// Whether a step that turns out to reboot may take the machine's other services down. If their alerts were not asked for,
 /// the step returns to the queue, and its next attempt asks.
 pub(crate) fn allow_widening(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
-    let is_other = |group: &&Group| waiter.step.is_none_or(|step| step.group.name != group.name);
+    let is_other = |group: &&Group| !waiter.is_step_of(&group.name);
     gating_groups(waiter).filter(is_other).try_for_each(|group| is_known_and_quiet(waiter, group))
 }
 
 fn is_known_and_quiet(waiter: &Waiter<'_>, group: &Group) -> Result<(), WaitingOn> {
-    answer_of(waiter.state, &group.name)
-        .and_then(|watch| is_quiet(watch, &group.name, alerts_of(waiter)))
+    answer_of(waiter.state(), &group.name)
+        .and_then(|watch| is_quiet(watch, &group.name, waiter.alerts()))
         .map_err(|wait| for_group(waiter, group, wait))
 }
 
 /// The groups whose lists apply. A lock and a task can harm every service of their machine. A repair or a first
 /// installation passes only the lists of that service's group, because the machine's other services are healthy.
 fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> {
-    let Waiter { state, node, step, .. } = *waiter;
+    let (state, node) = (waiter.state(), waiter.node());
     let gated = &state.alerting.gated_groups;
-    let is_rollback = step.is_some_and(|it| it.step.way == Way::Back || it.rollout.kind == RolloutKind::Rollback);
+    let is_rollback =
+        matches!(waiter, Waiter::Step(it) if it.step.way == Way::Back || it.rollout.kind == RolloutKind::Rollback);
     let is_concerned = move |(group, service): &(&Group, &Service)| {
         gated.contains_key(&group.name)
-            && step.is_none_or(|step| step.group.name == group.name || step.takes_down(&group.name))
+            && (!matches!(waiter, Waiter::Step(_)) || waiter.takes_down(&group.name))
             && service.release.is_some()
             && !state.needs_repair(group, node)
     };
@@ -66,16 +69,16 @@ fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> 
     groups.filter(is_concerned).map(|(group, _)| group)
 }
 
-fn alerts_of<'a>(waiter: &Waiter<'a>) -> Option<&'a RolloutAlerts> {
-    waiter.step.map(|step| &step.rollout.alerts).or(waiter.task.map(|step| &step.task.alerts))
-}
-
 fn for_group(waiter: &Waiter<'_>, group: &Group, wait: AlertWait) -> WaitingOn {
     let on = WaitingOn::Alerts(wait);
-    if waiter.step.is_some_and(|step| step.group.name == group.name) {
+    if waiter.is_step_of(&group.name) {
         return on;
     }
-    WaitingOn::MachineNeeded { node: waiter.node.name.clone(), group: group.name.clone(), on: InnerWait(Box::new(on)) }
+    WaitingOn::MachineNeeded {
+        node: waiter.node().name.clone(),
+        group: group.name.clone(),
+        on: InnerWait(Box::new(on)),
+    }
 }
 
 /// The group's alerts, if they are known now.

@@ -17,7 +17,9 @@ use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::task_step::TaskStep;
-use crate::rules::turn_queue::{Prospect, Waiter};
+use crate::rules::turn_queue::{Prospect, has_no_earlier};
+use crate::rules::turn_rules::TurnRule;
+use crate::rules::waiter::Waiter;
 use crate::rules::{alerts, downgrade, fetched, package_plans, quorum};
 
 /// Where a disruption asks for admission.
@@ -32,21 +34,19 @@ pub(crate) enum Point {
     Widening,
 }
 
-/// Whether `node` may go down for `step`, or else for the command of its lock.
-///
-/// INVARIANT I-24: every group in the scope must be open and have room in its budget. Nothing waits for admission while
-/// it holds a grant, so two groups can't deadlock.
-pub(crate) fn admit(state: &State, node: &Node, step: Option<&Candidate<'_>>, point: Point) -> Result<(), WaitingOn> {
-    admit_waiter(&Waiter { state, node, step: step.copied(), task: None }, point)
-}
-
-fn admit_waiter(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
-    meets_conditions(waiter, point)?;
-    if point == Point::Grant { waiter.has_no_earlier(prospect_of) } else { Ok(()) }
+impl Waiter<'_> {
+    /// Whether its node may go down for it.
+    ///
+    /// INVARIANT I-24: every group in the scope must be open and have room in its budget. Nothing waits for admission
+    /// while it holds a grant, so two groups can't deadlock.
+    pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
+        meets_conditions(self, point)?;
+        if point == Point::Grant { has_no_earlier(self, prospect_of) } else { Ok(()) }
+    }
 }
 
 fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
-    let state = waiter.state;
+    let state = waiter.state();
     let blockers = match meets_conditions(waiter, Point::Grant) {
         Ok(()) => Vec::new(),
         Err(_) if meets_conditions(waiter, Point::AfterRunningTurns).is_err() => {
@@ -63,109 +63,145 @@ fn prospect_of(waiter: &Waiter<'_>) -> Prospect {
 ///
 /// A service that has become the primary since its `drain` would stop without a handover. Its turn is given back, and
 /// the next one drains it again.
-pub(crate) fn may_commit(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> bool {
-    let skips_drain = step.is_none() && state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain);
-    (skips_drain || !is_drain_outdated(state, node)) && admit(state, node, step, Point::Commit).is_ok()
+pub(crate) fn may_commit(waiter: &Waiter<'_>) -> bool {
+    let (state, node) = (waiter.state(), waiter.node());
+    let waives_handover = waiter.skips_drain() && state.follows(waiter.kind(), TurnRule::SkipWaivesHandover);
+    has_granted_scope(waiter)
+        && (waives_handover || !is_drain_outdated(state, node))
+        && waiter.admit(Point::Commit).is_ok()
+}
+
+/// Whether the other services may pass a commit point for a step's unannounced reboot.
+pub(crate) fn may_commit_to_widening(step: &Candidate<'_>) -> bool {
+    step.step.turn.is_none() && !is_drain_outdated(step.state, step.node) && step.admit(Point::Widening).is_ok()
+}
+
+/// A reboot, a dependent or a plan may have changed a step's scope since the grant. Its new services were not asked.
+/// The scope of a task changes only with its agent's acceptance, which has its own check.
+fn has_granted_scope(waiter: &Waiter<'_>) -> bool {
+    let Waiter::Step(step) = waiter else { return true };
+    step.node.services.len() == 1 || waiter.granted_scope() == step.state.disruptions[&step.node.id].scope
 }
 
 /// Whether one of the node's services has become the primary since its `drain`, and still is.
-pub(crate) fn is_drain_outdated(state: &State, node: &Node) -> bool {
+fn is_drain_outdated(state: &State, node: &Node) -> bool {
     let is_primary = |group: &GroupName| node.services.get(group).is_some_and(|service| service.primary);
     state.disruptions.get(&node.id).is_some_and(|open| open.promoted.difference(&open.timed_out).any(is_primary))
 }
 
-/// Every gate except the queue.
+/// Every gate except the queue. FORMAT: `apply` stores the first refusal, so the order is fixed within a feature level.
 fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
-    let (state, node, step, task) = (waiter.state, waiter.node, waiter.step.as_ref(), waiter.task.as_ref());
-    match (task, point) {
-        (Some(task), Point::Grant | Point::AfterRunningTurns) => task.may_begin()?,
-        (Some(task), Point::Commit) if !is_planted(Planted::NoCommitPoint) => task.may_go_on()?,
-        _ => {}
+    if point == Point::Commit && is_planted(Planted::NoCommitPoint) {
+        return Ok(());
     }
-    match (step, point) {
-        (_, Point::Commit) if is_planted(Planted::NoCommitPoint) => return Ok(()),
-        (Some(step), Point::Widening) if step.takes_another_primary() => primaries_go_last(step)?,
-        (Some(_), Point::Widening) => {}
-        (Some(step), _) => rollout_allows(step, point)?,
-        (None, Point::AfterRunningTurns) if state.has_running_turn(node.id) => {
-            is_present(node).and(is_not_held(node))?
-        }
-        (None, Point::Grant | Point::AfterRunningTurns) => {
+    owner_allows(waiter, point)?;
+    node_is_free(waiter, point)?;
+    own_budget_has_room(waiter, point)?;
+    groups_can_spare_machine(waiter, point)?;
+    alerts_allow(waiter, point)?;
+    // The quorum has counted the machine as down since the grant.
+    if point == Point::Widening { Ok(()) } else { quorum::survives_without(waiter.state(), waiter.node()) }
+}
+
+/// The conditions of the rollout or the task. A lock has none.
+fn owner_allows(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    match (waiter, point) {
+        (Waiter::Step(step), Point::Widening) if step.takes_another_primary() => primaries_go_last(step),
+        (Waiter::Step(_) | Waiter::Task(_), Point::Widening) | (Waiter::Lock(..), _) => Ok(()),
+        (Waiter::Step(step), _) => rollout_allows(step, point),
+        (Waiter::Task(step), Point::Grant | Point::AfterRunningTurns) => step.may_begin(),
+        (Waiter::Task(step), Point::Commit) => step.may_go_on(),
+    }
+}
+
+/// The node is connected, is not held or drained, has no other work, and its services can be drained.
+fn node_is_free(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    let (state, node) = (waiter.state(), waiter.node());
+    match (waiter, point) {
+        // `rollout_allows` asks these between its own gates.
+        (Waiter::Step(_), _) => {}
+        (_, Point::AfterRunningTurns) if state.has_running_turn(node.id) => is_present(node).and(is_not_held(node))?,
+        (_, Point::Grant | Point::AfterRunningTurns) => {
             is_present(node).and(has_no_other_work(state, node)).and(is_not_held(node))?;
-            task.map_or_else(|| can_be_drained(state, node, None), TaskStep::can_be_drained)?;
+            can_be_drained(waiter)?;
         }
-        (None, Point::Commit | Point::Widening) => is_not_held(node)?,
+        (_, Point::Commit | Point::Widening) => is_not_held(node)?,
     }
-    if node.is_drained() {
-        return Err(WaitingOn::NodeOut { node: node.name.clone() });
-    }
-    let has_room = |group: &Group| {
-        let member = Member::new(state, group, node);
-        budget::check_member(&match point {
-            Point::AfterRunningTurns => member.after_running_turns(),
-            Point::Widening => member.without_repair(),
-            Point::Grant | Point::Commit => member,
-        })
-    };
-    match step {
-        Some(step) if point != Point::Widening => has_room(step.group)?,
-        None if is_uncovered(state, node) => {
+    if node.is_drained() { Err(WaitingOn::NodeOut { node: node.name.clone() }) } else { Ok(()) }
+}
+
+/// The budget of a step's own group, or that of the nodes without a group.
+fn own_budget_has_room(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    let (state, node) = (waiter.state(), waiter.node());
+    match waiter {
+        Waiter::Step(_) if point == Point::Widening => Ok(()),
+        Waiter::Step(step) => has_room(waiter, step.group, point),
+        Waiter::Task(_) | Waiter::Lock(..) if is_uncovered(state, node) => {
             is_open(state.openness_of_uncovered().closed)?;
-            budget::uncovered_nodes_take_turns(state, node)?;
+            budget::uncovered_nodes_take_turns(state, node)
         }
-        _ => {}
+        Waiter::Task(_) | Waiter::Lock(..) => Ok(()),
     }
-    let is_passive =
-        |group: &Group| step.is_none_or(|it| it.group.name != group.name && it.scope().contains(&group.name));
-    if let Some(step) = step {
+}
+
+fn groups_can_spare_machine(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    if let Waiter::Step(step) = waiter {
         is_within_limit(step)?;
     }
-    let scope_of_task = task.map(TaskStep::scope);
-    for (group, _) in state.groups_of(node) {
-        let is_spared = scope_of_task.as_ref().is_some_and(|scope| !scope.contains(&group.name))
-            && !task.is_some_and(|task| package_plans::patch_may_break(task, group));
-        let verdict = if is_spared {
-            // A job as root can harm any service, so a closed group stops it too.
-            is_open(state.openness_of(group).closed)
-        } else if is_passive(group) {
-            is_open(state.openness_of(group).closed).and_then(|()| has_room(group))
-        } else if step.is_some_and(|step| point != Point::Widening && package_plans::may_break(step, group)) {
-            has_room(group)
-        } else {
-            Ok(())
-        };
-        verdict.map_err(|on| WaitingOn::MachineNeeded {
-            node: node.name.clone(),
+    waiter.state().groups_of(waiter.node()).try_for_each(|(group, _)| {
+        group_can_spare_machine(waiter, group, point).map_err(|on| WaitingOn::MachineNeeded {
+            node: waiter.node().name.clone(),
             group: group.name.clone(),
             on: InnerWait(Box::new(on)),
-        })?;
+        })
+    })
+}
+
+fn group_can_spare_machine(waiter: &Waiter<'_>, group: &Group, point: Point) -> Result<(), WaitingOn> {
+    let open = || is_open(waiter.state().openness_of(group).closed);
+    let room = || has_room(waiter, group, point);
+    match waiter {
+        Waiter::Step(step) if step.group.name == group.name => Ok(()),
+        Waiter::Step(step) if step.scope().contains(&group.name) => open().and_then(|()| room()),
+        Waiter::Step(step) if point != Point::Widening && package_plans::may_break(step, group) => room(),
+        Waiter::Step(_) => Ok(()),
+        // A job as root can harm any service, so a closed group stops it too.
+        Waiter::Task(step) if !waiter.takes_down(&group.name) && !package_plans::patch_may_break(step, group) => open(),
+        Waiter::Task(_) | Waiter::Lock(..) => open().and_then(|()| room()),
     }
+}
+
+fn has_room(waiter: &Waiter<'_>, group: &Group, point: Point) -> Result<(), WaitingOn> {
+    let member = Member::new(waiter.state(), group, waiter.node());
+    budget::check_member(&match point {
+        Point::AfterRunningTurns => member.after_running_turns(),
+        Point::Widening => member.without_repair(),
+        Point::Grant | Point::Commit => member,
+    })
+}
+
+fn alerts_allow(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
+    let stage = || waiter.state().disruptions.get(&waiter.node().id).map(|open| open.stage);
     match point {
-        Point::Grant | Point::AfterRunningTurns => alerts::allow_grant(waiter)?,
+        Point::Grant | Point::AfterRunningTurns => alerts::allow_grant(waiter),
         // The drain itself may fire an alert, so commit point B does not ask.
-        Point::Commit if state.disruptions.get(&node.id).is_some_and(|open| open.stage == Stage::Ready) => {
-            alerts::allow_drain(waiter)?;
-        }
-        Point::Widening if state.disruptions.get(&node.id).is_some_and(|open| open.stage != Stage::Drain) => {
-            alerts::allow_widening(waiter)?;
-        }
-        Point::Commit | Point::Widening => {}
+        Point::Commit if stage() == Some(Stage::Ready) => alerts::allow_drain(waiter),
+        Point::Widening if stage().is_some_and(|stage| stage != Stage::Drain) => alerts::allow_widening(waiter),
+        Point::Commit | Point::Widening => Ok(()),
     }
-    // The quorum has counted the machine as down since the grant.
-    if point == Point::Widening { Ok(()) } else { quorum::survives_without(state, node) }
 }
 
 impl Candidate<'_> {
-    /// [`admit`] for this step.
+    /// [`Waiter::admit`] for this step.
     pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
-        admit(self.state, self.node, Some(self), point)
+        Waiter::Step(*self).admit(point)
     }
 }
 
 impl TaskStep<'_> {
-    /// [`admit`] for a task's step.
+    /// [`Waiter::admit`] for a task's step.
     pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
-        admit_waiter(&Waiter { state: self.state, node: self.node, step: None, task: Some(*self) }, point)
+        Waiter::Task(*self).admit(point)
     }
 }
 

@@ -6,9 +6,9 @@
 //!
 //! [`rollcall_ident::Feature`] lists what each level brings.
 
-use rollcall_ident::FEATURE_LEVEL;
+use rollcall_ident::{FEATURE_LEVEL, Feature};
 
-use crate::model::log::{Command, LogEntry};
+use crate::model::log::{Command, LogEntry, Report};
 use crate::model::state::{Peer, State};
 
 /// The highest level that this build knows.
@@ -73,6 +73,38 @@ pub fn first_of_level(level: u32) -> Option<Command> {
     }
     let _ = level;
     None
+}
+
+/// The feature without which `apply` refuses the command before it looks at anything else.
+pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
+    Some(match command {
+        Command::StartRestart { .. } => Feature::Restarts,
+        Command::StartRollout { kind, .. } if kind.is_restart() => Feature::Restarts,
+        Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,
+        Command::TakeNodeOut { .. } | Command::BringNodeIn { .. } => Feature::NodesOut,
+        Command::LetNodeGo { .. } => Feature::OrderedHealth,
+        Command::SetProfile(_) => Feature::ClusterProfile,
+        Command::StartTask(_) => Feature::Tasks,
+        Command::Alerts(_) => Feature::Alerts,
+        _ => return None,
+    })
+}
+
+/// The same for an agent's report.
+pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
+    match report {
+        Report::Status(_)
+        | Report::Step(_)
+        | Report::Prefetch(_)
+        | Report::Checked(_)
+        | Report::FetchedToReboot(_)
+        | Report::LeftBehind(_) => None,
+        Report::Machine(_) => Some(Feature::Locks),
+        Report::Sequence(_) => Some(Feature::Disruptions),
+        Report::Described(..) | Report::Fetched(_) | Report::Downloading(_) => Some(Feature::Facts),
+        Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
+        Report::Pending(_) => Some(Feature::PendingUpdates),
+    }
 }
 
 /// The first peer that doesn't know `level`, and the level that it has reported, if any.

@@ -4,7 +4,7 @@
 //! the answers, and the planner and `explain` ask the same functions. Nothing here changes the state. The rules import only
 //! the model, and no two of these modules import each other, directly or through others.
 //!
-//! Start at [`gate::admit`].
+//! Start at `gate`, which has [`waiter::Waiter::admit`].
 
 pub(crate) mod access;
 pub(crate) mod alerts;
@@ -38,4 +38,6 @@ pub(crate) mod store;
 pub(crate) mod task_step;
 pub(crate) mod task_turns;
 pub(crate) mod turn_queue;
+pub(crate) mod turn_rules;
+pub(crate) mod waiter;
 pub(crate) mod waiting;

@@ -9,6 +9,7 @@ use crate::model::state::{Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::task_step::TaskStep;
+use crate::rules::waiter::Waiter;
 
 /// Checks that the node is connected, and that no operator keeps steps away from it.
 pub(crate) fn is_reachable(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
@@ -55,19 +56,12 @@ pub(super) fn has_no_other_work(state: &State, node: &Node) -> Result<(), Waitin
     }
 }
 
-/// Checks that no service which `step`, or else the node's lock, takes down would only wait in `drain`. It would use the
-/// budget meanwhile.
-pub(crate) fn can_be_drained(state: &State, node: &Node, step: Option<&Candidate<'_>>) -> Result<(), WaitingOn> {
-    let goes_down = |group: &GroupName| step.is_none_or(|step| step.group.name == *group || step.takes_down(group));
-    let skips_drain = match step {
-        Some(step) => step.step.skips_hooks,
-        None => state.locks().get(&node.id).is_some_and(|lock| lock.skips_drain),
+/// Checks that no service which the waiter takes down would only wait in `drain`. It would use the budget meanwhile.
+pub(crate) fn can_be_drained(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
+    let (state, node) = (waiter.state(), waiter.node());
+    let would_wait = |(group, _): &(&GroupName, &Service)| {
+        is_undrainable(state, node, group) && !waiter.skips_drain() && waiter.takes_down(group)
     };
-    if skips_drain { Ok(()) } else { all_can_be_drained(state, node, goes_down) }
-}
-
-fn all_can_be_drained(state: &State, node: &Node, goes_down: impl Fn(&GroupName) -> bool) -> Result<(), WaitingOn> {
-    let would_wait = |(group, _): &(&GroupName, &Service)| is_undrainable(state, node, group) && goes_down(group);
     let Some((group, service)) = node.services.iter().find(would_wait).filter(|_| node.session().is_some()) else {
         return Ok(());
     };
@@ -91,13 +85,13 @@ pub(crate) fn is_undrainable(state: &State, node: &Node, group: &GroupName) -> b
 impl Candidate<'_> {
     /// [`can_be_drained`] for this step.
     pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
-        can_be_drained(self.state, self.node, Some(self))
+        can_be_drained(&Waiter::Step(*self))
     }
 }
 
 impl TaskStep<'_> {
-    /// Like [`can_be_drained`], for a task's step.
+    /// [`can_be_drained`] for a task's step.
     pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
-        all_can_be_drained(self.state, self.node, |group| !self.step.skips_hooks && self.scope().contains(group))
+        can_be_drained(&Waiter::Task(*self))
     }
 }

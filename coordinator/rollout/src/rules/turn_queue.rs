@@ -9,25 +9,16 @@ use crate::model::answer::WaitingOn;
 use crate::model::disruption::Cost;
 use crate::model::map::Map;
 use crate::model::placement::shared_domain_of;
-use crate::model::state::{Group, Node, Seniority, State, member_count};
+use crate::model::state::{Group, Node, Seniority, member_count};
 use crate::rules::candidate::Candidate;
 use crate::rules::task_step::TaskStep;
+use crate::rules::waiter::Waiter;
 
 /// BOUND: the earlier locks of each group that a waiter looks at. A lock behind them gains its priority as they leave.
 const MAX_EARLIER_LOCKS: usize = 16;
 
 /// BOUND: the kinds of machines of each task that a waiter looks at.
 const MAX_EARLIER_KINDS: usize = 16;
-
-/// A step or a lock that waits for its grant.
-#[derive(Clone, Copy)]
-pub(crate) struct Waiter<'a> {
-    pub state: &'a State,
-    pub node: &'a Node,
-    /// The step of a group's rollout. Without it and `task`, the node's lock waits.
-    pub step: Option<Candidate<'a>>,
-    pub task: Option<TaskStep<'a>>,
-}
 
 /// How far a waiter is from its grant.
 pub(crate) enum Prospect {
@@ -37,87 +28,76 @@ pub(crate) enum Prospect {
     Blocked,
 }
 
-impl<'a> Waiter<'a> {
-    /// Checks that no earlier waiter holds this one back. `prospect_of` asks the other gates.
-    pub fn has_no_earlier(&self, prospect_of: impl Fn(&Waiter<'_>) -> Prospect) -> Result<(), WaitingOn> {
-        let Some(own) = self.seniority().filter(|_| self.state.has(Feature::OneQueue)) else { return Ok(()) };
-        let holds_back = |earlier: &Waiter<'_>| {
-            self.may_take_from(earlier, &[])
-                && matches!(prospect_of(earlier), Prospect::After(turns) if self.may_take_from(earlier, &turns))
-        };
-        match self.earlier_steps(own).chain(self.earlier_tasks(own)).chain(self.earlier_locks(own)).find(holds_back) {
-            Some(Waiter { node, step, task, .. }) => {
-                let rollout = step.map(|step| step.rollout.id).or(task.map(|step| step.task.id));
-                Err(WaitingOn::EarlierWaiter { node: node.name.clone(), rollout })
-            }
-            None => Ok(()),
+/// Checks that no earlier waiter holds this one back. `prospect_of` asks the other gates.
+pub(crate) fn has_no_earlier(
+    waiter: &Waiter<'_>,
+    prospect_of: impl Fn(&Waiter<'_>) -> Prospect,
+) -> Result<(), WaitingOn> {
+    let Some(own) = seniority_of(waiter).filter(|_| waiter.state().has(Feature::OneQueue)) else { return Ok(()) };
+    let holds_back = |earlier: &Waiter<'_>| {
+        may_take_from(waiter, earlier, &[])
+            && matches!(prospect_of(earlier), Prospect::After(turns) if may_take_from(waiter, earlier, &turns))
+    };
+    let steps = next_steps(*waiter).chain(next_task_steps(*waiter)).filter(|other| seniority_of(other) < Some(own));
+    match steps.chain(earlier_locks(*waiter, own)).find(holds_back) {
+        Some(earlier) => {
+            Err(WaitingOn::EarlierWaiter { node: earlier.node().name.clone(), rollout: earlier.rollout() })
         }
+        None => Ok(()),
     }
+}
 
-    fn seniority(&self) -> Option<Seniority> {
-        if let Some(it) = self.task {
-            return Some(Seniority {
-                is_routine: !it.is_repair(),
-                is_lock: false,
-                age: it.task.id.0,
-                node: self.node.id,
-            });
-        }
-        let Some(step) = self.step else {
-            return Some(self.state.locks.get(&self.node.id)?.place.as_ref()?.seniority());
-        };
-        Some(Seniority { is_routine: !step.is_repair(), is_lock: false, age: step.rollout.id.0, node: self.node.id })
-    }
+fn seniority_of(waiter: &Waiter<'_>) -> Option<Seniority> {
+    let (is_repair, rollout) = match waiter {
+        Waiter::Step(step) => (step.is_repair(), step.rollout.id),
+        Waiter::Task(step) => (step.is_repair(), step.task.id),
+        Waiter::Lock(state, node) => return Some(state.locks.get(&node.id)?.place.as_ref()?.seniority()),
+    };
+    Some(Seniority { is_routine: !is_repair, is_lock: false, age: rollout.0, node: waiter.node().id })
+}
 
-    /// The next steps of the rollouts in the node's groups, and of the reboots that wait for one of those groups.
-    fn earlier_steps(&self, own: Seniority) -> impl Iterator<Item = Self> {
-        let Self { state, node, step, .. } = *self;
-        let of_groups = state.groups_of(node).filter_map(|(group, _)| group.active_rollout);
-        let reboots = state.blocked_reboots.keys().copied();
-        let others = of_groups.chain(reboots).filter(move |id| step.is_none_or(|step| step.rollout.id != *id));
-        let moving = others.filter_map(|id| state.rollouts.get(&id)).filter(|rollout| rollout.status.is_moving());
-        let steps = moving.filter_map(move |rollout| Candidate::first(state, rollout));
-        let waiters = steps.map(move |step| Self { state, node: step.node, step: Some(step), task: None });
-        waiters.filter(move |waiter| waiter.seniority() < Some(own))
-    }
+/// The next steps of the other rollouts in the node's groups, and of the reboots that wait for one of those groups.
+fn next_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
+    let state = waiter.state();
+    let of_groups = state.groups_of(waiter.node()).filter_map(|(group, _)| group.active_rollout);
+    let reboots = state.blocked_reboots.keys().copied();
+    let others = of_groups.chain(reboots).filter(move |id| waiter.rollout() != Some(*id));
+    let moving = others.filter_map(|id| state.rollouts.get(&id)).filter(|rollout| rollout.status.is_moving());
+    moving.filter_map(move |rollout| Candidate::first(state, rollout)).map(Waiter::Step)
+}
 
-    /// The next steps of the other tasks that share a group with the node.
-    fn earlier_tasks(&self, own: Seniority) -> impl Iterator<Item = Self> {
-        let Self { state, node, task, .. } = *self;
-        let others = state.open_tasks().filter(move |it| task.is_none_or(|own| own.task.id != it.id));
-        let sharing = others
-            .filter(|it| it.status.is_moving() && node.services.keys().any(|name| it.machines.groups.contains(name)));
-        let steps = sharing.flat_map(move |it| {
-            let firsts = it.machines.queue.first_of_each_kind().take(MAX_EARLIER_KINDS);
-            firsts.filter_map(move |place| TaskStep::new(state, it, place.node))
-        });
-        let waiters = steps.map(move |step| Self { state, node: step.node, step: None, task: Some(step) });
-        waiters.filter(move |waiter| waiter.seniority() < Some(own))
-    }
+/// The next steps of the other tasks that share a group with the node.
+fn next_task_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
+    let (state, node) = (waiter.state(), waiter.node());
+    let others = state.open_tasks().filter(move |task| waiter.rollout() != Some(task.id) && task.status.is_moving());
+    let sharing = others.filter(|task| node.services.keys().any(|name| task.machines.groups.contains(name)));
+    sharing.flat_map(move |task| {
+        let firsts = task.machines.queue.first_of_each_kind().take(MAX_EARLIER_KINDS);
+        firsts.filter_map(move |place| TaskStep::new(state, task, place.node)).map(Waiter::Task)
+    })
+}
 
-    fn earlier_locks(&self, own: Seniority) -> impl Iterator<Item = Self> {
-        let state = self.state;
-        let of_group = move |group: &GroupName| {
-            let earlier = (group.clone(), Seniority::default())..(group.clone(), own);
-            state.locks_in_order.range(earlier).take(MAX_EARLIER_LOCKS)
-        };
-        let locks = self.node.services.keys().flat_map(of_group);
-        locks.map(move |((_, lock), ())| Self { state, node: &state.nodes[&lock.node], step: None, task: None })
-    }
+fn earlier_locks(waiter: Waiter<'_>, own: Seniority) -> impl Iterator<Item = Waiter<'_>> {
+    let state = waiter.state();
+    let of_group = move |group: &GroupName| {
+        let earlier = (group.clone(), Seniority::default())..(group.clone(), own);
+        state.locks_in_order.range(earlier).take(MAX_EARLIER_LOCKS)
+    };
+    let locks = waiter.node().services.keys().flat_map(of_group);
+    locks.map(move |((_, lock), ())| Waiter::Lock(state, &state.nodes[&lock.node]))
+}
 
-    fn takes_down(&self, group: &GroupName) -> bool {
-        self.node.services.get(group).is_some_and(|service| service.release.is_some())
-            && self.step.is_none_or(|step| step.group.name == *group || step.takes_down(group))
-            && self.task.is_none_or(|step| step.scope().contains(group))
-    }
+fn uses_budget_of(waiter: &Waiter<'_>, group: &GroupName) -> bool {
+    waiter.node().services.get(group).is_some_and(|service| service.release.is_some()) && waiter.takes_down(group)
+}
 
-    /// Whether this waiter's turn could block `earlier`, once the turns of the nodes `ending` are over.
-    fn may_take_from(&self, earlier: &Waiter<'_>, ending: &[NodeId]) -> bool {
-        let is_shared = |group: &&Group| self.takes_down(&group.name) && earlier.takes_down(&group.name);
-        let needs_room = |group: &&Group| Cost::of(self.state, group, earlier.node) != Cost::Free;
-        let mut groups = self.state.groups_of(self.node).map(|(group, _)| group).filter(is_shared).filter(needs_room);
-        self.node.id == earlier.node.id || groups.any(|group| competes_in(group, [self.node, earlier.node], ending))
-    }
+/// Whether the turn of `waiter` could block `earlier`, once the turns of the nodes `ending` are over.
+fn may_take_from(waiter: &Waiter<'_>, earlier: &Waiter<'_>, ending: &[NodeId]) -> bool {
+    let (state, nodes) = (waiter.state(), [waiter.node(), earlier.node()]);
+    let is_shared = |group: &&Group| uses_budget_of(waiter, &group.name) && uses_budget_of(earlier, &group.name);
+    let needs_room = |group: &&Group| Cost::of(state, group, earlier.node()) != Cost::Free;
+    let mut groups = state.groups_of(waiter.node()).map(|(group, _)| group).filter(is_shared).filter(needs_room);
+    waiter.node().id == earlier.node().id || groups.any(|group| competes_in(group, nodes, ending))
 }
 
 /// Whether two members compete for one of the group's budgets.

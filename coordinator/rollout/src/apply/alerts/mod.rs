@@ -4,8 +4,6 @@ mod rollouts;
 mod silences;
 mod watches;
 
-use rollcall_ident::Feature;
-
 use super::Transition;
 use crate::model::alerts::{AlertCommand, AlertEvent, AlertRejection, AlertSettings, AlertSettingsPatch, Connection};
 use crate::model::answer::{Rejection, Reply};
@@ -13,7 +11,6 @@ use crate::model::history::Event;
 
 impl Transition<'_> {
     pub(super) fn change_alerting(&mut self, command: &AlertCommand) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::Alerts)?;
         match command {
             AlertCommand::Connect(connection) => self.set_connection(Some(connection.clone())),
             AlertCommand::Disconnect if self.state.alerting.connection.is_none() => {

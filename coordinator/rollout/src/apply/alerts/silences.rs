@@ -5,12 +5,12 @@
 //!                                       └─ failure, pause or maximum → ended ─the work ends→ removed
 //! ```
 
-use rollcall_ident::{ClusterTime, Fence, NodeId, RolloutId};
+use rollcall_ident::{Fence, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::alerts::{AlertEvent, SILENCE_WAIT, Silence, SilenceStage};
 use crate::model::disruption::{Disruption, Scope, Stage, Work};
-use crate::model::state::{DeadlineKey, LockPhase, Node, Phase, Presence, State, Way};
+use crate::model::state::{DeadlineKey, Node, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// A node, and the grant of its turn.
@@ -64,17 +64,9 @@ impl Transition<'_> {
         let awaited = self.state.alerting.silences.get(&turn).filter(|it| it.stage == SilenceStage::Awaited);
         let Some(silence) = awaited.cloned() else { return };
         self.put_silence(turn, Some(Silence { stage: SilenceStage::Held, ..silence }));
-        let is_waiting = |open: &&Disruption| open.fence == fence && open.stage == Stage::Ready;
-        let Some(open) = self.state.disruptions.get(&node).filter(is_waiting) else { return };
-        match open.work {
-            Work::Step(..) if self.is_widening(node) && open.is_stage_done => self.pass_widening(node),
-            Work::Step(_, id) if self.step(id, node).phase == Phase::Preparing => {
-                self.pass_commit_point(id, node, Phase::Draining);
-                self.go_past_hooks(id, node);
-            }
-            Work::Step(..) => {}
-            Work::Task(_) => self.pass_task_commit_points(node),
-            Work::Command => self.pass_lock_commit_point(node, LockPhase::Draining),
+        let is_waiting = |open: &Disruption| open.fence == fence && open.stage == Stage::Ready;
+        if self.state.disruptions.get(&node).is_some_and(is_waiting) {
+            self.repeat_commit_point_a(node);
         }
     }
 
@@ -137,21 +129,10 @@ impl Transition<'_> {
         }
     }
 
-    /// A machine that stays away for `reboot_timeout` pages, whatever its turn is for.
-    fn latest_return_of(&self, node: NodeId) -> Option<ClusterTime> {
-        let (Presence::Away { since } | Presence::Departed { since }) = self.state.nodes.get(&node)?.presence else {
-            return None;
-        };
-        let timeout = match self.state.step_of(node) {
-            Some((_, id)) => self.policy_of(id).reboot_timeout,
-            None => self.shortest_timeout(node, |policy| policy.reboot_timeout),
-        };
-        Some(since.cluster_time + timeout)
-    }
-
     fn put_silence(&mut self, turn @ (node, fence): Turn, silence: Option<Silence>) {
         let due = silence.as_ref().and_then(|silence| match silence.stage {
             SilenceStage::Awaited => Some(self.clock() + SILENCE_WAIT),
+            // A machine that stays away for `reboot_timeout` pages, whatever its turn is for.
             SilenceStage::Held => [Some(silence.latest_end), self.latest_return_of(node)].into_iter().flatten().min(),
             SilenceStage::Grace(end) => Some(end),
             SilenceStage::Ended => None,

@@ -3,11 +3,11 @@
 mod commands;
 mod drained;
 mod report;
-mod turn;
+mod step;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::access::Role;
@@ -65,7 +65,6 @@ impl Surroundings {
 
 impl Transition<'_> {
     pub(super) fn start_task(&mut self, request: &StartTask) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::Tasks)?;
         self.check_machines(request)?;
         let (id, kind) = (self.free_id(), request.job.kind());
         let identity = self.proof.map(|proof| self.state.identify(proof, self.now)).transpose()?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, Fence, NodeId, RolloutId};
+use rollcall_ident::{Fence, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Rejection};
@@ -18,7 +18,6 @@ const MAX_UNFINISHED_TURNS: u32 = 3;
 impl Transition<'_> {
     /// INVARIANT I-04: only a report with the step's current fence and try changes the step.
     pub(in crate::apply) fn apply_task_report(&mut self, node: NodeId, report: &TaskReport) -> Result<(), Rejection> {
-        self.expect_feature(Feature::Tasks)?;
         let id = report.rollout;
         let task = self.state.tasks.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         let current = TaskStep::new(self.state, task, node).ok_or(Rejection::NoSuchStep { node, rollout: id })?;

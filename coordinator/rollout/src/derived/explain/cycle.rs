@@ -8,7 +8,8 @@ use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{LockPhase, Node, State};
 use crate::rules::candidate::Candidate;
-use crate::rules::gate::{Point, admit};
+use crate::rules::gate::Point;
+use crate::rules::waiter::Waiter;
 
 /// Nodes, each with the group that blocks it because the next node is down. The lowest name comes first.
 pub(crate) struct RepairCycle<'a>(Vec<(&'a Node, GroupName)>);
@@ -59,7 +60,7 @@ fn blockers_of<'a>(state: &'a State, node: &'a Node) -> Option<(GroupName, Vec<&
     let firsts = node.services.keys().filter_map(|group| Candidate::first(state, state.active_rollout(group)?));
     let steps = firsts.filter(|first| first.node.id == node.id).map(|first| first.admit(Point::Grant));
     let lock = state.locks.get(&node.id).filter(|lock| lock.phase == LockPhase::Waiting);
-    steps.chain(lock.map(|_| admit(state, node, None, Point::Grant))).find_map(|verdict| {
+    steps.chain(lock.map(|_| Waiter::Lock(state, node).admit(Point::Grant))).find_map(|verdict| {
         let Err(WaitingOn::MachineNeeded { group, on, .. }) = verdict else { return None };
         let blockers = on.nodes().into_iter().filter_map(|name| state.node_named(&name));
         let broken = blockers.filter(|it| state.needs_repair(&state.groups[&group], it)).collect();

@@ -10,9 +10,10 @@ use crate::derived::status::lock_waits_for;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Disruption;
 use crate::model::state::{Group, LockPhase, Node, State};
-use crate::rules::gate::{Point, admit};
+use crate::rules::gate::Point;
 use crate::rules::quorum::awaits_confirmation;
 use crate::rules::task_step::TaskStep;
+use crate::rules::waiter::Waiter;
 
 /// The ways to end an open disruption.
 pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {
@@ -105,7 +106,7 @@ impl Chain<'_> {
             lock.claim.purpose,
             lock_waits_for(state, node, lock)
         );
-        let refusal = admit(state, node, None, Point::Grant).err();
+        let refusal = Waiter::Lock(state, node).admit(Point::Grant).err();
         let by = match RepairCycle::through(state, node) {
             _ if awaits_confirmation(state, node) => confirmation_advice(name),
             Some(cycle) => cycle.advice(),

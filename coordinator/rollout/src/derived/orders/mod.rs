@@ -15,6 +15,7 @@ use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::rules::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
 pub use task::{TaskOrder, TaskTurn};
 
@@ -261,7 +262,9 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         reboot: match step.reboot {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,
             Some(RebootAnswer::Refused) => RebootLeave::Refused,
-            None if !state.has(Feature::SharedReboots) || step.phase == Phase::Rebooting => RebootLeave::NotNeeded,
+            None if !state.follows(WorkKind::Step, TurnRule::AsksBeforeReboot) || step.phase == Phase::Rebooting => {
+                RebootLeave::NotNeeded
+            }
             None => RebootLeave::ToBeAsked,
         },
     }

@@ -28,10 +28,11 @@ use crate::model::answer::WaitingOn;
 use crate::model::log::Command;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::candidate::Candidate;
-use crate::rules::gate::{Point, admit};
+use crate::rules::gate::Point;
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
 use crate::rules::task_turns::next_turn;
+use crate::rules::waiter::Waiter;
 
 /// The commands to propose now: at most one for each group, and one grant for each node.
 #[must_use]
@@ -70,7 +71,7 @@ fn next_of_task(state: &State) -> Option<Command> {
 /// The grant for the oldest waiting lock that passes its gates.
 fn next_lock(state: &State) -> Option<Command> {
     first_in_queues(state)
-        .find(|node| admit(state, node, None, Point::Grant).is_ok())
+        .find(|node| Waiter::Lock(state, node).admit(Point::Grant).is_ok())
         .map(|node| Command::GrantLock { node: node.id })
 }
 
@@ -83,7 +84,7 @@ pub fn next_leaders(state: &State) -> Vec<PeerId> {
     let held = firsts.find(|first| matches!(first.admit(Point::Grant), Err(WaitingOn::LeaderMoves { .. })));
     let locking = || {
         first_in_queues(state)
-            .find(|node| matches!(admit(state, node, None, Point::Grant), Err(WaitingOn::LeaderMoves { .. })))
+            .find(|node| matches!(Waiter::Lock(state, node).admit(Point::Grant), Err(WaitingOn::LeaderMoves { .. })))
     };
     let in_task = || {
         state.open_tasks().find_map(|task| match next_turn(state, task) {

@@ -6,8 +6,9 @@ use crate::legacy;
 use crate::model::answer::WaitingOn;
 use crate::model::state::{Lock, LockPhase, Node, State};
 use crate::rules::budget::is_uncovered;
-use crate::rules::gate::{Point, admit};
+use crate::rules::gate::Point;
 use crate::rules::node_gates::is_present;
+use crate::rules::waiter::Waiter;
 
 const EARLIER_REQUESTS: &str = "nodes that asked for a lock earlier";
 
@@ -36,7 +37,8 @@ pub(crate) fn order_for(state: &State, node: &Node) -> Option<LockOrder> {
     let lock = state.locks().get(&node.id)?;
     // Otherwise each grant would change the orders of the whole queue.
     let is_behind = lock.place.as_ref().is_some_and(|place| !place.is_first(state));
-    let is_refused = || !matches!(admit(state, node, None, Point::Grant), Ok(()) | Err(WaitingOn::LeaderMoves { .. }));
+    let is_refused =
+        || !matches!(Waiter::Lock(state, node).admit(Point::Grant), Ok(()) | Err(WaitingOn::LeaderMoves { .. }));
     let soaks = state.disruptions.get(&node.id).into_iter().flat_map(|open| open.services.values());
     Some(LockOrder {
         id: lock.claim.id,
@@ -65,7 +67,7 @@ pub fn lock_waits_for(state: &State, node: &Node, lock: &Lock) -> String {
         LockPhase::Waiting if lock.place.is_none() => {
             lock.yielded_for.as_ref().map_or_else(|| "a report from the agent".to_owned(), ToString::to_string)
         }
-        LockPhase::Waiting => match admit(state, node, None, Point::Grant) {
+        LockPhase::Waiting => match Waiter::Lock(state, node).admit(Point::Grant) {
             Ok(()) => "the grant".to_owned(),
             Err(WaitingOn::MachineNeeded { group, on, .. }) => format!("{group}: {on}{}", held_by(state, &on)),
             Err(on) => format!("{on}{}", held_by(state, &on)),

@@ -5,16 +5,18 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId};
+use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId};
 
-use super::Transition;
+use super::Owner;
+use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Affected, Soak};
 use crate::model::policy::Policy;
-use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, Node, PackageChange, Phase};
+use crate::model::state::{Node, PackageChange};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::soak::Observation;
+use crate::rules::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Records the step's plan and its healthy neighbours at commit point B.
@@ -24,9 +26,25 @@ impl Transition<'_> {
         let others = step.node.services.keys().filter(|group| **group != step.group.name);
         let healthy: Vec<GroupName> = others.filter(|group| self.is_healthy(step.node, group)).cloned().collect();
         self.disruption_mut(node).plan = Some(plan);
-        if self.state.has(Feature::NeighbourChecks) && !is_planted(Planted::NeighboursUnchecked) {
+        if self.checks_neighbours(Owner::Rollout(id)) {
             self.step_mut(id, node).neighbours.extend(healthy.into_iter().map(|group| (group, Affected::default())));
         }
+    }
+
+    /// Records the neighbours of a task's step at commit point B, and the services in its scope. A retry checks those of
+    /// earlier turns afresh, so that a service which one has broken is not forgotten.
+    pub(super) fn note_neighbours_of_job(&mut self, id: RolloutId, node: NodeId) {
+        let (scope, member) = (&self.state.disruptions[&node].scope, &self.state.nodes[&node]);
+        let groups = member.services.keys().filter(|_| self.checks_neighbours(Owner::Task(id)));
+        let checked: Vec<GroupName> =
+            groups.filter(|group| self.is_healthy(member, group) || scope.contains(group)).cloned().collect();
+        let step = self.step_mut(id, node);
+        let earlier = std::mem::take(&mut step.neighbours).into_keys();
+        step.neighbours = earlier.chain(checked).map(|group| (group, Affected::default())).collect();
+    }
+
+    fn checks_neighbours(&self, owner: Owner) -> bool {
+        self.owner_follows(owner, TurnRule::ChecksNeighbours) && !is_planted(Planted::NeighboursUnchecked)
     }
 
     /// Stores a neighbour's answer to its request for a health check.
@@ -77,22 +95,6 @@ impl Transition<'_> {
         check.due = (!check.soak.has_passed()).then_some(due);
     }
 
-    /// Ends a step whose scope is back, once its neighbours have passed or one of them is late.
-    ///
-    /// INVARIANT I-53: a step that has changed packages succeeds only after each neighbour has passed a fresh check.
-    pub(super) fn conclude_neighbours(&mut self, id: RolloutId, node: NodeId) {
-        match self.step(id, node).awaited_neighbour().map(|(group, check)| (group.clone(), check.due)) {
-            None => {
-                self.note_neighbours_passed(id, node);
-                self.enter(id, node, Phase::Succeeded);
-                self.apply_kill_action(id, node);
-            }
-            Some(_) if self.is_obsolete(id, node) => self.end_obsolete_step(id, node),
-            Some((group, Some(due))) if due <= self.clock() => self.fail_for_neighbour(id, node, &group),
-            Some((_, due)) => self.state.deadlines.put(DeadlineKey::HealthyDeadline(id, node), due),
-        }
-    }
-
     pub(super) fn note_neighbours_passed(&mut self, id: RolloutId, node: NodeId) {
         for name in std::mem::take(&mut self.step_mut(id, node).neighbours).keys() {
             self.state.groups.get_mut(name).into_iter().for_each(|it| it.broken_by_packages.put(node, None));
@@ -105,14 +107,6 @@ impl Transition<'_> {
         self.step(id, node).neighbours.contains_key(group)
             && own.soak.has_passed()
             && !self.is_healthy(&self.state.nodes[&node], group)
-    }
-
-    pub(super) fn fail_for_neighbour(&mut self, id: RolloutId, node: NodeId, group: &GroupName) {
-        let detail = self.neighbour_problem(&self.state.nodes[&node], group);
-        if let Some(plan) = &self.state.disruptions[&node].plan {
-            self.note_breaking_changes(node, group, plan.changes.clone());
-        }
-        self.fail_step_for_service(id, node, group, NEIGHBOUR_UNHEALTHY, detail);
     }
 
     pub(super) fn neighbour_problem(&self, member: &Node, group: &GroupName) -> Reason {

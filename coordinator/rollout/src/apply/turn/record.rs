@@ -1,18 +1,19 @@
-//! Opens, advances and closes the record of a disruption. Steps and locks call these functions as they change phase.
+//! Opens, advances and closes the record of a disruption. Steps, tasks and locks call these functions as they change phase.
 
-use rollcall_ident::{Feature, Fence, GroupName, NodeId, Revision};
+use rollcall_ident::{Fence, GroupName, NodeId, Revision};
 
-use super::Transition;
+use crate::apply::Transition;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
 use crate::model::disruption::{Disruption, Scope, Soak, Stage, Work};
 use crate::model::history::Event;
 use crate::model::state::{DeadlineKey, LockChange};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
+use crate::rules::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Records a grant. If the node has a record, the work takes it over with everything that is left to verify.
-    pub(super) fn open_disruption(&mut self, id: NodeId, work: Work, scope: Scope) -> Fence {
+    pub(in crate::apply) fn open_disruption(&mut self, id: NodeId, work: Work, scope: Scope) -> Fence {
         let fence = Fence(self.revision.0);
         if self.state.held_lock(id).is_some() {
             self.cancel_lock(id, LockChange::TakenOver);
@@ -35,7 +36,7 @@ impl Transition<'_> {
     /// Moves the record to `stage`, and notes what that stage does to the services in its scope.
     pub(crate) fn enter_stage(&mut self, id: NodeId, stage: Stage) {
         let is_new = self.state.disruptions.get(&id).is_some_and(|open| open.stage != stage);
-        if !is_new || !self.state.has(Feature::Disruptions) {
+        if !is_new || !self.state.all_turns_follow(TurnRule::TracksServices) {
             return;
         }
         let (node, Some(open)) = (&self.state.nodes[&id], self.state.disruptions.get_mut(&id)) else { return };
@@ -69,13 +70,13 @@ impl Transition<'_> {
     }
 
     /// Ends the work. The record stays for the services that are not back.
-    pub(super) fn end_work(&mut self, id: NodeId) {
+    pub(in crate::apply) fn end_work(&mut self, id: NodeId) {
         self.begin_silence_grace(id);
         self.enter_stage(id, Stage::Ended);
-        if self.state.has(Feature::Disruptions) { self.verify(id) } else { self.close_disruption(id) }
+        if self.state.all_turns_follow(TurnRule::TracksServices) { self.verify(id) } else { self.close_disruption(id) }
     }
 
-    pub(super) fn close_disruption(&mut self, id: NodeId) {
+    pub(in crate::apply) fn close_disruption(&mut self, id: NodeId) {
         self.begin_silence_grace(id);
         self.state.disruptions.remove(&id);
         self.state.uncovered.put(id, None);
@@ -83,7 +84,7 @@ impl Transition<'_> {
     }
 
     /// Drops the services in the scope from the record, because an operator revokes the work.
-    pub(super) fn waive_recovery(&mut self, id: NodeId) {
+    pub(in crate::apply) fn waive_recovery(&mut self, id: NodeId) {
         self.end_silences_of_node(id);
         if let Some(open) = self.state.disruptions.get_mut(&id) {
             open.services.retain(|group, _| !open.scope.contains(group));
@@ -92,7 +93,7 @@ impl Transition<'_> {
     }
 
     /// Stops waiting for the health of a member that its rollout has given up. It must still be undrained.
-    pub(super) fn waive_soak(&mut self, id: NodeId, group: &GroupName) {
+    pub(in crate::apply) fn waive_soak(&mut self, id: NodeId, group: &GroupName) {
         if self.state.disruptions.get(&id).is_some_and(|open| !open.works_on(group))
             && let Some(service) = self.disruption_mut(id).services.get_mut(group)
         {
@@ -102,7 +103,7 @@ impl Transition<'_> {
     }
 
     /// Revokes a record whose work has ended.
-    pub(super) fn revoke_disruption(&mut self, node: NodeId, force: bool) -> Result<Reply, Rejection> {
+    pub(in crate::apply) fn revoke_disruption(&mut self, node: NodeId, force: bool) -> Result<Reply, Rejection> {
         let (fence, name) = (self.state.disruptions[&node].fence, self.state.name_of(node));
         self.expect_unchanged_since(Revision(fence.0))?;
         if !force {
@@ -117,11 +118,13 @@ impl Transition<'_> {
     /// Notes that a service has become the primary, if its `drain` may have ended before that.
     ///
     /// The first check of a new process does not count for a step's own service. Its agent judges such a restart.
-    pub(super) fn note_promotion(&mut self, id: NodeId, group: &GroupName, is_first_check: bool) {
+    pub(in crate::apply) fn note_promotion(&mut self, id: NodeId, group: &GroupName, is_first_check: bool) {
         let is_draining = |open: &Disruption| {
             open.stage == Stage::Drain && open.scope.contains(group) && !(is_first_check && open.updates(group))
         };
-        if self.state.has(Feature::PromotedAfterDrain) && self.state.disruptions.get(&id).is_some_and(is_draining) {
+        if self.state.all_turns_follow(TurnRule::NotesPromotion)
+            && self.state.disruptions.get(&id).is_some_and(is_draining)
+        {
             self.disruption_mut(id).promoted.insert(group.clone());
         }
     }

@@ -1,0 +1,134 @@
+//! The transitions of a task's step. `apply/turn` has the rules of its turn.
+
+use rollcall_ident::{NodeId, RolloutId};
+
+use crate::apply::Transition;
+use crate::model::answer::{Reason, Rejection, Reply};
+use crate::model::disruption::{Stage, Work};
+use crate::model::notify::NoticeKind;
+use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
+use crate::model::task::{Job, StepChange, TaskChange, TaskPlace};
+use crate::rules::notices::{task_failure_facts, task_notice};
+use crate::rules::task_step::TaskStep;
+
+impl Transition<'_> {
+    pub(in crate::apply) fn grant_task_turn(&mut self, id: RolloutId, node: NodeId) -> Result<Reply, Rejection> {
+        let step = TaskStep::new(self.state, &self.state.tasks[&id], node).filter(|it| it.step.phase == Phase::Queued);
+        step.ok_or(Rejection::NoSuchStep { node, rollout: id })?;
+        let fence = self.begin_turn(node, Work::Task(id))?;
+        let task = self.task_mut(id);
+        task.begun = true;
+        task.change_step(node, |step| {
+            step.begin_attempt(fence);
+            (step.machine_mut().is_accepted, step.machine_mut().needs_turn) = (false, false);
+        });
+        self.emit_task_step(id, node, StepChange::Granted(fence));
+        self.enter_task_phase(id, node, Phase::Preparing);
+        self.set_hook_deadline(node);
+        self.touch_node(node);
+        Ok(Reply::Granted(fence))
+    }
+
+    /// Lets the job begin, at commit point B.
+    pub(in crate::apply) fn begin_job(&mut self, id: RolloutId, node: NodeId) {
+        self.step_mut(id, node).is_disturbed = true;
+        let job = self.state.tasks[&id].target.clone();
+        if let Job::Drain(drain) = &*job {
+            return self.leave_drained(id, node, drain);
+        }
+        self.expose_to_alerts(id, node);
+        self.enter_stage(node, Stage::Act);
+        self.enter_task_phase(id, node, Phase::Installing);
+        self.touch_node(node);
+    }
+
+    pub(super) fn begin_task_verification(&mut self, id: RolloutId, node: NodeId) {
+        self.enter_stage(node, Stage::Verify);
+        self.enter_task_phase(id, node, Phase::Verifying);
+        self.touch_node(node);
+        self.verify(node);
+    }
+
+    /// Handles a turn that is done.
+    pub(in crate::apply) fn finish_task_step(&mut self, id: RolloutId, node: NodeId) {
+        if self.step(id, node).machine().needs_turn {
+            return self.end_task_turn(id, node, Phase::Queued);
+        }
+        // A turn that has restarted no service says nothing about the turns that do.
+        let takes_down = |place: &TaskPlace| place.kind.groups.iter().any(|(_, goes_down)| *goes_down);
+        let is_idle = self.state.disruptions[&node].in_scope().next().is_none();
+        let machines = &mut self.task_mut(id).machines;
+        machines.is_proven |= !is_idle || !machines.queue.first_of_each_kind().any(takes_down);
+        self.note_success_to_watch(id, node);
+        self.end_task_turn(id, node, Phase::Succeeded);
+    }
+
+    /// Fails a step, with or without a turn, and pauses its task.
+    pub(in crate::apply) fn fail_task_step(
+        &mut self,
+        id: RolloutId,
+        node: NodeId,
+        reason: &str,
+        detail: Reason,
+        output: String,
+    ) {
+        // A step without a turn fails while it is planned.
+        let phase = self.step(id, node).phase.max(Phase::Preparing);
+        let failure = StepFailure { phase, reason: reason.to_owned(), detail, output };
+        let step = self.step_mut(id, node);
+        (step.failure, step.failures) = (Some(failure.clone()), step.failures + 1);
+        self.emit_task_step(id, node, StepChange::Failed(failure));
+        self.end_silences_of_node(node);
+        self.end_task_turn(id, node, Phase::Failed);
+        let task = &self.state.tasks[&id];
+        if !task.pause_causes.contains(&PauseCause::StepFailed) {
+            // The message about a new pause names the failure too.
+            let same_news = (task.is_active() && task.status != RolloutStatus::Paused).then_some(NoticeKind::Paused);
+            let notice = task_notice(NoticeKind::Failed, task, task_failure_facts(self.state, task, node));
+            self.queue_notice_unless(same_news, notice);
+        }
+        self.add_pause_cause(id, PauseCause::StepFailed);
+    }
+
+    pub(in crate::apply) fn skip_task_step(&mut self, id: RolloutId, node: NodeId, cause: SkipCause) {
+        self.step_mut(id, node).skipped = Some(cause);
+        self.emit_task_step(id, node, StepChange::Skipped(cause));
+        self.end_task_turn(id, node, Phase::Skipped);
+    }
+
+    /// INVARIANT I-08: no step of a task that does not move passes a commit point.
+    pub(super) fn give_back_uncommitted_turns(&mut self, id: RolloutId) {
+        let uncommitted = self.state.tasks[&id].steps_in_flight().filter(|step| !step.phase.is_past_b());
+        for node in uncommitted.map(|step| step.node).collect::<Vec<_>>() {
+            self.end_task_turn(id, node, Phase::Queued);
+        }
+    }
+
+    /// Moves a step to a phase without a turn. The disruption stays for the services that are not back.
+    pub(in crate::apply) fn end_task_turn(&mut self, id: RolloutId, node: NodeId, phase: Phase) {
+        let has_turn = self.state.task_of(node) == Some(id);
+        self.enter_task_phase(id, node, phase);
+        if has_turn {
+            self.state.deadlines.clear(&DeadlineKey::TaskTimeout(node));
+            self.state.deadlines.clear(&DeadlineKey::RebootTimeout(id, node));
+            self.end_work(node);
+            self.touch_node(node);
+        }
+    }
+
+    pub(in crate::apply) fn enter_task_phase(&mut self, id: RolloutId, node: NodeId, phase: Phase) {
+        let (now, revision) = (self.now, self.revision);
+        let task = self.task_mut(id);
+        (task.progress_at, task.modified_revision) = (now, revision);
+        task.change_step(node, |step| step.enter(phase, now));
+        // These two have events of their own.
+        if !matches!(phase, Phase::Failed | Phase::Skipped) {
+            self.emit_task_step(id, node, StepChange::Entered(phase));
+        }
+        self.place_task_step(id, node);
+    }
+
+    pub(in crate::apply) fn emit_task_step(&mut self, id: RolloutId, node: NodeId, change: StepChange) {
+        self.emit_task(id, TaskChange::Step { node, name: self.state.name_of(node), change });
+    }
+}

@@ -1,0 +1,114 @@
+//! Where turns differ: by their kind of work on purpose, or because an earlier feature level decides otherwise.
+//!
+//! `apply/turn` and the gates ask this table, and never for a feature. What it does not list holds for every turn.
+
+use rollcall_ident::Feature;
+
+use crate::model::state::State;
+use crate::model::task::JobKind;
+
+/// The columns of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum WorkKind {
+    /// The step of an update, a rollback, a catch-up, a restart or a reboot.
+    Step,
+    Lock,
+    Patch,
+    Run,
+    Drain,
+}
+
+/// The rows of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TurnRule {
+    /// The record has stages, and stays until its services are verified and undrained. Otherwise `legacy` verifies them.
+    TracksServices,
+    /// A service that becomes the primary after its `drain` gives the turn back.
+    NotesPromotion,
+    /// `--skip-drain` lifts that rule at once. A step lifts it only for the hook that it has skipped.
+    SkipWaivesHandover,
+    /// The agent is ordered to skip a hook, and still asks for the commit point. Otherwise the cluster passes it alone.
+    AgentSkipsHook,
+    /// After that order the agent has at least a minute, however short the hook's timeout is.
+    LeavesTimeAfterSkip,
+    /// A service that is not ready gives the turn to the next waiter. Rollouts and tasks have an order, so they wait.
+    YieldsWhenNotReady,
+    /// Commit point A asks the alert gate again. Turning a lock back would fail its caller.
+    RechecksAlerts,
+    /// A reboot needs the consent of every group on the machine. The other kinds declare their scope before the grant.
+    AsksBeforeReboot,
+    /// The late report of a reboot leaves no step in the phase `rebooting`.
+    EndsLateReboot,
+    /// The agent, and not the cluster, fails work that exceeds `max_reboots` while it installs.
+    AgentEndsRebootLoop,
+    /// A killed service is recorded, and its group's `kill_action` applies. The agent stops nothing for a lock or a drain.
+    AppliesKillAction,
+    /// The machine's services outside the scope must pass a check. A lock and a drain have all of them in their scope.
+    ChecksNeighbours,
+    /// `healthy_deadline` fails the turn. A lock has no rollout that could pause, so it only becomes overdue.
+    FailsAtDeadline,
+    /// That failure carries the last lines of the service's logs.
+    FailureHasLogTail,
+}
+
+/// A cell of the table.
+#[derive(Clone, Copy)]
+enum Holds {
+    Never,
+    Always,
+    Since(Feature),
+}
+
+impl TurnRule {
+    /// The cells for a step, a lock, a patch, a run and a drain.
+    const fn row(self) -> [Holds; 5] {
+        use Feature as F;
+        use Holds::{Always, Never, Since};
+        match self {
+            Self::TracksServices => [Since(F::Disruptions); 5],
+            Self::NotesPromotion => [Since(F::PromotedAfterDrain); 5],
+            Self::SkipWaivesHandover => [Never, Since(F::UndrainableMembers), Always, Always, Always],
+            Self::AgentSkipsHook => [Since(F::ChecksPastHooks), Always, Always, Always, Always],
+            Self::LeavesTimeAfterSkip => [Since(F::FreshCheck); 5],
+            Self::YieldsWhenNotReady => [Never, Always, Never, Never, Never],
+            Self::RechecksAlerts => [Always, Never, Always, Always, Always],
+            Self::AsksBeforeReboot => [Since(F::SharedReboots), Never, Never, Never, Never],
+            Self::EndsLateReboot => [Since(F::Tasks), Never, Never, Never, Never],
+            Self::AgentEndsRebootLoop => [Since(F::AgentEndsRebootLoop), Never, Never, Never, Never],
+            Self::AppliesKillAction => [Since(F::KillAction), Never, Never, Never, Never],
+            Self::ChecksNeighbours => [Since(F::NeighbourChecks), Never, Always, Never, Never],
+            Self::FailsAtDeadline => [Always, Never, Always, Always, Always],
+            Self::FailureHasLogTail => [Since(F::LogTails), Never, Always, Always, Always],
+        }
+    }
+}
+
+impl State {
+    /// Whether turns of this kind follow the rule at the cluster's feature level.
+    pub(crate) fn follows(&self, kind: WorkKind, rule: TurnRule) -> bool {
+        self.is_in_force(rule.row()[kind as usize])
+    }
+
+    /// Whether turns of every kind do.
+    pub(crate) fn all_turns_follow(&self, rule: TurnRule) -> bool {
+        rule.row().into_iter().all(|cell| self.is_in_force(cell))
+    }
+
+    fn is_in_force(&self, cell: Holds) -> bool {
+        match cell {
+            Holds::Never => false,
+            Holds::Always => true,
+            Holds::Since(feature) => self.has(feature),
+        }
+    }
+}
+
+impl From<JobKind> for WorkKind {
+    fn from(kind: JobKind) -> Self {
+        match kind {
+            JobKind::Patch => Self::Patch,
+            JobKind::Run => Self::Run,
+            JobKind::Drain => Self::Drain,
+        }
+    }
+}
