@@ -106,3 +106,4 @@ pub use rules::concerns::concerns;
 pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
 pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};
+pub use rules::turn_rules::TurnRule;

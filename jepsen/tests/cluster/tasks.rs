@@ -117,6 +117,46 @@ fn command_runs_once_through_a_killed_agent_and_leader_and_not_on_a_late_node() 
 }
 
 #[test]
+fn service_that_is_killed_in_a_restart_pauses_the_run_after_one_machine() {
+    let mut cluster = with_web(TracedCluster::new(), 2, "");
+    let hooks = [("run", "trap '' TERM; touch up; exec sleep 1000"), ("health-check", "test -e up")];
+    cluster.release("web", 2, "[service]\nstop_timeout = '200ms'", &hooks);
+    cluster.roll("web", 2);
+    let output = run(&cluster, "--group web --restart -o json", "true");
+    assert_mentions(&fails(&output, 1), &["service_killed", "node-1"]);
+    let paused = &document(&output)["rollout"];
+    assert_eq!(steps(paused, "service_killed"), [true, false]);
+    assert_eq!(cluster.trace("command"), ["node-1 web command"]);
+}
+
+#[test]
+fn run_now_reaches_a_group_that_is_down_and_a_machine_in_its_turn() {
+    let mut cluster = with_web(TracedCluster::new(), 3, "");
+    let in_turn = start(&cluster, "--nodes node-1", AWAIT_GO);
+    cluster.until_traced("node-1 web command");
+    for node in [2, 3] {
+        cluster.touch(&format!("sick-node-{node}"));
+        cluster.until_member(node, "web", 1, "critical");
+    }
+    std::fs::write(cluster.path("trace"), "").unwrap();
+
+    // No command ends before all three have started.
+    let together = "until [ $(grep -c command trace) = 3 ]; do sleep 0.05; done; echo up";
+    let text = done(&run(&cluster, "--now", together));
+    let mut lines: Vec<&str> = text.lines().collect();
+    lines.sort_unstable();
+    assert_eq!(lines, ["node-1  up", "node-2  up", "node-3  up"]);
+    assert_eq!(turns(&cluster).len(), 3, "no hook may run: {:?}", turns(&cluster));
+    assert_mentions(&cluster.cli("audit"), &["without a turn"]);
+
+    cluster.cli("node hold node-3");
+    let failed = run(&cluster, "--now --parallel 1", "[ $ROLLCALL_NODE = node-2 ]");
+    assert_mentions(&fails(&failed, 1), &["node-1: failed: exit code 1", "node-2: done", "node-3: not run: held"]);
+    cluster.touch("go");
+    cluster.until_status(&in_turn, "succeeded");
+}
+
+#[test]
 fn unknown_outcome_pauses_and_only_a_retry_repeats_the_command() {
     let mut cluster = with_web(TracedCluster::new(), 2, "");
     let id = start(&cluster, "", AWAIT_GO);

@@ -27,7 +27,7 @@ macro_rules! features {
     };
 }
 
-// Version 0.1.0 has level 1, version 0.2.0 has level 5, and version 0.3.0 has level 6.
+// Version 0.1.0 has level 1, version 0.2.0 has level 5, version 0.3.0 has level 6, and version 0.4.0 has level 7.
 // A released level never changes.
 features! {
     level 2 {
@@ -168,6 +168,14 @@ features! {
         PendingUpdates,
         /// Turns are silenced in Alertmanager, and its alerts hold and fail rollouts.
         Alerts,
+    }
+    level 8 {
+        /// Patches and runs get the guards of a rollout's steps, and no rollout succeeds while other work has a member down.
+        OneTurn,
+        /// A task pauses when its starter's key is revoked, and keeps waiting for an approval that it has asked for.
+        TaskConsent,
+        /// A command runs without a turn.
+        RunNow,
     }
 }
 

@@ -141,6 +141,9 @@ macro_rules! policy_keys {
             /// How long the alerts are watched after the first member and after the last, once their silences have ended.
             42 alert_watch_time: Millis = Millis(0), since Alerts else Millis(0),
                 file Duration, api alert_watch_time_ms: u64;
+            /// The systemd units without a group that its service needs. A patch drains it before it restarts one of them.
+            43 needed_units: Vec<String> = Vec::new(), since OneTurn else Vec::<String>::new(),
+                file Vec<String>, api needed_units: Vec<String>;
         }
     };
 }

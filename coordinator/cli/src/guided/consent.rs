@@ -29,6 +29,11 @@ impl ConsentArgs {
         Ok(())
     }
 
+    /// Whether a question or the end of a dry run follows.
+    pub fn is_read_first(&self) -> bool {
+        !self.yes || self.dry_run
+    }
+
     /// Returns whether to go on, which a dry run does not. A refusal is a failure.
     pub fn ask(&self, question: &str) -> Result<bool, Failure> {
         if self.dry_run || self.yes {

@@ -48,6 +48,11 @@ impl<'a> JobOutput<'a> {
         }
     }
 
+    /// Before the first update: whether the watch belongs to the command that has started the run.
+    pub fn shows_all(&self) -> bool {
+        !self.skips_past
+    }
+
     /// Follows the commands that run, and shows the remaining lines of those that have ended.
     pub async fn update(&mut self, rollout: &RolloutView, screen: &mut Screen<'_>) -> Result<(), Failure> {
         if rollout.kind != "run" || !screen.is_for_people() {

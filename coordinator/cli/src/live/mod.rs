@@ -30,7 +30,7 @@ use crate::config::is_capable_terminal;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{Output, duration};
 use crate::table::{paused_by_line, step_note};
-use crate::view::{At, RolloutView, StepView};
+use crate::view::{At, RolloutView, StepView, WaitingOnView};
 
 /// How often durations and soak progress are redrawn.
 const TICK: Duration = Duration::from_millis(100);
@@ -43,6 +43,8 @@ enum Screen<'a> {
     Bars(Box<bars::Bars>),
     Lines(lines::Lines<'a>),
     Documents(&'a Output),
+    /// Only what the commands of a `run --now` print. It holds the last reason to wait, which goes to stderr.
+    CommandOutput(&'a Output, Option<String>),
     /// The command prints one document of its own at the end.
     Nothing,
 }
@@ -156,6 +158,10 @@ impl Watch<'_> {
                 self.subject = subject;
             }
             if self.last.is_none() {
+                if view.item.is_run_now() && self.job_output.shows_all() && self.screen.is_for_people() {
+                    self.screen.close();
+                    self.screen = Screen::CommandOutput(&self.app.output, None);
+                }
                 self.screen.begin(&view.item)?;
             }
             self.job_output.update(&view.item, &mut self.screen).await?;
@@ -175,6 +181,12 @@ impl Watch<'_> {
     /// Says what a task has done on each machine.
     fn summarize(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
         if rollout.task.is_none() || !self.screen.is_for_people() {
+            return Ok(());
+        }
+        if matches!(self.screen, Screen::CommandOutput(..)) {
+            if rollout.steps.iter().any(|step| step.phase != "succeeded") {
+                self.app.output.note(&task_end::summary(self.app.output.page(), rollout));
+            }
             return Ok(());
         }
         self.screen.close();
@@ -250,12 +262,12 @@ fn pause_failure(rollout: &RolloutView) -> Failure {
 }
 
 async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
-    if rollout.status == "succeeded" && rollout.task.is_some() {
-        return task_end::outcome_of_success(rollout, app.output.page());
-    }
     if rollout.status == "succeeded" {
         for step in rollout.steps.iter().filter(|step| step.service_killed) {
             app.output.note(&format!("warning: {}: {}", step.node_name, step_note(step)));
+        }
+        if rollout.task.is_some() {
+            return task_end::outcome_of_success(rollout, app.output.page());
         }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("out")) {
             let later = match rollout.kind.as_str() {
@@ -302,7 +314,7 @@ impl<'a> Screen<'a> {
     }
 
     fn is_for_people(&self) -> bool {
-        matches!(self, Self::Bars(_) | Self::Lines(_))
+        matches!(self, Self::Bars(_) | Self::Lines(_) | Self::CommandOutput(..))
     }
 
     /// Lets `print` write lines that stay.
@@ -327,6 +339,15 @@ impl<'a> Screen<'a> {
             }
             Self::Lines(lines) => lines.update(&view.item),
             Self::Documents(output) => output.show_next(view),
+            Self::CommandOutput(output, said) => {
+                let waiting = view.item.waiting_on.as_ref().filter(|it| it.is_informative() && !it.is_turn());
+                let waiting = waiting.filter(|it| it.reason != "prefetching").map(WaitingOnView::text);
+                if let Some(text) = waiting.as_ref().filter(|text| said.as_ref() != Some(*text)) {
+                    output.note(&format!("{} waits on {text}", view.item.rollout_id));
+                }
+                *said = waiting;
+                Ok(())
+            }
             Self::Nothing => Ok(()),
         }
     }
@@ -341,7 +362,7 @@ impl<'a> Screen<'a> {
         match self {
             Self::Bars(bars) => bars.reconnecting(),
             Self::Lines(lines) => lines.reconnecting(),
-            Self::Documents(_) | Self::Nothing => {}
+            Self::Documents(_) | Self::CommandOutput(..) | Self::Nothing => {}
         }
     }
 

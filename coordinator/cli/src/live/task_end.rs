@@ -23,6 +23,11 @@ pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     if missed.is_empty() {
         return Ok(Exit::Done);
     }
+    if let [name] = &missed[..]
+        && rollout.kind == "drain"
+    {
+        return Err(Failure::Failed(format!("{name} is not drained, because {} has skipped it", rollout.rollout_id)));
+    }
     let (id, names) = (&rollout.rollout_id, some_of(page, &missed, ", "));
     Err(Failure::Failed(format!("{id} has missed {names}\n  nothing repeats it later; start it again with --nodes")))
 }

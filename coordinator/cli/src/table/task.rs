@@ -22,6 +22,7 @@ pub fn job_rows(page: &Page, task: &TaskView) -> Vec<(&'static str, String)> {
     options.extend(task.like.as_ref().map(|like| format!("--like {like}")));
     options.extend(task.run.as_ref().and_then(|run| run.group.as_ref()).map(|group| format!("--group {group}")));
     options.extend(task.run.as_ref().filter(|run| run.restart).map(|_| "--restart".to_owned()));
+    options.extend(task.run.as_ref().filter(|run| run.now).map(|_| "--now".to_owned()));
     options.extend((task.parallel > 1).then(|| format!("--parallel {}", task.parallel)));
     options.extend(timeout_ms.map(|ms| format!("--timeout {}", millis(ms))));
     let rows = [job, ("options", options.join(" ")), ("groups", some_of(page, &task.groups, " "))];
@@ -89,7 +90,7 @@ pub fn skip_reason(skipped: &str) -> String {
         "offline" => "offline",
         "out" => "taken out",
         "unmanaged" => "not managed; that needs `managed = true` in the agent's config",
-        "agent_too_old" => "the agent is older than 0.4",
+        "agent_too_old" => "the agent is too old",
         "operator" => "skipped by an operator",
         "left" => "removed from the cluster",
         "not_begun" => "the task ended first",

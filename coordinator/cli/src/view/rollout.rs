@@ -141,6 +141,11 @@ impl RolloutView {
         self.waiting_on.as_ref().filter(|waiting| waiting.blocked)
     }
 
+    /// Whether it is a `run --now`.
+    pub fn is_run_now(&self) -> bool {
+        self.task.as_ref().and_then(|task| task.run.as_ref()).is_some_and(|run| run.now)
+    }
+
     /// The status for people.
     pub fn shown_status(&self) -> &str {
         if self.blocker().is_some() { "blocked" } else { &self.status }

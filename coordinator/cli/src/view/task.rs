@@ -43,6 +43,8 @@ pub struct RunJobView {
     pub script: Option<String>,
     pub group: Option<String>,
     pub restart: bool,
+    /// It takes no turn.
+    pub now: bool,
     pub timeout_ms: Option<u64>,
 }
 
@@ -80,14 +82,10 @@ pub struct MachinePlanView {
     pub approvals: Vec<String>,
 }
 
-/// Whether a task of this kind fails if it skips a machine for this reason. A timer's patch must not fail each night
-/// because of a machine that somebody has set aside.
+/// Whether a task of this kind fails if it skips a machine for this reason. A script may switch a drained machine off, so
+/// no skip is a success there. A timer's patch must not fail each night because of a machine that somebody has set aside.
 pub fn is_missed(kind: &str, skipped: &str) -> bool {
-    match skipped {
-        "offline" | "agent_too_old" => true,
-        "out" | "unmanaged" => kind != "patch",
-        _ => false,
-    }
+    kind != "patch" || matches!(skipped, "offline" | "agent_too_old")
 }
 
 impl From<v1::TaskDetails> for TaskView {
@@ -97,6 +95,7 @@ impl From<v1::TaskDetails> for TaskView {
         match job.and_then(|job| job.kind) {
             Some(Kind::Patch(job)) => Self { patch: Some(job.into()), ..view },
             Some(Kind::Run(job)) => Self { run: Some(job.into()), ..view },
+            Some(Kind::RunNow(job)) => Self { run: Some(RunJobView { now: true, ..job.into() }), ..view },
             Some(Kind::Drain(job)) => Self { drain: Some(job.into()), ..view },
             None => view,
         }
@@ -119,6 +118,7 @@ impl From<v1::RunJob> for RunJobView {
             script: empty_as_none(String::from_utf8_lossy(&job.script).into_owned()),
             group: empty_as_none(job.group),
             restart: job.restart,
+            now: false,
             timeout_ms: zero_as_none(job.timeout_ms),
         }
     }

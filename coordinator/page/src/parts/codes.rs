@@ -6,7 +6,7 @@
 use super::words::plain;
 
 /// The reasons of failures, pauses and skips, and the statuses of rollouts.
-const CODES: [(&str, &str); 42] = [
+const CODES: [(&str, &str); 43] = [
     ("agent_too_old", "its agent is too old"),
     ("alert_firing", "an alert has begun to fire"),
     ("awaiting_approval", "awaiting approval"),
@@ -41,6 +41,7 @@ const CODES: [(&str, &str); 42] = [
     ("rolling_back", "rolling back"),
     ("service_killed", "a service was killed"),
     ("stale_files", "replaced files are still in use"),
+    ("starter_removed", "its starter has lost their rights"),
     ("step_failed", "a step failed"),
     ("stop_failed", "the service did not stop"),
     ("turned_back", "it was cancelled"),

@@ -14,8 +14,12 @@ pub fn job(rollout: &v1::Rollout, task: &v1::TaskDetails) -> Markup {
     html! {
         @match kind {
             Some(Kind::Patch(_)) => p { "It installs " (plain(&task.summary)) ". It has no way back." },
-            Some(Kind::Run(run)) => {
-                p { "It runs as root, once on each machine:" }
+            Some(Kind::Run(run) | Kind::RunNow(run)) => {
+                p {
+                    "It runs as root, once on each machine"
+                    @if is_now(kind) { ", without a turn, a drain or a verification" }
+                    ":"
+                }
                 @for command in &commands { (verbatim("The command", &command.text)) }
                 @if !run.script.is_empty() { (verbatim("The script", &String::from_utf8_lossy(&run.script))) }
             }
@@ -25,6 +29,10 @@ pub fn job(rollout: &v1::Rollout, task: &v1::TaskDetails) -> Markup {
         @if !notes.is_empty() { (changes(&notes, usize::MAX)) }
         (options(task, kind))
     }
+}
+
+fn is_now(kind: Option<&Kind>) -> bool {
+    matches!(kind, Some(Kind::RunNow(_)))
 }
 
 /// Text with its lines. Every other control character is spelled out.
@@ -52,8 +60,10 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
     let (timeout_ms, only) = match kind {
         Some(Kind::Patch(patch)) => (patch.timeout_ms, ""),
         Some(Kind::Run(run)) => (run.timeout_ms, run.group.as_str()),
+        Some(Kind::RunNow(run)) => (run.timeout_ms, ""),
         Some(Kind::Drain(_)) | None => (0, ""),
     };
+    let pace = if is_now(kind) { "up to " } else { "the first alone, then up to " };
     html! {
         dl.facts {
             @if !task.groups.is_empty() {
@@ -66,7 +76,7 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
                 }
             }
             @if !only.is_empty() { div { dt { "Drains only" } dd { (group_link(only)) } } }
-            @if task.parallel > 1 { div { dt { "At a time" } dd { "the first alone, then up to " (task.parallel) } } }
+            @if task.parallel > 1 { div { dt { "At a time" } dd { (pace) (task.parallel) } } }
             @if !task.like.is_empty() { div { dt { "Versions of" } dd { (rollout_link(&task.like)) } } }
             @if timeout_ms > 0 { div { dt { "Limit on a machine" } dd { (duration(timeout_ms)) } } }
         }

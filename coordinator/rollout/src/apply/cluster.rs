@@ -46,6 +46,9 @@ impl Transition<'_> {
         if level == Feature::Concerns.level() {
             self.widen_subscriptions(current);
         }
+        if level == Feature::OneTurn.level() {
+            self.widen_budgets_of_tasks();
+        }
         if legacy::migrate(self.state) {
             self.find_hosts();
         }

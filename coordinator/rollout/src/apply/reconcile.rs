@@ -11,6 +11,7 @@ use crate::model::policy::OfflinePolicy;
 use crate::model::state::{
     DeadlineKey, OfGroup, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way,
 };
+use crate::rules::aftermath::member_not_back;
 use crate::rules::waiting::waiting_on;
 use crate::rules::{alerts, downgrade};
 
@@ -59,6 +60,11 @@ impl Transition<'_> {
         if self.is_in_flight(id, node) {
             return;
         }
+        let is_updated = rollout.steps.get(&node).is_some_and(|step| step.phase == Phase::Succeeded);
+        if is_updated && self.state.groups[name].members.contains_key(&node) {
+            self.note_other_work(id, name, node);
+        }
+        let rollout = &self.state.rollouts[&id];
         let step = rollout.steps.get(&node);
         let member = self.state.nodes.get(&node).and_then(|node| Some((node, node.services.get(name)?)));
         let Some((member, service)) = member else {
@@ -174,7 +180,7 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
         let failed = rollout.tally.of(Phase::Failed);
         if rollout.is_complete() {
-            if alerts::last_watch(self.state, rollout).is_some() {
+            if alerts::last_watch(self.state, rollout).is_some() || member_not_back(self.state, rollout).is_some() {
                 return;
             }
             let kept = self.kept_members(rollout);

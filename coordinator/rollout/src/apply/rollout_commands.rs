@@ -234,6 +234,8 @@ impl Transition<'_> {
         let id = rollout.id;
         match cause {
             PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => None,
+            // Only tasks have it.
+            PauseCause::StarterRemoved => None,
             // Only `resume` accepts it. After any other command, the gate pauses the rollout again.
             PauseCause::NoWayBack => None,
             PauseCause::AlertFiring => self.unresolved_alert(rollout),

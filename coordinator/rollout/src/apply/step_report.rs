@@ -49,7 +49,8 @@ impl Transition<'_> {
             Report::TaskSupport(support) => {
                 self.node_mut(report.node).map(|node| node.task_support = Some(support.clone()))
             }
-            Report::Task(task) => self.apply_task_report(report.node, task),
+            Report::Task(task) => self.apply_task_report(report.node, task, &[]),
+            Report::TaskAfterKill(task, killed) => self.apply_task_report(report.node, task, killed),
             Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);

@@ -105,6 +105,12 @@ impl Notice {
                 format!("{node} has failed{detail}")
             }
             (_, Some(PauseCause::Operator)) => format!("{by} has paused it{reason}"),
+            (_, Some(PauseCause::MemberUnhealthy)) if matches!(self.topic, Topic::Task(_)) => {
+                format!("{node} has become unhealthy after its turn{detail}")
+            }
+            (_, Some(PauseCause::StarterRemoved)) => {
+                format!("{by} has started it, and was removed or has lost their key")
+            }
             (_, Some(PauseCause::MemberUnhealthy)) => format!("{node} has become unhealthy after its update{detail}"),
             (_, Some(PauseCause::NodeAway)) => format!("{node} has been away for too long"),
             (_, Some(PauseCause::ServiceKilled)) => format!("the service on {node} was killed during its stop"),

@@ -296,6 +296,6 @@ released! {
     }
     lacks [
         skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot, neighbours,
-        machine
+        machine, is_down_by_other_work
     ]
 }

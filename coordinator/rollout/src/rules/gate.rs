@@ -16,7 +16,7 @@ use crate::rules::candidate::Candidate;
 use crate::rules::lanes::obstacle;
 use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
 use crate::rules::primary_last::primaries_go_last;
-use crate::rules::task_step::TaskStep;
+use crate::rules::task_step::{TaskStep, task_has_room};
 use crate::rules::turn_queue::{Prospect, has_no_earlier};
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::waiter::Waiter;
@@ -166,7 +166,9 @@ fn group_can_spare_machine(waiter: &Waiter<'_>, group: &Group, point: Point) -> 
         Waiter::Step(step) if point != Point::Widening && package_plans::may_break(step, group) => room(),
         Waiter::Step(_) => Ok(()),
         // A job as root can harm any service, so a closed group stops it too.
-        Waiter::Task(step) if !waiter.takes_down(&group.name) && !package_plans::patch_may_break(step, group) => open(),
+        Waiter::Task(step) if !waiter.uses_budget_of(&group.name) && !package_plans::patch_may_break(step, group) => {
+            open()
+        }
         Waiter::Task(_) | Waiter::Lock(..) => open().and_then(|()| room()),
     }
 }
@@ -201,8 +203,25 @@ impl Candidate<'_> {
 impl TaskStep<'_> {
     /// [`Waiter::admit`] for a task's step.
     pub fn admit(&self, point: Point) -> Result<(), WaitingOn> {
-        Waiter::Task(*self).admit(point)
+        if self.task.kind.takes_turns() { Waiter::Task(*self).admit(point) } else { admit_without_turn(self, point) }
     }
+}
+
+/// The gates of `run --now`: its task's rights and approvals, the node's presence, holds and freezes.
+fn admit_without_turn(step: &TaskStep<'_>, point: Point) -> Result<(), WaitingOn> {
+    let TaskStep { state, node, .. } = *step;
+    if point == Point::Commit {
+        step.may_go_on()?;
+    } else {
+        task_has_room(state, step.task)?;
+    }
+    is_not_held(node).and(is_present(node))?;
+    if point != Point::Commit {
+        step.may_begin()?;
+    }
+    let of_groups = state.groups_of(node).map(|(group, _)| state.openness_of(group));
+    let mut closures = of_groups.chain([state.openness_of_uncovered()]).filter_map(|openness| openness.closed);
+    is_open(closures.find(|closed| matches!(closed, Closed::Frozen { .. })))
 }
 
 /// The rollout's own conditions: its status, its order and its pace.

@@ -84,6 +84,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::TakeNodeOut { .. } | Command::BringNodeIn { .. } => Feature::NodesOut,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
+        Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,
         Command::StartTask(_) => Feature::Tasks,
         Command::Alerts(_) => Feature::Alerts,
         _ => return None,
@@ -103,6 +104,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::Sequence(_) => Some(Feature::Disruptions),
         Report::Described(..) | Report::Fetched(_) | Report::Downloading(_) => Some(Feature::Facts),
         Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
+        Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Pending(_) => Some(Feature::PendingUpdates),
     }
 }

@@ -7,6 +7,7 @@
 //! Start at `gate`, which has [`waiter::Waiter::admit`].
 
 pub(crate) mod access;
+pub(crate) mod aftermath;
 pub(crate) mod alerts;
 pub(crate) mod assignment;
 pub(crate) mod budget;

@@ -7,6 +7,7 @@ use crate::model::concern::{Concern, ConcernKind, Subject};
 use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
 use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutOf, State, last_line_of, member_count};
 use crate::model::task::Task;
+use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::task_turns::task_wait_after_resume;
 use crate::rules::waiting::{away_members, bad_members};
 
@@ -65,11 +66,27 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
             let away = task.in_flight.values().map(|id| &state.nodes[id]).find(|node| node.session().is_none());
             facts.node = away.map(|node| node.name.clone());
         }
+        (Some(PauseCause::MemberUnhealthy), _) => {
+            if let Some((node, group)) = machine_gone_bad(state, task) {
+                facts.node = Some(node.name.clone());
+                facts.detail = service_detail(state, group, node.id);
+            }
+        }
+        (Some(PauseCause::ServiceKilled), _) => {
+            let killed = task.steps.values().filter(|step| step.was_killed).max_by_key(|step| step.fence);
+            facts.node = killed.map(|step| state.name_of(step.node));
+        }
+        (Some(PauseCause::StarterRemoved), _) => facts.by = Some(task.started_by.clone()),
         (Some(PauseCause::AlertFiring), _) => facts.detail = task.alerts.failure.clone(),
         (Some(PauseCause::ProgressDeadline), _) => facts.waiting = Some(task_wait_after_resume(state, task)),
         _ => {}
     }
     task_notice(NoticeKind::Paused, task, facts)
+}
+
+/// The group of a machine's service, and its health.
+pub(crate) fn service_detail(state: &State, group: &GroupName, node: NodeId) -> Reason {
+    Cause::OfGroup { group: group.clone() }.because(health_detail(state, group, node).causes())
 }
 
 pub(crate) fn task_notice(kind: NoticeKind, task: &Task, facts: TaskFacts) -> Notice {
@@ -141,7 +158,10 @@ pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -
             (node, service.map(|service| service.fetched.no_way_back.as_str().into()))
         }
         PauseCause::AlertFiring => (None, Some(rollout.alerts.failure.clone())),
-        PauseCause::Operator | PauseCause::ProgressDeadline | PauseCause::ServiceKilled => (None, None),
+        PauseCause::Operator
+        | PauseCause::ProgressDeadline
+        | PauseCause::ServiceKilled
+        | PauseCause::StarterRemoved => (None, None),
     };
     let paused = rollout.paused_by.as_ref().filter(|_| cause == PauseCause::Operator);
     RolloutFacts {

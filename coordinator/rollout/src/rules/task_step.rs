@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Feature, GroupName, NodeId, NodeName, natural_key};
 
 use crate::model::answer::{NameList, WaitingOn};
-use crate::model::disruption::Scope;
+use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Group, Node, Phase, RolloutStatus, Service, SkipCause, State, Step};
-use crate::model::task::{Duty, Job, JobKind, MachineKind, Readiness, RunJob, Task, TaskPlace};
+use crate::model::task::{Duty, Job, JobKind, MachineKind, PatchPlan, Readiness, RunJob, Task, TaskPlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
+use crate::rules::turn_rules::TurnRule;
 
 /// A task's step with everything that the gates read.
 #[derive(Clone, Copy)]
@@ -31,10 +32,28 @@ impl<'a> TaskStep<'a> {
         Self::new(state, &state.tasks[&state.task_of(node)?], node)
     }
 
+    /// How far the step may go, from its grant on. Without a turn, its phase says that.
+    pub fn stage(&self) -> Option<Stage> {
+        match self.step.phase {
+            phase if !phase.holds_token() => None,
+            _ if self.task.kind.takes_turns() => Some(self.state.disruptions.get(&self.node.id)?.stage),
+            phase => Some(if phase.is_past_b() { Stage::Act } else { Stage::Ready }),
+        }
+    }
+
     /// What the step takes down.
     pub fn scope(&self) -> Scope {
         match (&*self.task.target, &self.step.machine().plan) {
-            (Job::Patch(_), Some(plan)) if plan.reboot.is_empty() => Scope::Services(plan.groups.clone()),
+            (Job::Patch(_), Some(plan)) if plan.reboot.is_empty() => {
+                let mut groups = plan.groups.clone();
+                if !plan.restarted_units.is_empty() {
+                    let needing = self.state.groups_of(self.node).map(|(group, _)| group).filter(|group| {
+                        group.policy.needs_any_of(&plan.restarted_units) && !plan.groups.contains(&group.name)
+                    });
+                    groups.extend(needing.map(|group| group.name.clone()));
+                }
+                Scope::Services(groups)
+            }
             (job, _) => job.scope_on(self.node),
         }
     }
@@ -45,9 +64,22 @@ impl<'a> TaskStep<'a> {
         self.state.groups_of(self.node).filter(move |(group, it)| it.release.is_some() && scope.contains(&group.name))
     }
 
-    /// Whether it takes down a service that is unhealthy. Such a step goes first.
+    /// Whether its turn counts in the budget of every group on the machine. A command may stop anything, and any service
+    /// may need a unit that a patch restarts.
+    pub fn uses_every_budget(&self) -> bool {
+        let restarts_anything = |plan: &PatchPlan| !(plan.groups.is_empty() && plan.restarted_units.is_empty());
+        self.task.kind.takes_turns()
+            && self.state.follows(self.task.kind.into(), TurnRule::UsesEveryBudget)
+            && self.step.machine().plan.as_deref().is_none_or(restarts_anything)
+    }
+
+    /// Whether it uses the budget of a service that is unhealthy. Such a step goes first.
     pub fn is_repair(&self) -> bool {
-        self.disturbed().any(|(group, _)| self.node.is_broken(&group.name, group.policy.on_warning))
+        let is_broken = |(group, _): (&Group, &Service)| self.node.is_broken(&group.name, group.policy.on_warning);
+        if self.uses_every_budget() {
+            return self.state.groups_of(self.node).any(is_broken);
+        }
+        self.disturbed().any(is_broken)
     }
 
     fn duty(&self) -> Duty {
@@ -67,7 +99,9 @@ impl<'a> TaskStep<'a> {
 
     /// Why the task skips the step at once.
     pub fn inability(&self) -> Option<SkipCause> {
-        let Job::Run(RunJob { group: Some(group), .. }) = &*self.task.target else {
+        let (Job::Run(RunJob { group: Some(group), .. }) | Job::RunNow(RunJob { group: Some(group), .. })) =
+            &*self.task.target
+        else {
             return self.state.inability_of(self.node);
         };
         self.state.inability_of(self.node).or((!self.node.services.contains_key(group)).then_some(SkipCause::Left))
@@ -171,7 +205,11 @@ impl Job {
     /// What the job takes down on the node. A patch's plan can narrow that.
     #[must_use]
     pub fn scope_on(&self, node: &Node) -> Scope {
-        let Self::Run(run) = self else { return Scope::Machine };
+        let run = match self {
+            Self::Patch(_) | Self::Drain(_) => return Scope::Machine,
+            Self::RunNow(_) => return Scope::Services(Vec::new()),
+            Self::Run(run) => run,
+        };
         let Some(group) = &run.group else { return Scope::Machine };
         let service = node.services.get(group).filter(|_| run.restarts);
         let dependents = service.into_iter().flat_map(|service| &service.facts.dependent_groups);
@@ -246,9 +284,12 @@ impl State {
     /// Why a task of this kind skips the node, unless that changes before its end.
     #[must_use]
     pub fn absence_of(&self, node: &Node, kind: JobKind) -> Option<SkipCause> {
-        let is_out = if kind == JobKind::Drain { node.is_drained() } else { node.out.is_some() };
-        self.inability_of(node)
-            .or(is_out.then_some(SkipCause::Out))
-            .or(node.is_departed().then_some(SkipCause::Offline))
+        let obstacle = match kind {
+            JobKind::Patch | JobKind::Run => node.out.is_some().then_some(SkipCause::Out),
+            JobKind::Drain => node.is_drained().then_some(SkipCause::Out),
+            JobKind::RunNow if !node.runs_commands_now() => Some(SkipCause::AgentTooOld),
+            JobKind::RunNow => node.hold.is_some().then_some(SkipCause::Held),
+        };
+        self.inability_of(node).or(obstacle).or(node.is_departed().then_some(SkipCause::Offline))
     }
 }

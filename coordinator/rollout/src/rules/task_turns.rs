@@ -2,10 +2,11 @@
 
 use crate::model::answer::{Cause, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
-use crate::model::task::{JobKind, MachineKind, Task, TaskPlace};
+use crate::model::task::{MachineKind, Task, TaskPlace};
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
 use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
+use crate::rules::waiter::Waiter;
 
 /// BOUND: the machines of one kind that are asked while turns run, and how many more for each of those turns. Without a
 /// running turn all are asked, so none starves.
@@ -29,7 +30,7 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
         }
         for step in queue.of_kind(first).take(limit).filter_map(step_at) {
             let Err(on) = step.admit(Point::Grant) else { return Ok(step) };
-            let stops_all = first.kind.is_routine && stops_whole_kind(&on, &first.kind);
+            let stops_all = first.kind.is_routine && stops_whole_kind(&on, &step);
             // The leader acts on this reason, so it must not be hidden.
             if reason.is_none() || matches!(on, WaitingOn::LeaderMoves { .. }) {
                 reason = Some(on);
@@ -45,13 +46,13 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
 }
 
 /// Whether the reason also holds for every other healthy machine with the same groups.
-fn stops_whole_kind(on: &WaitingOn, kind: &MachineKind) -> bool {
+fn stops_whole_kind(on: &WaitingOn, step: &TaskStep<'_>) -> bool {
     match on {
-        // Outside the scope, a budget stops only the machines with certain changes.
+        // Any other budget stops only the machines with certain changes.
         WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::BudgetExhausted { .. }) => {
-            kind.groups.iter().any(|(name, goes_down)| name == group && *goes_down)
+            Waiter::Task(*step).uses_budget_of(group)
         }
-        WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, kind),
+        WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, step),
         _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::Alerts(_)),
     }
 }
@@ -62,7 +63,10 @@ pub(crate) fn task_waiting_on(state: &State, task: &Task) -> WaitingOn {
     match (task_moves(task), in_flight) {
         (Err(on), _) => on,
         (Ok(()), Some(step)) => step.waiting_on(),
-        (Ok(()), None) if task.is_complete() => last_watch(state, task).map_or(WaitingOn::Nothing, WaitingOn::Alerts),
+        (Ok(()), None) if task.is_complete() => match task.machines.unwell.first() {
+            Some((node, ())) => WaitingOn::MemberNotBack { node: state.name_of(*node) },
+            None => last_watch(state, task).map_or(WaitingOn::Nothing, WaitingOn::Alerts),
+        },
         (Ok(()), None) => next_turn(state, task).err().unwrap_or(WaitingOn::Nothing),
     }
 }
@@ -86,12 +90,19 @@ impl TaskStep<'_> {
             _ if self.node.session().is_none() && step.phase != Phase::Rebooting => {
                 WaitingOn::NodeAway { node, departed: self.node.is_departed() }
             }
-            Phase::Installing if self.task.kind == JobKind::Run => WaitingOn::CommandRuns { node },
+            Phase::Installing if self.task.kind.is_run() => WaitingOn::CommandRuns { node },
+            phase if !self.task.kind.takes_turns() => WaitingOn::StepRuns { node, phase },
             phase => {
                 let neighbour = || {
                     let (group, _) = step.awaited_neighbour()?;
                     let detail = self.node.services.get(group).map(|service| service.health_detail.causes());
-                    Some(Cause::NeighbourChecked { group: group.clone() }.because(detail.unwrap_or_default()))
+                    let group = group.clone();
+                    let check = if self.task.kind.is_run() {
+                        Cause::NeighbourCheckedAfterCommand { group }
+                    } else {
+                        Cause::NeighbourChecked { group }
+                    };
+                    Some(check.because(detail.unwrap_or_default()))
                 };
                 match self.state.disruptions[&step.node].waits_for(self.node).or_else(neighbour) {
                     Some(on) => WaitingOn::OtherService { node, on },

@@ -70,7 +70,8 @@ fn next_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
 fn next_task_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
     let (state, node) = (waiter.state(), waiter.node());
     let others = state.open_tasks().filter(move |task| waiter.rollout() != Some(task.id) && task.status.is_moving());
-    let sharing = others.filter(|task| node.services.keys().any(|name| task.machines.groups.contains(name)));
+    let sharing = others
+        .filter(|task| task.kind.takes_turns() && node.services.keys().any(|name| task.machines.groups.contains(name)));
     sharing.flat_map(move |task| {
         let firsts = task.machines.queue.first_of_each_kind().take(MAX_EARLIER_KINDS);
         firsts.filter_map(move |place| TaskStep::new(state, task, place.node)).map(Waiter::Task)
@@ -87,14 +88,14 @@ fn earlier_locks(waiter: Waiter<'_>, own: Seniority) -> impl Iterator<Item = Wai
     locks.map(move |((_, lock), ())| Waiter::Lock(state, &state.nodes[&lock.node]))
 }
 
-fn uses_budget_of(waiter: &Waiter<'_>, group: &GroupName) -> bool {
-    waiter.node().services.get(group).is_some_and(|service| service.release.is_some()) && waiter.takes_down(group)
+fn is_counted_in(waiter: &Waiter<'_>, group: &GroupName) -> bool {
+    waiter.node().services.get(group).is_some_and(|service| service.release.is_some()) && waiter.uses_budget_of(group)
 }
 
 /// Whether the turn of `waiter` could block `earlier`, once the turns of the nodes `ending` are over.
 fn may_take_from(waiter: &Waiter<'_>, earlier: &Waiter<'_>, ending: &[NodeId]) -> bool {
     let (state, nodes) = (waiter.state(), [waiter.node(), earlier.node()]);
-    let is_shared = |group: &&Group| uses_budget_of(waiter, &group.name) && uses_budget_of(earlier, &group.name);
+    let is_shared = |group: &&Group| is_counted_in(waiter, &group.name) && is_counted_in(earlier, &group.name);
     let needs_room = |group: &&Group| Cost::of(state, group, earlier.node()) != Cost::Free;
     let mut groups = state.groups_of(waiter.node()).map(|(group, _)| group).filter(is_shared).filter(needs_room);
     waiter.node().id == earlier.node().id || groups.any(|group| competes_in(group, nodes, ending))

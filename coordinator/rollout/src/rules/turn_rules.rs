@@ -19,8 +19,9 @@ pub(crate) enum WorkKind {
 }
 
 /// The rows of the table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TurnRule {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::VariantNames)]
+#[strum(serialize_all = "snake_case")]
+pub enum TurnRule {
     /// The record has stages, and stays until its services are verified and undrained. Otherwise `legacy` verifies them.
     TracksServices,
     /// A service that becomes the primary after its `drain` gives the turn back.
@@ -49,6 +50,13 @@ pub(crate) enum TurnRule {
     FailsAtDeadline,
     /// That failure carries the last lines of the service's logs.
     FailureHasLogTail,
+    /// A turn that may stop anything counts in the budget of every group on the machine, drained or not. A step knows
+    /// what it stops, and a lock and a drain have every service in their scope.
+    UsesEveryBudget,
+    /// A service that breaks after its turn pauses the rest of the work. A lock and a drain have only one turn.
+    WatchesFinishedMembers,
+    /// The work does not succeed while other work has one of those services down, and takes no blame for it.
+    AwaitsOtherWork,
 }
 
 /// A cell of the table.
@@ -75,10 +83,13 @@ impl TurnRule {
             Self::AsksBeforeReboot => [Since(F::SharedReboots), Never, Never, Never, Never],
             Self::EndsLateReboot => [Since(F::Tasks), Never, Never, Never, Never],
             Self::AgentEndsRebootLoop => [Since(F::AgentEndsRebootLoop), Never, Never, Never, Never],
-            Self::AppliesKillAction => [Since(F::KillAction), Never, Never, Never, Never],
-            Self::ChecksNeighbours => [Since(F::NeighbourChecks), Never, Always, Never, Never],
+            Self::AppliesKillAction => [Since(F::KillAction), Never, Since(F::OneTurn), Since(F::OneTurn), Never],
+            Self::ChecksNeighbours => [Since(F::NeighbourChecks), Never, Always, Since(F::OneTurn), Never],
             Self::FailsAtDeadline => [Always, Never, Always, Always, Always],
             Self::FailureHasLogTail => [Since(F::LogTails), Never, Always, Always, Always],
+            Self::UsesEveryBudget => [Never, Never, Since(F::OneTurn), Since(F::OneTurn), Never],
+            Self::WatchesFinishedMembers => [Always, Never, Since(F::OneTurn), Since(F::OneTurn), Never],
+            Self::AwaitsOtherWork => [Since(F::OneTurn), Never, Since(F::OneTurn), Since(F::OneTurn), Never],
         }
     }
 }
@@ -107,7 +118,8 @@ impl From<JobKind> for WorkKind {
     fn from(kind: JobKind) -> Self {
         match kind {
             JobKind::Patch => Self::Patch,
-            JobKind::Run => Self::Run,
+            // `run --now` has no turn, and never asks.
+            JobKind::Run | JobKind::RunNow => Self::Run,
             JobKind::Drain => Self::Drain,
         }
     }

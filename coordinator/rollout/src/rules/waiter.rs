@@ -102,6 +102,16 @@ impl<'a> Waiter<'a> {
         }
     }
 
+    /// Whether its turn counts in the budgets of the services that it does not take down.
+    pub fn uses_every_budget(&self) -> bool {
+        matches!(self, Self::Task(step) if step.uses_every_budget())
+    }
+
+    /// Whether its turn counts in the budget of `group`.
+    pub fn uses_budget_of(&self, group: &GroupName) -> bool {
+        self.uses_every_budget() || self.takes_down(group)
+    }
+
     /// Whether an operator or the lock's caller has passed `--skip-drain`.
     pub fn skips_drain(&self) -> bool {
         match self {

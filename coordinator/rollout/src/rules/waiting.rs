@@ -5,6 +5,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
 use crate::model::state::{Node, PauseCause, Phase, Rollout, RolloutOf, State, StepSet};
+use crate::rules::aftermath::member_not_back;
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::{self, Point};
 use crate::rules::{alerts, fetched};
@@ -19,7 +20,10 @@ pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
     let in_flight = rollout.in_flight.first().and_then(|(_, node)| Candidate::new(state, rollout, *node));
     let first = || Candidate::first(state, rollout);
     let last_watch = || alerts::last_watch(state, rollout).map_or(WaitingOn::Nothing, WaitingOn::Alerts);
-    in_flight.or_else(first).map_or_else(last_watch, |candidate| step_waiting_on(&candidate))
+    let not_back = || member_not_back(state, rollout).map(|node| WaitingOn::MemberNotBack { node: node.name.clone() });
+    in_flight
+        .or_else(first)
+        .map_or_else(|| not_back().unwrap_or_else(last_watch), |candidate| step_waiting_on(&candidate))
 }
 
 /// What a step is waiting for.

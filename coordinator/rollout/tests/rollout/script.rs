@@ -210,6 +210,8 @@ pub fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
             "offline_policy" => policy.offline_policy = Some(value.parse().unwrap()),
             "failure_action" => policy.failure_action = Some(value.parse().unwrap()),
             "max_failure_ratio" => policy.max_failure_ratio = Some(value.parse().unwrap()),
+            "kill_action" => policy.kill_action = Some(value.parse().unwrap()),
+            "needed_units" => policy.needed_units = Some(value.split_terminator(',').map(str::to_owned).collect()),
             "on_demote" => policy.on_demote = Some(value.parse().unwrap()),
             "auto_start" => policy.auto_start = Some(value.parse().unwrap()),
             "catch_up" => policy.catch_up = Some(value == "auto"),

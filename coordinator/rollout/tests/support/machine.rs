@@ -52,6 +52,8 @@ pub struct Service {
     pub is_flaky: bool,
     /// A command has broken it, and only a command repairs it.
     pub is_damaged: bool,
+    /// It outlasts its `stop_timeout`, and is killed.
+    pub stops_slowly: bool,
     /// The hook that does not succeed when it is called.
     pub bad_hook: Option<(Stage, Setback)>,
     /// The last `ready-to-update` or `drain` that succeeded.
@@ -79,6 +81,7 @@ impl Service {
             is_degraded: false,
             is_flaky: false,
             is_damaged: false,
+            stops_slowly: false,
             bad_hook: None,
             passed: None,
             setback: None,

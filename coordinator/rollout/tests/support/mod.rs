@@ -192,7 +192,7 @@ impl World {
             machine_id: format!("machine of {name}"),
             hosts_peer: machine.hosts_peer.clone(),
             boot_id: BootId([machine.boot; 16]),
-            agent_version: if machine.agent.is_some() { "0.4.0" } else { "0.1.0" }.to_owned(),
+            agent_version: machine.agent.as_ref().map_or("0.1.0", |agent| agent.version.unwrap_or("0.5.0")).to_owned(),
             address: format!("{name}:1"),
             labels: machine.zone.iter().map(|zone| ("zone".to_owned(), zone.clone())).collect(),
             services,
@@ -304,7 +304,8 @@ impl World {
             }
             (_, Phase::Stopping) => {
                 self.stop_process(name);
-                self.report_step(name, StepEvent::Stopped { killed: false })
+                let killed = self.service(name).stops_slowly;
+                self.report_step(name, StepEvent::Stopped { killed })
             }
             (_, Phase::Installing | Phase::Rebooting) => {
                 self.report_step(name, StepEvent::Installed { hook_ran: true })

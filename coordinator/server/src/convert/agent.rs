@@ -139,9 +139,7 @@ pub fn node_report(
         v1::report::Kind::TaskSupport(support) if Feature::Tasks.is_in(feature_level) => {
             Report::TaskSupport(task_support(support)?)
         }
-        v1::report::Kind::Task(task) if Feature::Tasks.is_in(feature_level) => {
-            Report::Task(Box::new(task_report(task)?))
-        }
+        v1::report::Kind::Task(task) if Feature::Tasks.is_in(feature_level) => task_report(task, feature_level)?,
         v1::report::Kind::Pending(pending) if Feature::PendingUpdates.is_in(feature_level) => {
             Report::Pending(Arc::new(parse_pending(pending)?))
         }

@@ -29,6 +29,10 @@ pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
             timeout: parse_timeout(timeout_ms)?,
         }),
         Kind::Run(run) => Job::Run(parse_run(run)?),
+        Kind::RunNow(run) if run.restart => {
+            return Err(FieldError::new("restart", "needs a turn, which a command that runs now does not take"));
+        }
+        Kind::RunNow(run) => Job::RunNow(parse_run(run)?),
         Kind::Drain(v1::DrainJob { until_ms, waive_majority }) => {
             Job::Drain(DrainJob { until: until_ms.map(WallTime), waives_majority: waive_majority })
         }
@@ -68,20 +72,22 @@ fn parse_timeout(timeout_ms: u64) -> Result<Option<Millis>, FieldError> {
 /// The job without its versions and its script, which are large.
 pub(super) fn job_outline(job: &Job) -> v1::Job {
     let in_ms = |timeout: Option<Millis>| timeout.map_or(0, |limit| limit.0);
+    let run_outline = |run: &RunJob| v1::RunJob {
+        arguments: run.arguments.clone(),
+        script: Vec::new(),
+        script_name: run.script_name.clone(),
+        group: run.group.as_ref().map(ToString::to_string).unwrap_or_default(),
+        restart: run.restarts,
+        timeout_ms: in_ms(run.timeout),
+    };
     let kind = match job {
         Job::Patch(patch) => Kind::Patch(v1::PatchJob {
             rules: Some(rules(&patch.rules)),
             sets: Vec::new(),
             timeout_ms: in_ms(patch.timeout),
         }),
-        Job::Run(run) => Kind::Run(v1::RunJob {
-            arguments: run.arguments.clone(),
-            script: Vec::new(),
-            script_name: run.script_name.clone(),
-            group: run.group.as_ref().map(ToString::to_string).unwrap_or_default(),
-            restart: run.restarts,
-            timeout_ms: in_ms(run.timeout),
-        }),
+        Job::Run(run) => Kind::Run(run_outline(run)),
+        Job::RunNow(run) => Kind::RunNow(run_outline(run)),
         Job::Drain(drain) => Kind::Drain(v1::DrainJob {
             until_ms: drain.until.map(|until| until.0),
             waive_majority: drain.waives_majority,
@@ -98,7 +104,9 @@ pub(super) fn job_for(job: &Job, platform: Option<&str>) -> v1::Job {
             let none = BTreeMap::new();
             wire.sets.extend(platform.map(|own| version_set(own, patch.sets.get(own).unwrap_or(&none))));
         }
-        (Job::Run(run), Some(Kind::Run(wire))) => wire.script.clone_from(&run.script),
+        (Job::Run(run) | Job::RunNow(run), Some(Kind::Run(wire) | Kind::RunNow(wire))) => {
+            wire.script.clone_from(&run.script);
+        }
         _ => {}
     }
     wire

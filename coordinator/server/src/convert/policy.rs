@@ -169,6 +169,7 @@ mod tests {
             hold_on_alerts: vec!["team=db".to_owned()],
             fail_on_alerts: vec!["job=redis".to_owned()],
             alert_watch_time: Millis(10),
+            needed_units: vec!["app.service".to_owned()],
             ..Policy::default_at(1)
         }
     }

@@ -1,13 +1,14 @@
 //! The orders and reports of tasks in an agent's session.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::Fence;
+use rollcall_ident::{Feature, Fence, GroupName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
-use rollcall_rollout::{Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport};
+use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport};
 
-use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, missing, short};
+use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, MAX_SERVICES, at_most, missing, short};
 use super::field::{Keep, masked};
 use super::job::job_for;
 use super::lock::stage;
@@ -44,8 +45,9 @@ pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, Fiel
     Ok(TaskSupport { is_managed: managed, platform: short("platform", &platform)? })
 }
 
-pub(super) fn task_report(report: v1::TaskReport) -> Result<TaskReport, FieldError> {
-    let v1::TaskReport { rollout_id, retries, fence, event } = report;
+/// Below feature level 8, the log can't hold the kills.
+pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<Report, FieldError> {
+    let v1::TaskReport { rollout_id, retries, fence, event, killed_groups } = report;
     let shared = |plan| parse_plan(plan).map(Arc::new);
     let progress = match event.ok_or_else(|| missing("event"))? {
         Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
@@ -55,7 +57,13 @@ pub(super) fn task_report(report: v1::TaskReport) -> Result<TaskReport, FieldErr
         Event::Done(v1::TaskDone { plan }) => TaskProgress::Done(plan.map(shared).transpose()?),
         Event::NeedsTurn(plan) => TaskProgress::NeedsTurn(shared(plan)?),
     };
-    Ok(TaskReport { rollout: required("rollout_id", &rollout_id)?, retries, fence: Fence(fence), progress })
+    let report = TaskReport { rollout: required("rollout_id", &rollout_id)?, retries, fence: Fence(fence), progress };
+    if killed_groups.is_empty() || !Feature::OneTurn.is_in(feature_level) {
+        return Ok(Report::Task(Box::new(report)));
+    }
+    at_most("killed_groups", killed_groups.len(), MAX_SERVICES)?;
+    let killed: Result<BTreeSet<GroupName>, _> = killed_groups.iter().map(|it| required("killed_groups", it)).collect();
+    Ok(Report::TaskAfterKill(Box::new(report), killed?.into_iter().collect()))
 }
 
 fn task_failure(failure: v1::TaskFailure) -> Result<TaskFailure, FieldError> {

@@ -67,7 +67,7 @@ impl Services {
         let mut job = convert::parse_job(request.job.clone())?;
         let like = parse_like(request, &job)?;
         let view = self.api.read(caller, None).await?;
-        self.api.expect_feature(Feature::Tasks, &job.kind().to_string())?;
+        self.expect_support_for(&job)?;
         let state: &State = &view.state;
         let nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
         caller.authorize_task(state, job.kind(), &nodes)?;
@@ -76,8 +76,18 @@ impl Services {
             patch.sets = versions_like(state, like, request.min_age_ms, now.wall_time)?;
             expect_known_platforms(state, like, &patch.sets, &nodes)?;
         }
-        let (parallel, request) = (request.parallel, Some(hash_of(request)?));
+        let is_all_at_once = request.parallel == 0 && !job.kind().takes_turns();
+        let parallel = if is_all_at_once { u32::try_from(nodes.len()).unwrap_or(u32::MAX) } else { request.parallel };
+        let request = Some(hash_of(request)?);
         Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request }))
+    }
+
+    fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
+        if job.kind().takes_turns() {
+            self.api.expect_feature(Feature::Tasks, &job.kind().to_string())
+        } else {
+            self.api.expect_feature(Feature::RunNow, "run_now")
+        }
     }
 
     /// ORDER: no agent is asked about a task that the cluster would refuse.
@@ -110,7 +120,7 @@ fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>,
         (Some(_), Job::Patch(patch)) if patch.rules.is_security_only => {
             Err(FieldError::new("like", "installs all versions of that patch, so it can't go with `security`"))
         }
-        (Some(_), Job::Run(_) | Job::Drain(_)) => Err(FieldError::new("like", "is only for a patch")),
+        (Some(_), Job::Run(_) | Job::RunNow(_) | Job::Drain(_)) => Err(FieldError::new("like", "is only for a patch")),
         _ => Ok(like),
     }
 }

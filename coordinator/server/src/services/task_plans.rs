@@ -23,7 +23,7 @@ pub(super) fn machine_plans(
         match (state.absence_of(node, start.job.kind()), &*start.job) {
             (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
             (None, Job::Patch(_)) => to_ask.push(node),
-            (None, job @ (Job::Run(_) | Job::Drain(_))) => {
+            (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
                 let scope = job.scope_on(node);
                 let drained_groups = running_groups(node, |group| scope.contains(group));
                 known.push(v1::MachinePlan { drained_groups, ..outline(state, node) });
@@ -64,7 +64,12 @@ fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan
     let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
     Some(match patch {
         Some(plan) => {
-            let is_in_scope = |group: &GroupName| !plan.reboot.is_empty() || plan.groups.contains(&group.to_string());
+            let needs_unit = |name: &GroupName| {
+                state.groups().get(name).is_some_and(|group| group.policy.needs_any_of(&plan.restarted_units))
+            };
+            let is_in_scope = |group: &GroupName| {
+                !plan.reboot.is_empty() || plan.groups.contains(&group.to_string()) || needs_unit(group)
+            };
             v1::MachinePlan { drained_groups: running_groups(node, is_in_scope), patch: Some(plan), ..outline }
         }
         None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },

@@ -19,7 +19,7 @@ pub(super) fn select_machines(state: &State, request: &v1::TaskRequest, job: &Jo
         return Ok(request.node_ids.iter().map(|id| convert::required("node_ids", id)).collect::<Result<_, _>>()?);
     }
     let group = match job {
-        Job::Run(run) => run.group.as_ref(),
+        Job::Run(run) | Job::RunNow(run) => run.group.as_ref(),
         Job::Drain(_) if selector.is_empty() => return Err(FieldError::new("nodes", "must name the node").into()),
         Job::Drain(_) | Job::Patch(_) => None,
     };

@@ -235,7 +235,11 @@ impl Trail {
             StepChange::Entered(phase) => *phase,
             StepChange::Failed(_) => Phase::Failed,
             StepChange::Skipped(_) => Phase::Skipped,
-            StepChange::Granted(_) | StepChange::Forced(_) | StepChange::Revoked(_) => return None,
+            StepChange::Granted(_)
+            | StepChange::Forced(_)
+            | StepChange::Revoked(_)
+            | StepChange::Killed(_)
+            | StepChange::WentBad(_) => return None,
         };
         member.is_drained |= (event.kind, phase) == (JobKind::Drain, Phase::Succeeded);
         if !phase.holds_token() {

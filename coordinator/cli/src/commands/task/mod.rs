@@ -24,16 +24,18 @@ use crate::view::{MachinePlanView, RolloutView};
 struct MachineArgs {
     #[command(flatten)]
     selector: SelectorArgs,
-    /// The most machines at a time after the first, within the budgets of their groups
-    #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..))]
-    parallel: u32,
+    /// The most machines at a time after the first, within the budgets of their groups [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    parallel: Option<u32>,
 }
 
 impl MachineArgs {
     fn request(&self, job: v1::job::Kind) -> v1::TaskRequest {
         let (nodes, labels) = self.selector.to_wire();
+        // Zero lets a command without a turn run on all machines at once.
+        let parallel = self.parallel.unwrap_or(u32::from(!matches!(job, v1::job::Kind::RunNow(_))));
         let job = Some(v1::Job { kind: Some(job) });
-        v1::TaskRequest { job, nodes, labels, parallel: self.parallel, ..Default::default() }
+        v1::TaskRequest { job, nodes, labels, parallel, ..Default::default() }
     }
 }
 

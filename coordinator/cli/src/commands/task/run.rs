@@ -14,8 +14,11 @@ use crate::commands::logs;
 use crate::failure::{Failure, Outcome};
 use crate::guided::Roll;
 use crate::output::Page;
+use crate::table::counted;
 use crate::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
 use crate::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
+
+const NOW: &str = "`rollcall run --now`";
 
 /// Run a command as root on machine after machine, with its services drained
 #[derive(Debug, clap::Args)]
@@ -24,7 +27,7 @@ use crate::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
 Examples:
   rollcall run --nodes 'db-*' -- fstrim -a
   rollcall run --group web --restart --script ./set-workers.sh -- 8
-  rollcall run --label zone=a -- sh -c 'df -h | tail -n +2'
+  rollcall run --now --label zone=a -- sh -c 'df -h | tail -n +2'
 
 No shell reads the arguments. The command runs at most once on each machine. The audit trail keeps it, so leave secrets
 out. The exit code is 0 if it succeeds on all selected machines, and otherwise 1. Ctrl-C ends only the watching.")]
@@ -41,6 +44,12 @@ pub struct RunArgs {
     /// With --group: restart the service after the command has succeeded
     #[arg(long, requires = "group")]
     restart: bool,
+    /// Run it at once on all machines, or --parallel of them: no budget, drain or verification
+    #[arg(long)]
+    now: bool,
+    /// A guess for --now, which only leads to a hint
+    #[arg(long, hide = true, alias = "skip-drain")]
+    no_drain: bool,
     #[command(flatten)]
     machines: MachineArgs,
     #[command(flatten)]
@@ -58,17 +67,29 @@ struct RunView<'a> {
 
 /// Runs the command.
 pub async fn run(args: RunArgs, app: &App) -> Outcome {
+    refuse_contradictions(&args)?;
     let job = job(&args, app)?;
-    let request = args.machines.request(v1::job::Kind::Run(job.clone()));
-    let mut task = Task::plan(request, &args.roll, "`rollcall run`", app).await?;
+    let mut task = if args.now {
+        let request = args.machines.request(v1::job::Kind::RunNow(job.clone()));
+        Task::plan(request, &args.roll, NOW, app).await.map_err(with_unknown_job_explained)?
+    } else {
+        let request = args.machines.request(v1::job::Kind::Run(job.clone()));
+        Task::plan(request, &args.roll, "`rollcall run`", app).await?
+    };
     let page = app.output.page();
     let machine_count = task.participants().count();
     if machine_count == 0 {
         let reasons = skipped_lines(page, &task.machines, "not run").join("\n  ");
         return Err(Failure::Failed(format!("none of the machines can run the command\n  {reasons}")));
     }
-    args.roll.consent.show(&plan_text(&task, &job.into(), page), app)?;
-    let question = format!("Run it on {}?", pace_text(machine_count, task.request.parallel));
+    if !args.now || args.roll.consent.is_read_first() {
+        args.roll.consent.show(&plan_text(&task, &RunJobView { now: args.now, ..job.into() }, page), app)?;
+    }
+    let question = match task.request.parallel {
+        parallel if !args.now => format!("Run it on {}?", pace_text(machine_count, parallel)),
+        0 => format!("Run it on {} at once?", counted(machine_count, "machine")),
+        parallel => format!("Run it on {}, up to {parallel} at a time?", counted(machine_count, "machine")),
+    };
     let outcome = task.roll(&question, &args.roll, app).await;
     let output = match &task.rollout {
         Some(rollout) if app.output.format() != Format::Table && args.roll.is_watched() => {
@@ -77,6 +98,25 @@ pub async fn run(args: RunArgs, app: &App) -> Outcome {
         _ => Vec::new(),
     };
     task.conclude(&RunView { task: &task, output }, outcome, app)
+}
+
+fn refuse_contradictions(args: &RunArgs) -> Result<(), Failure> {
+    let problem = if args.no_drain {
+        "`rollcall run` has no such option; --now runs the command at once, without a turn or a drain"
+    } else if args.now && args.restart {
+        "--restart needs a turn, which --now does not take; leave one of them out"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::Usage(problem.to_owned()))
+}
+
+/// A peer of version 0.4 does not know the job, and says that the request lacks one.
+fn with_unknown_job_explained(failure: Failure) -> Failure {
+    match &failure {
+        Failure::Refused { message, .. } if message.starts_with("job: ") => Failure::peer_too_old(NOW),
+        _ => failure,
+    }
 }
 
 fn job(args: &RunArgs, app: &App) -> Result<v1::RunJob, Failure> {
@@ -105,6 +145,7 @@ fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
     let restart =
         job.group.as_ref().filter(|_| job.restart).map(|group| format!(", restart {group}")).unwrap_or_default();
     let turn_of = |machine: &MachinePlanView| match machine.drained_groups.join(", ") {
+        _ if job.now => "run it now, without a turn, a drain or a verification".to_owned(),
         groups if groups.is_empty() => "run it; there is no service to drain".to_owned(),
         groups => format!("drain {groups}, run it{restart}, verify and undrain"),
     };

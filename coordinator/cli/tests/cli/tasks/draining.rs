@@ -2,7 +2,7 @@
 
 use rollcall_proto::v1::*;
 
-use super::{cluster, document, exits, machine, skipped, started, step, task, texts};
+use super::{cluster, document, exits, machine, skipped, skipped_step, started, step, task, texts};
 use crate::fake::Fake;
 use crate::samples::{self, REVISION};
 use crate::{stderr, stdout};
@@ -30,6 +30,15 @@ fn drain_says_when_the_machine_can_be_switched_off() {
     }
     let job = DrainJob { until_ms: Some(4_102_444_800_000), waive_majority: true };
     assert_eq!(started(&fake).1, job::Kind::Drain(job));
+}
+
+#[test]
+fn drain_that_an_operator_skips_fails() {
+    let skipped =
+        task(job::Kind::Drain(DrainJob::default()), RolloutStatus::Succeeded, vec![skipped_step("m6", "operator")]);
+    let output = exits(&cluster(vec![machine("m6")], vec![skipped]), "node drain m6 --yes", 1);
+    assert!(stderr(&output).contains("m6 is not drained"), "{}", stderr(&output));
+    assert!(!stdout(&output).contains("switch it off"), "{}", stdout(&output));
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn skipped_step(name: &str, why: &str) -> Step {
 fn task(job: job::Kind, status: RolloutStatus, steps: Vec<Step>) -> Rollout {
     let (kind, summary) = match &job {
         job::Kind::Patch(_) => ("patch", "all updates"),
-        job::Kind::Run(_) => ("run", "fstrim -a"),
+        job::Kind::Run(_) | job::Kind::RunNow(_) => ("run", "fstrim -a"),
         job::Kind::Drain(_) => ("drain", "drain"),
     };
     let details = TaskDetails {
@@ -112,9 +112,14 @@ fn older_peer_is_named_as_the_cause() {
 #[test]
 fn missed_machines_decide_the_exit_code() {
     let (patch, run) = (job::Kind::Patch(PatchJob::default()), job::Kind::Run(RunJob::default()));
-    for (why, of_patch, of_run) in
-        [("offline", 1, 1), ("agent_too_old", 1, 1), ("out", 0, 1), ("unmanaged", 0, 1), ("operator", 0, 0)]
-    {
+    for (why, of_patch, of_run) in [
+        ("offline", 1, 1),
+        ("agent_too_old", 1, 1),
+        ("out", 0, 1),
+        ("unmanaged", 0, 1),
+        ("operator", 0, 1),
+        ("left", 0, 1),
+    ] {
         for (job, expected, verdict) in [(&patch, of_patch, "m1: unpatched"), (&run, of_run, "m1: not run")] {
             let fake =
                 cluster(Vec::new(), vec![task(job.clone(), RolloutStatus::Succeeded, vec![skipped_step("m1", why)])]);

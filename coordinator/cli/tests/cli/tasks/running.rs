@@ -148,6 +148,29 @@ fn unusable_command_is_refused_with_its_cause_before_any_request() {
 }
 
 #[test]
+fn run_now_prints_only_the_output_and_asks_for_all_machines_at_once() {
+    let job = job::Kind::RunNow(RunJob { arguments: texts(&["uptime"]), ..Default::default() });
+    let steps = ["m1", "m2"].map(|name| step(name, &[Phase::Installing, Phase::Succeeded], exited(0))).into();
+    let fake = cluster(vec![machine("m1"), machine("m2")], vec![task(job.clone(), RolloutStatus::Succeeded, steps)]);
+    prints(&fake, "m1", "up 3 days");
+    prints(&fake, "m2", "up 4 days");
+    let output = exits(&fake, "run --now --yes -- uptime", 0);
+    assert_eq!([stdout(&output), stderr(&output)], ["m1  up 3 days\nm2  up 4 days\n", ""]);
+    let (request, started_job) = started(&fake);
+    assert_eq!((request.parallel, started_job), (0, job));
+}
+
+#[test]
+fn run_now_asks_first_refuses_a_restart_and_is_named_by_a_guess() {
+    let fake = failing_on_m2();
+    let unasked = exits(&fake, "run --now -- uptime", 2);
+    assert!(stdout(&unasked).contains("without a turn"), "{}", stdout(&unasked));
+    assert!(stderr(&exits(&fake, "run --now --yes --group db --restart -- true", 2)).contains("needs a turn"));
+    assert!(stderr(&exits(&fake, "run --no-drain --yes -- true", 2)).contains("--now"));
+    assert_eq!(fake.script().tasks.started, []);
+}
+
+#[test]
 fn run_that_no_machine_can_take_starts_nothing() {
     let fake = cluster(vec![skipped("m1", "unmanaged")], Vec::new());
     assert!(stderr(&exits(&fake, "run --yes -- true", 1)).contains("m1: not run: not managed"));

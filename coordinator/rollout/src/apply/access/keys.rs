@@ -75,6 +75,13 @@ impl Transition<'_> {
         }
     }
 
+    /// Revokes a key whose holder is no longer trusted with it, and pauses the tasks that it has started.
+    pub(super) fn withdraw_key(&mut self, id: KeyId) {
+        let holder = self.access().keys.get(&id).map(|key| key.holder.clone());
+        self.revoke_key(id);
+        holder.iter().for_each(|holder| self.pause_tasks_started_with(Some(id), holder));
+    }
+
     pub(super) fn revoke_key_by_request(&mut self, id: KeyId) -> Result<(), Rejection> {
         if self.access().revoked.contains_key(&id) {
             return Err(Rejection::AlreadySo(Cause::KeyRevoked { key: id.to_string() }.into()));
@@ -84,11 +91,11 @@ impl Transition<'_> {
             // The node never connected, so nothing else would free its name.
             KeyHolder::Node(node) if !self.state.nodes.contains_key(&node) => self.revoke_node(node),
             KeyHolder::User(name) => {
-                self.revoke_key(id);
+                self.withdraw_key(id);
                 // A thief may have used the key to invite another.
                 self.void_invitations(|invitation| invitation.invited_by.0 == name.as_str());
             }
-            KeyHolder::Node(_) | KeyHolder::Bearer { .. } => self.revoke_key(id),
+            KeyHolder::Node(_) | KeyHolder::Bearer { .. } => self.withdraw_key(id),
         }
         Ok(())
     }

@@ -45,7 +45,7 @@ impl Transition<'_> {
         given_up.iter().for_each(|peer| self.revoke_peer(*peer));
         // A rotation now would make the exported key useless while the cluster has a single disk.
         self.access_mut().needs_rotation = before.needs_rotation;
-        before.bearer_keys.values().for_each(|key| self.revoke_key(*key));
+        before.bearer_keys.values().for_each(|key| self.withdraw_key(*key));
         for (name, user) in before.users.iter() {
             self.access_mut().users.insert(name.clone(), User { is_suspended: true, ..user.clone() });
             self.emit_access(AccessEvent::UserSuspended { user: name.clone() });

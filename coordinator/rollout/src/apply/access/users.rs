@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, GroupName, KeyId, UserName};
 
 use super::limits::{USERS, check_grant};
 use crate::apply::Transition;
-use crate::model::access::{AccessEvent, AccessRejection, Grant, Invitee, Proof, Role, User};
+use crate::model::access::{AccessEvent, AccessRejection, Grant, Invitee, KeyHolder, Proof, Role, User};
 use crate::model::answer::{Cause, Rejection};
 use crate::rules::access::refuse_unless;
 
@@ -51,8 +51,10 @@ impl Transition<'_> {
 
     pub(super) fn remove_user(&mut self, name: &UserName) -> Result<(), Rejection> {
         for key in self.user_mut(name)?.keys.clone() {
-            self.revoke_key(key);
+            self.withdraw_key(key);
         }
+        // A restore may have dropped the key that has started a task.
+        self.pause_tasks_started_with(None, &KeyHolder::User(name.clone()));
         self.access_mut().users.remove(name);
         self.void_invitations_for(name);
         self.void_invitations_by(name);
@@ -77,7 +79,7 @@ impl Transition<'_> {
         if self.state.has(Feature::LapsingCredentials) {
             let keys = self.user_mut(name)?.keys.clone();
             refuse_unless(kept.iter().all(|key| keys.contains(key)), || AccessRejection::NoSuchKey)?;
-            keys.into_iter().filter(|key| !kept.contains(key)).for_each(|key| self.revoke_key(key));
+            keys.into_iter().filter(|key| !kept.contains(key)).for_each(|key| self.withdraw_key(key));
         }
         self.emit_access(AccessEvent::UserConfirmed { user: name.clone() });
         Ok(())

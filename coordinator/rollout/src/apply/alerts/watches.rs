@@ -105,7 +105,9 @@ impl Transition<'_> {
 fn has_own_work(state: &State, name: &GroupName) -> bool {
     let next_lock = || state.locks_in_order.range((name.clone(), Seniority::default())..).next();
     state.active_rollout(name).is_some_and(goes_forward)
-        || state.open_tasks().any(|task| task.is_active() && task.machines.groups.contains(name))
+        || state
+            .open_tasks()
+            .any(|task| task.is_active() && task.kind.takes_turns() && task.machines.groups.contains(name))
         || next_lock().is_some_and(|((group, _), ())| group == name)
 }
 

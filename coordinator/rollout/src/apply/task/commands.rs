@@ -9,7 +9,13 @@ use crate::model::log::RolloutVerb;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, PausedBy, Phase, RolloutStatus, SkipCause, Step};
 use crate::model::task::{OfMachines, StepChange, Task, TaskChange, TaskRejection};
 use crate::rules::access::is_same_person;
+use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::task_step::TaskStep;
+
+/// Whether only `resume` ends a pause with this cause.
+fn needs_resume(cause: &PauseCause) -> bool {
+    matches!(cause, PauseCause::Operator | PauseCause::StarterRemoved)
+}
 
 impl Transition<'_> {
     pub(in crate::apply) fn check_task_steering(&self, id: RolloutId, verb: &RolloutVerb) -> Result<(), Rejection> {
@@ -44,6 +50,7 @@ impl Transition<'_> {
             RolloutVerb::Resume { until } => {
                 self.expect_future("until", *until)?;
                 self.expect_task_pauses_resolved(id)?;
+                self.take_task_over(id)?;
                 self.state.alarms.put(AlarmKey::PauseRollout(id), *until);
                 self.remove_pause_causes(id, |_| true);
             }
@@ -104,6 +111,10 @@ impl Transition<'_> {
                 Some(Cause::BringNodeBack { rollout, node }.into())
             }
             PauseCause::AlertFiring => self.unresolved_alert(task),
+            PauseCause::MemberUnhealthy => {
+                let (node, group) = machine_gone_bad(self.state, task)?;
+                Some(Cause::RepairMachine { node: node.name.clone(), group: group.clone() }.into())
+            }
             _ => None,
         }
     }
@@ -116,11 +127,9 @@ impl Transition<'_> {
         })
     }
 
-    /// An operator's pause stays.
     fn remove_resolved_task_pauses(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
-        let is_resolved =
-            |it: &PauseCause| *it != PauseCause::Operator && self.unresolved_task_pause(task, *it).is_none();
+        let is_resolved = |it: &PauseCause| !needs_resume(it) && self.unresolved_task_pause(task, *it).is_none();
         let resolved: Vec<PauseCause> = task.pause_causes.iter().copied().filter(is_resolved).collect();
         self.unpause_task(id, |cause| resolved.contains(&cause));
     }
@@ -132,6 +141,7 @@ impl Transition<'_> {
             return Err(Rejection::NoSuchStep { node, rollout: id });
         }
         let is_held_up = |step: &Step| match step.phase {
+            _ if !task.kind.takes_turns() => false,
             Phase::Preparing | Phase::Draining => true,
             Phase::Queued => TaskStep::new(self.state, task, step.node).is_some_and(|it| it.can_be_drained().is_err()),
             _ => false,
@@ -139,10 +149,12 @@ impl Transition<'_> {
         let named = task.steps.values().filter(|step| only.is_none_or(|node| node == step.node));
         let chosen =
             named.filter(|step| step.phase == Phase::Failed || (skips_hooks && !step.skips_hooks && is_held_up(step)));
-        let chosen: Vec<NodeId> = chosen.map(|step| step.node).collect();
+        // A command without a turn keeps its failure on a node that was removed.
+        let is_left = |node: &NodeId| !task.kind.takes_turns() && !self.state.nodes.contains_key(node);
+        let chosen: Vec<NodeId> = chosen.map(|step| step.node).filter(|node| !is_left(node)).collect();
         if chosen.is_empty() {
-            // Without a failed step, `retry` resumes the task, unless an operator paused it.
-            if skips_hooks || task.pause_causes.is_empty() || task.pause_causes.contains(&PauseCause::Operator) {
+            // Without a failed step, `retry` resumes the task, unless only `resume` may.
+            if skips_hooks || task.pause_causes.is_empty() || task.pause_causes.iter().any(needs_resume) {
                 let instead = if skips_hooks { Cause::NoBlockedStep } else { Cause::NoFailedStep };
                 return Err(self.not_in_this_state(id, &RolloutVerb::Retry { node: only }, instead.into()));
             }
@@ -161,6 +173,7 @@ impl Transition<'_> {
             if step.phase == Phase::Failed {
                 let machine = step.machine_mut();
                 machine.retries += 1;
+                machine.killed.clear();
                 (machine.is_planned, machine.unfinished_turns, machine.exit_code) = (false, 0, None);
                 self.enter_task_phase(id, node, Phase::Queued);
             }

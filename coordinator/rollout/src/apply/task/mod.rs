@@ -2,12 +2,14 @@
 
 mod commands;
 mod drained;
+mod now;
 mod report;
+mod starter;
 mod step;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::access::Role;
@@ -68,7 +70,6 @@ impl Transition<'_> {
         self.check_machines(request)?;
         let (id, kind) = (self.free_id(), request.job.kind());
         let identity = self.proof.map(|proof| self.state.identify(proof, self.now)).transpose()?;
-        let may_take_any = identity.is_none_or(|it| self.state.may_take_any_machine(it, kind));
         let is_admin = identity.is_none_or(|it| it.require(Role::Admin).is_ok()) || !self.is_proved();
         let active = || self.state.open_tasks().filter(|task| task.is_active());
         let own_count = active().filter(|task| !is_admin && task.started_by == *self.actor).count();
@@ -78,9 +79,11 @@ impl Transition<'_> {
             }
         }
         let (parallel, like) = (request.parallel.max(1), request.like);
-        let machines = Machines { parallel, like, may_take_any, ..Machines::default() };
+        // Without turns, no machine goes first alone.
+        let machines = Machines { parallel, like, is_proven: !kind.takes_turns(), ..Machines::default() };
         let mut task = Task::new(id, ((), request.job.clone(), kind), self.actor.clone(), (self.now, self.revision));
-        (task.machines, task.limit, task.has_own_consent) = (machines, self.limit.clone(), true);
+        (task.machines, task.has_own_consent) = (machines, true);
+        self.make_caller_starter(&mut task)?;
         task.reason = self.reason.map(str::to_owned);
         request.nodes.iter().for_each(|node| task.put_step(Step::queued(*node, None, self.now)));
         self.state.tasks.insert(id, task);
@@ -98,7 +101,7 @@ impl Transition<'_> {
         let first = &self.state.nodes[request.nodes.first().ok_or(TaskRejection::NoMachine)?];
         match &*request.job {
             Job::Patch(_) => self.expect_no_other_patch(&request.nodes),
-            Job::Run(run) => run.group.iter().try_for_each(|name| {
+            Job::Run(run) | Job::RunNow(run) => run.group.iter().try_for_each(|name| {
                 let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
                 let stranger = request.nodes.iter().find(|id| !group.members.contains_key(id));
                 stranger.map_or(Ok(()), |node| Err(Rejection::NotAMember { node: *node, group: name.clone() }))
@@ -125,6 +128,21 @@ impl Transition<'_> {
         Ok(())
     }
 
+    /// Brings the open tasks under the rule that their turns use every budget, when the feature level rises.
+    pub(super) fn widen_budgets_of_tasks(&mut self) {
+        let open_steps = |task: &Task| {
+            let queued = task.machines.queue.places().map(|place| place.node);
+            queued.chain(task.in_flight.values().copied()).map(|node| (task.id, node)).collect::<Vec<_>>()
+        };
+        for (id, node) in self.state.open_tasks().flat_map(open_steps).collect::<Vec<(RolloutId, NodeId)>>() {
+            self.place_task_step(id, node);
+            if TaskStep::in_flight(self.state, node).is_some_and(|step| step.uses_every_budget()) {
+                self.disruption_mut(node).uses_every_budget = true;
+                self.touch_node(node);
+            }
+        }
+    }
+
     /// Follows the reconciliation of the groups.
     pub(super) fn reconcile_tasks(&mut self, before: &Surroundings) {
         if self.state.open_tasks.is_empty() {
@@ -134,6 +152,7 @@ impl Transition<'_> {
         let changed = before.changed_nodes(self.state);
         for id in &ids {
             changed.iter().for_each(|node| self.follow_machine(*id, *node));
+            self.watch_finished_machines(*id, &changed);
             self.await_task_approvals(*id);
             self.skip_absent_machines(*id);
             self.follow_alert_watches::<OfMachines>(*id);
@@ -149,12 +168,17 @@ impl Transition<'_> {
     fn follow_machine(&mut self, id: RolloutId, node: NodeId) {
         let task = &self.state.tasks[&id];
         let Some(step) = task.steps.get(&node).filter(|step| !step.phase.is_settled()) else { return };
+        if step.phase == Phase::Failed && !task.kind.takes_turns() {
+            // Nothing has paused for this failure, so it must outlast its node.
+            return;
+        }
         let inability = match TaskStep::new(self.state, task, node) {
             Some(current) => current.inability().filter(|_| step.phase == Phase::Queued),
             None => Some(SkipCause::Left),
         };
         match inability.filter(|_| task.is_active()) {
-            _ if step.phase.holds_token() => self.follow_presence(id, node),
+            _ if step.phase.holds_token() && task.kind.takes_turns() => self.follow_presence(id, node),
+            _ if step.phase.holds_token() => self.follow_presence_without_turn(id, node),
             Some(cause) => self.skip_task_step(id, node, cause),
             None => self.place_task_step(id, node),
         }
@@ -176,10 +200,14 @@ impl Transition<'_> {
         }
     }
 
-    /// INVARIANT I-56: a task waits for the approval of every group on its machines that requires one.
+    /// INVARIANT I-56: a task waits for the approval of every group on its machines that requires one. Only an
+    /// approver ends that wait, whatever happens to the policy.
     fn await_task_approvals(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
-        let awaited = unapproved_of(self.state, task, &task.machines.groups);
+        let mut awaited = unapproved_of(self.state, task, &task.machines.groups);
+        if self.state.has(Feature::TaskConsent) {
+            awaited.extend(task.awaited_groups.iter().cloned());
+        }
         if !task.is_active() || awaited == task.awaited_groups {
             return;
         }
@@ -211,9 +239,11 @@ impl Transition<'_> {
     fn end_task_if_complete(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
         let may_end = task.is_active() && task.status != RolloutStatus::Paused;
-        if may_end && task.is_complete() && last_watch(self.state, task).is_none() {
+        if may_end && task.is_complete() && task.machines.unwell.is_empty() && last_watch(self.state, task).is_none() {
             let skipped = task.tally.of(Phase::Skipped) as u64;
             self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
+        } else if may_end && !task.kind.takes_turns() {
+            self.end_if_failed_without_turn(id);
         }
     }
 
@@ -225,6 +255,7 @@ impl Transition<'_> {
         (task.paused_by, task.modified_revision) = (None, revision);
         task.pause_causes.clear();
         task.awaited_groups.clear();
+        task.machines.unwell = Map::default();
         let queued: Vec<NodeId> = task.machines.queue.places().map(|place| place.node).collect();
         queued.into_iter().for_each(|node| self.place_task_step(id, node));
         self.give_back_uncommitted_turns(id);
@@ -290,7 +321,7 @@ fn needs_repair(state: &State, on: &WaitingOn) -> bool {
     match on {
         WaitingOn::MachineNeeded { on, .. } => needs_repair(state, on),
         WaitingOn::Alerts(wait) => !wait.is_expected(),
-        WaitingOn::CannotDrain { .. } | WaitingOn::QuorumGuard { .. } => true,
+        WaitingOn::CannotDrain { .. } | WaitingOn::QuorumGuard { .. } | WaitingOn::MemberNotBack { .. } => true,
         _ => {
             let is_about_nodes = on.is_about_budget() || matches!(on, WaitingOn::UncoveredTurn { .. });
             is_about_nodes && !on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_explained)

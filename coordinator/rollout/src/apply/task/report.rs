@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Fence, NodeId, RolloutId};
+use rollcall_ident::{Fence, GroupName, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Rejection};
@@ -17,7 +17,12 @@ const MAX_UNFINISHED_TURNS: u32 = 3;
 
 impl Transition<'_> {
     /// INVARIANT I-04: only a report with the step's current fence and try changes the step.
-    pub(in crate::apply) fn apply_task_report(&mut self, node: NodeId, report: &TaskReport) -> Result<(), Rejection> {
+    pub(in crate::apply) fn apply_task_report(
+        &mut self,
+        node: NodeId,
+        report: &TaskReport,
+        killed: &[GroupName],
+    ) -> Result<(), Rejection> {
         let id = report.rollout;
         let task = self.state.tasks.get(&id).ok_or(Rejection::UnknownRollout(id))?;
         let current = TaskStep::new(self.state, task, node).ok_or(Rejection::NoSuchStep { node, rollout: id })?;
@@ -28,17 +33,27 @@ impl Transition<'_> {
         }
         let is_asked = report.fence == Fence(0) && task.is_active() && current.wants_plan();
         let has_turn = report.fence == fence && step.phase.holds_token();
-        let stage = self.state.disruptions.get(&node).filter(|_| has_turn).map(|open| open.stage);
+        let stage = current.stage().filter(|_| has_turn);
+        let is_accepted = step.machine().is_accepted;
+        let is_rebooting = step.phase == Phase::Rebooting;
+        if stage == Some(Stage::Act) {
+            self.note_killed_by_job(id, node, killed);
+        }
         match (&report.progress, stage) {
+            (TaskProgress::Accepted(_), Some(Stage::Ready)) if !kind.takes_turns() => self.start_without_turn(id, node),
+            (TaskProgress::Done(_), Some(Stage::Act)) if !kind.takes_turns() => {
+                self.step_mut(id, node).machine_mut().exit_code = Some(0);
+                self.enter_task_phase(id, node, Phase::Succeeded);
+            }
             (TaskProgress::Planned(plan), None) if is_asked => self.note_plan(id, node, plan),
             (TaskProgress::Failed(failure), None) if is_asked => self.note_job_failure(id, node, failure),
             (TaskProgress::Failed(failure), Some(Stage::Ready | Stage::Drain | Stage::Act)) => {
                 self.note_job_failure(id, node, failure);
             }
-            (TaskProgress::Accepted(plan), Some(Stage::Ready)) if !step.machine().is_accepted => {
+            (TaskProgress::Accepted(plan), Some(Stage::Ready)) if !is_accepted => {
                 self.note_acceptance(id, node, plan.as_ref().filter(|_| kind == JobKind::Patch));
             }
-            (TaskProgress::Rebooting, Some(Stage::Act)) if step.phase != Phase::Rebooting => {
+            (TaskProgress::Rebooting, Some(Stage::Act)) if !is_rebooting && kind.takes_turns() => {
                 self.step_mut(id, node).reboots += 1;
                 self.enter_task_phase(id, node, Phase::Rebooting);
             }
@@ -83,17 +98,22 @@ impl Transition<'_> {
         if self.succeed_if_unchanged(id, node) {
             return;
         }
-        let needed = TaskStep::in_flight(self.state, node).expect("the caller saw its turn").scope();
-        let granted = &self.state.disruptions[&node].scope;
-        let is_covered = match &needed {
-            Scope::Services(groups) => groups.iter().all(|group| granted.contains(group)),
-            Scope::Machine => *granted == Scope::Machine,
-        };
+        let step = TaskStep::in_flight(self.state, node).expect("the caller saw its turn");
+        let (needed, needs_every_budget) = (step.scope(), step.uses_every_budget());
+        let open = &self.state.disruptions[&node];
+        let granted = &open.scope;
+        let has_budgets = !needs_every_budget || open.uses_every_budget || *granted == Scope::Machine;
+        let is_covered = has_budgets
+            && match &needed {
+                Scope::Services(groups) => groups.iter().all(|group| granted.contains(group)),
+                Scope::Machine => *granted == Scope::Machine,
+            };
         if !is_covered && !is_planted(Planted::GrownPlanGoesOn) {
             return self.end_task_turn(id, node, Phase::Queued);
         }
-        if needed != *granted {
-            self.disruption_mut(node).scope = needed;
+        if needed != *granted || needs_every_budget != open.uses_every_budget {
+            let open = self.disruption_mut(node);
+            (open.scope, open.uses_every_budget) = (needed, needs_every_budget);
             self.touch_node(node);
         }
         self.pass_task_commit_points(node);
@@ -112,7 +132,7 @@ impl Transition<'_> {
     }
 
     fn note_job_failure(&mut self, id: RolloutId, node: NodeId, failure: &TaskFailure) {
-        let is_run = self.state.tasks[&id].kind == JobKind::Run;
+        let is_run = self.state.tasks[&id].kind.is_run();
         self.step_mut(id, node).machine_mut().exit_code = failure.exit_code;
         // Every viewer may read the state, but not a command's output.
         let output = if is_run { String::new() } else { failure.output.clone() };

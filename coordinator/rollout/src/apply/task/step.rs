@@ -14,18 +14,22 @@ use crate::rules::task_step::TaskStep;
 impl Transition<'_> {
     pub(in crate::apply) fn grant_task_turn(&mut self, id: RolloutId, node: NodeId) -> Result<Reply, Rejection> {
         let step = TaskStep::new(self.state, &self.state.tasks[&id], node).filter(|it| it.step.phase == Phase::Queued);
-        step.ok_or(Rejection::NoSuchStep { node, rollout: id })?;
-        let fence = self.begin_turn(node, Work::Task(id))?;
+        let step = step.ok_or(Rejection::NoSuchStep { node, rollout: id })?;
+        let takes_turn = step.task.kind.takes_turns();
+        let fence = if takes_turn { self.begin_turn(node, Work::Task(id))? } else { self.grant_without_turn(&step)? };
         let task = self.task_mut(id);
         task.begun = true;
         task.change_step(node, |step| {
             step.begin_attempt(fence);
-            (step.machine_mut().is_accepted, step.machine_mut().needs_turn) = (false, false);
+            let machine = step.machine_mut();
+            (machine.is_accepted, machine.needs_turn, machine.owes_pause) = (false, false, false);
         });
         self.emit_task_step(id, node, StepChange::Granted(fence));
         self.enter_task_phase(id, node, Phase::Preparing);
-        self.set_hook_deadline(node);
-        self.touch_node(node);
+        if takes_turn {
+            self.set_hook_deadline(node);
+            self.touch_node(node);
+        }
         Ok(Reply::Granted(fence))
     }
 
@@ -63,7 +67,7 @@ impl Transition<'_> {
         self.end_task_turn(id, node, Phase::Succeeded);
     }
 
-    /// Fails a step, with or without a turn, and pauses its task.
+    /// Fails a step, with or without a turn, and pauses its task. `run --now` goes on with the other machines.
     pub(in crate::apply) fn fail_task_step(
         &mut self,
         id: RolloutId,
@@ -78,6 +82,9 @@ impl Transition<'_> {
         let step = self.step_mut(id, node);
         (step.failure, step.failures) = (Some(failure.clone()), step.failures + 1);
         self.emit_task_step(id, node, StepChange::Failed(failure));
+        if !self.state.tasks[&id].kind.takes_turns() {
+            return self.enter_task_phase(id, node, Phase::Failed);
+        }
         self.end_silences_of_node(node);
         self.end_task_turn(id, node, Phase::Failed);
         let task = &self.state.tasks[&id];

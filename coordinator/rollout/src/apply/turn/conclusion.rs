@@ -52,6 +52,7 @@ impl Transition<'_> {
     }
 
     fn finish_turn(&mut self, owner: Owner, node: NodeId) {
+        self.note_verified_services(owner, node);
         if let Some(id) = owner.rollout() {
             self.note_neighbours_passed(id, node);
         }
@@ -118,7 +119,7 @@ impl Transition<'_> {
         let is_step = matches!(owner, Owner::Rollout(_));
         let is_neighbour = is_back || (is_step && self.has_broken_neighbour(id, node, group));
         let (reason, detail) = if is_neighbour {
-            (NEIGHBOUR_UNHEALTHY, self.neighbour_problem(member, group))
+            (NEIGHBOUR_UNHEALTHY, self.neighbour_problem(id, member, group))
         } else if is_step {
             (HEALTHY_DEADLINE, self.problem_of_late_step(id, node, group))
         } else {

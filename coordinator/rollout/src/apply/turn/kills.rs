@@ -1,12 +1,14 @@
 //! A service that does not stop in time: the order to kill it, and what a kill does to the rest of the work.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 
+use super::Owner;
 use crate::apply::Transition;
 use crate::model::answer::Cause;
 use crate::model::history::Event;
 use crate::model::policy::KillAction;
 use crate::model::state::{PauseCause, Phase};
+use crate::model::task::StepChange;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
@@ -20,11 +22,40 @@ impl Transition<'_> {
         self.emit(Event::ServiceKilled { rollout: id, group, node, name });
     }
 
-    /// Applies `kill_action` after a step. The next node would probably be killed too.
+    /// The same for the services of a task's turn. The agent names the kills of the whole try with each report.
+    pub(in crate::apply) fn note_killed_by_job(&mut self, id: RolloutId, node: NodeId, groups: &[GroupName]) {
+        let services = &self.state.nodes[&node].services;
+        let killed: Vec<GroupName> = groups.iter().filter(|group| services.contains_key(group)).cloned().collect();
+        if killed.is_empty() || !self.owner_follows(Owner::Task(id), TurnRule::AppliesKillAction) {
+            return;
+        }
+        let known = &self.step(id, node).machine().killed;
+        let new: Vec<GroupName> = killed.into_iter().filter(|group| !known.contains(group)).collect();
+        let pauses = new.iter().any(|group| self.policy_of_group(group).kill_action == KillAction::Pause);
+        let step = self.step_mut(id, node);
+        step.was_killed = true;
+        step.machine_mut().owes_pause |= pauses;
+        step.machine_mut().killed.extend(new.iter().cloned());
+        if !new.is_empty() {
+            self.emit_task_step(id, node, StepChange::Killed(new));
+        }
+    }
+
+    /// Applies `kill_action` after a turn that is done. The next node would probably be killed too.
     pub(crate) fn apply_kill_action(&mut self, id: RolloutId, node: NodeId) {
-        let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
-        let pauses = self.policy_of(id).kill_action == KillAction::Pause;
-        if pauses && !rollout.queue.is_empty() && self.step(id, node).was_killed {
+        let step = self.step(id, node);
+        if !step.was_killed {
+            return;
+        }
+        let (owes_pause, goes_on) = match self.state.tasks.get(&id) {
+            Some(task) => (step.machine().owes_pause, task.status.is_moving() && task.tally.of(Phase::Queued) > 0),
+            None => {
+                let rollout = &self.state.rollouts[&id];
+                let owes_pause = self.policy_of(id).kill_action == KillAction::Pause;
+                (owes_pause, rollout.status.is_moving() && !rollout.queue.is_empty())
+            }
+        };
+        if owes_pause && goes_on {
             self.add_pause_cause(id, PauseCause::ServiceKilled);
         }
     }

@@ -99,7 +99,12 @@ impl Transition<'_> {
             waiter.admit(Point::Grant).map_err(Rejection::NotGrantable)?;
         }
         let scope = waiter.granted_scope();
-        Ok(self.open_disruption(node, work, scope))
+        let uses_every_budget = waiter.uses_every_budget();
+        let fence = self.open_disruption(node, work, scope);
+        if uses_every_budget {
+            self.disruption_mut(node).uses_every_budget = true;
+        }
+        Ok(fence)
     }
 
     /// Tells the owner how the node's turn has ended.

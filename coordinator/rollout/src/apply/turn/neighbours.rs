@@ -1,7 +1,7 @@
-//! The checks of a step's *neighbours*: the other services on its machine, which its system packages may break.
+//! The checks of a step's *neighbours*: the other services on its machine, which its packages or its command may break.
 //!
 //! Commit point B records those that are healthy. After the `undrain`, each must pass a soak without a
-//! `min_healthy_time`. They use no budget meanwhile, because nothing takes them down.
+//! `min_healthy_time`. Nothing takes them down, so they use a budget only in a turn that uses every one.
 
 use std::sync::Arc;
 
@@ -109,14 +109,17 @@ impl Transition<'_> {
             && !self.is_healthy(&self.state.nodes[&node], group)
     }
 
-    pub(super) fn neighbour_problem(&self, member: &Node, group: &GroupName) -> Reason {
+    pub(super) fn neighbour_problem(&self, id: RolloutId, member: &Node, group: &GroupName) -> Reason {
         let service = &member.services[group];
         let problem: Reason = if self.is_healthy(member, group) {
             Cause::CheckMissing.into()
         } else {
             Cause::Health { health: member.health_of(service) }.because(service.health_detail.causes())
         };
-        Cause::NeighbourBroken { group: group.clone() }.because(problem.causes())
+        let is_run = self.state.tasks.get(&id).is_some_and(|task| task.kind.is_run());
+        let group = group.clone();
+        let cause = if is_run { Cause::NeighbourBrokenByCommand { group } } else { Cause::NeighbourBroken { group } };
+        cause.because(problem.causes())
     }
 
     /// Until the member is well again, a step with one of these changes needs room in its group's budget. The member may
@@ -132,7 +135,7 @@ impl Transition<'_> {
         node.health_of(&node.services[group]).is_good(self.policy_of_group(group).on_warning)
     }
 
-    fn policy_of_group(&self, name: &GroupName) -> Arc<Policy> {
+    pub(super) fn policy_of_group(&self, name: &GroupName) -> Arc<Policy> {
         self.state.groups.get(name).map(|group| Arc::clone(&group.policy)).unwrap_or_default()
     }
 }

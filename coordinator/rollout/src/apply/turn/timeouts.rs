@@ -9,7 +9,7 @@ use crate::model::disruption::Stage;
 use crate::model::policy::{Policy, TimeoutAction};
 use crate::model::state::{DeadlineKey, LockChange, LockPhase, Phase};
 use crate::model::task::StepChange;
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::turn_rules::{TurnRule, WorkKind};
 
 /// BOUND: the least time that an agent gets to end a hook and to check its services, however short the timeout is.
 const SHORTEST_WAIT_AFTER_SKIP: Millis = Millis::from_secs(60);
@@ -151,5 +151,9 @@ impl Transition<'_> {
         self.lock_mut(id).is_overdue = true;
         self.end_silences_of_node(id);
         self.emit_lock(id, LockChange::Overdue);
+        if self.state.follows(WorkKind::Step, TurnRule::AwaitsOtherWork) {
+            // A rollout may wait for one of the node's services.
+            self.touch_services(id);
+        }
     }
 }

@@ -210,7 +210,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             let retry = retry_advice(state, rollout, step);
             retry.or(good_release(rollout)).or(skip_hook)
         }
-        WaitingOn::NodeLocked { node } => {
+        WaitingOn::NodeLocked { node } | WaitingOn::MemberNotBack { node } => {
             let open = state.node_named(node).and_then(|node| Some((node, state.disruptions.get(&node.id)?)));
             open.map_or_else(|| wait("wait for its lock"), |(node, open)| recovery_advice(state, node, open))
         }

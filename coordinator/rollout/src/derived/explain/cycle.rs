@@ -6,9 +6,11 @@ use rollcall_ident::{GroupName, NodeId};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
-use crate::model::state::{LockPhase, Node, State};
+use crate::model::state::{LockPhase, Node, Phase, RolloutStatus, State};
+use crate::model::task::Task;
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::Point;
+use crate::rules::task_step::TaskStep;
 use crate::rules::waiter::Waiter;
 
 /// Nodes, each with the group that blocks it because the next node is down. The lowest name comes first.
@@ -55,15 +57,23 @@ impl<'a> RepairCycle<'a> {
     }
 }
 
-/// The group whose budget blocks the node's lock or reboot, and the broken members that use that budget.
+/// The group whose budget blocks the node's lock, reboot or task, and the broken members that use that budget.
 fn blockers_of<'a>(state: &'a State, node: &'a Node) -> Option<(GroupName, Vec<&'a Node>)> {
     let firsts = node.services.keys().filter_map(|group| Candidate::first(state, state.active_rollout(group)?));
     let steps = firsts.filter(|first| first.node.id == node.id).map(|first| first.admit(Point::Grant));
+    let in_tasks = state.open_tasks().filter_map(|task| TaskStep::new(state, task, node.id));
+    let in_tasks = in_tasks.filter(|it| it.step.phase == Phase::Queued && it.task.is_active()).map(wait_of_task_step);
     let lock = state.locks.get(&node.id).filter(|lock| lock.phase == LockPhase::Waiting);
-    steps.chain(lock.map(|_| Waiter::Lock(state, node).admit(Point::Grant))).find_map(|verdict| {
+    steps.chain(in_tasks).chain(lock.map(|_| Waiter::Lock(state, node).admit(Point::Grant))).find_map(|verdict| {
         let Err(WaitingOn::MachineNeeded { group, on, .. }) = verdict else { return None };
         let blockers = on.nodes().into_iter().filter_map(|name| state.node_named(&name));
         let broken = blockers.filter(|it| state.needs_repair(&state.groups[&group], it)).collect();
         Some((group, broken))
     })
+}
+
+/// The gates' answer as if the task were not paused. Such a cycle pauses it at its `progress_deadline`.
+fn wait_of_task_step(step: TaskStep<'_>) -> Result<(), WaitingOn> {
+    let resumed = Task { status: RolloutStatus::Running, ..step.task.clone() };
+    TaskStep { task: &resumed, ..step }.admit(Point::Grant)
 }

@@ -31,7 +31,7 @@ pub(crate) use member::{any_release, away_advice, clear_health, repair};
 use member::{health_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
 
@@ -254,7 +254,7 @@ impl Chain<'_> {
         }
         let killed = rollout.steps.values().filter(|step| step.was_killed);
         for step in killed.take(MAX_STEPS).collect::<Vec<_>>() {
-            self.kill(rollout, step, depth + 1);
+            self.kill(rollout.id, step, depth + 1);
         }
         if rollout.is_active() {
             self.blocked_sets(rollout, depth + 1);
@@ -263,12 +263,10 @@ impl Chain<'_> {
     }
 
     /// Adds that the step's service was killed.
-    fn kill(&mut self, rollout: &Rollout, step: &Step, depth: u32) {
+    fn kill(&mut self, rollout: RolloutId, step: &Step, depth: u32) {
         let subject = format!("node {}", self.state.name_of(step.node));
-        let text = format!(
-            "its service was killed or ended uncleanly in its stop in {}; unsaved data may be lost",
-            rollout.id
-        );
+        let text =
+            format!("its service was killed or ended uncleanly in its stop in {rollout}; unsaved data may be lost");
         let by = format!("check its data; {AVOID_KILLS}");
         self.link(depth, subject, "service_killed", text, step.phase_since, by);
     }
@@ -377,7 +375,7 @@ impl Chain<'_> {
                     if step.phase == Phase::Queued || step.phase == Phase::Failed {
                         self.rollout(rollout, depth + 2);
                     } else if step.was_killed {
-                        self.kill(rollout, step, depth + 1);
+                        self.kill(rollout.id, step, depth + 1);
                     }
                 }
                 None if rollout.unchanged.contains_key(&node.id) => {

@@ -34,6 +34,7 @@ fn members_behind(state: &State, rollout: &Rollout, cause: PauseCause) -> Vec<No
         | PauseCause::ProgressDeadline
         | PauseCause::ServiceKilled
         | PauseCause::AlertFiring
+        | PauseCause::StarterRemoved
         | PauseCause::NoWayBack => Vec::new(),
     }
 }
@@ -121,6 +122,7 @@ fn cause_advice(state: &State, rollout: &Rollout, cause: PauseCause) -> AdviceLi
         | PauseCause::StepFailed
         | PauseCause::ProgressDeadline
         | PauseCause::ServiceKilled
+        | PauseCause::StarterRemoved
         | PauseCause::NoWayBack => AdviceList::default(),
     }
 }
@@ -155,7 +157,7 @@ fn endings(state: &State, rollout: &Rollout) -> AdviceList {
         }
         PauseCause::NodeAway => stop(rollout).when(GIVE_UP).into(),
         PauseCause::NoWayBack => stop(rollout).into(),
-        PauseCause::Operator | PauseCause::ServiceKilled => AdviceList::default(),
+        PauseCause::Operator | PauseCause::ServiceKilled | PauseCause::StarterRemoved => AdviceList::default(),
     };
     rollout.pause_causes.iter().map(ending_for).fold(AdviceList::default(), AdviceList::or)
 }

@@ -2,17 +2,18 @@
 
 use rollcall_ident::NodeName;
 
-use super::advice::{GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
+use super::advice::{AVOID_KILLS, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
-use super::member::{away_advice, let_go_advice, quorum_advice, repair};
+use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
-use super::{Chain, MAX_STEPS, with_detail};
+use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, last_line_of};
-use crate::model::task::{JobKind, Task};
+use crate::model::task::Task;
+use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::task_step::TaskStep;
 use crate::rules::task_turns::{task_wait_after_resume, task_waiting_on};
 
@@ -33,10 +34,26 @@ pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
 
 /// Every way to end the task's wait for `on`. It has only commands that the state accepts.
 pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
-    let advice = remedies(state, on, task).or(lost_step_advice(state, on));
+    let advice = AdviceList::from(stop_after_later_run(state, task))
+        .or(remedies(state, on, task))
+        .or(lost_step_advice(state, on));
     let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
     let may_give_up = needs_work || matches!(task.status, RolloutStatus::Paused | RolloutStatus::AwaitingApproval);
     advice.or(may_give_up.then(|| Advice::run(Action::Stop { rollout: task.id }).when(GIVE_UP))).accepted_by(state)
+}
+
+/// A later run may have corrected what a paused one has done. Going on would repeat the mistake over that correction.
+fn stop_after_later_run(state: &State, task: &Task) -> Option<Advice> {
+    if !task.kind.is_run() || task.status != RolloutStatus::Paused {
+        return None;
+    }
+    let is_on_same_machine = |step: &Step| step.phase == Phase::Succeeded && task.steps.contains_key(&step.node);
+    let mut later = state.tasks.values().rev().take_while(|other| other.id > task.id);
+    let later = later.find(|other| {
+        other.kind.is_run() && other.status == RolloutStatus::Succeeded && other.steps.values().any(is_on_same_machine)
+    })?;
+    let why = format!(", because {} has since run on its machines, and going on could overwrite that", later.id);
+    Some(Advice::run(Action::Stop { rollout: task.id }).remark(why))
 }
 
 fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
@@ -53,6 +70,9 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         }
         WaitingOn::MachineNeeded { node, group, on } if on.is_about_budget() => {
             let (group, node) = (&state.groups[group], state.node_named(node));
+            if let Some(cycle) = node.and_then(|node| RepairCycle::through(state, node)) {
+                return cycle.advice();
+            }
             budget_advice(state, group, on).or(node.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::MachineNeeded { on, .. } => remedies(state, on, task),
@@ -75,7 +95,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::LeaderMoves { .. } => {
             wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }
-        WaitingOn::NodeLocked { .. } | WaitingOn::UncoveredTurn { .. } => {
+        WaitingOn::NodeLocked { .. } | WaitingOn::UncoveredTurn { .. } | WaitingOn::MemberNotBack { .. } => {
             let node = on.nodes().first().and_then(|name| state.node_named(name));
             let open = node.and_then(|node| Some((node, state.disruptions.get(&node.id)?)));
             open.map_or_else(|| wait("wait for its turn"), |(node, open)| recovery_advice(state, node, open))
@@ -101,7 +121,25 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
 }
 
 fn pause_remedies(state: &State, task: &Task) -> AdviceList {
+    let has_cause = |cause| task.pause_causes.contains(&cause);
     let resume = Advice::run(Action::Resume { rollout: task.id });
+    let resume = if has_cause(PauseCause::StarterRemoved) {
+        resume.when("if the job is still wanted,").remark(", which takes it over with your rights")
+    } else if has_cause(PauseCause::ServiceKilled) {
+        resume.when("once the killed service's data is checked,").remark(format!("; {AVOID_KILLS}"))
+    } else {
+        resume
+    };
+    let gone_bad = machine_gone_bad(state, task).filter(|_| has_cause(PauseCause::MemberUnhealthy));
+    let repair_first = gone_bad.map(|(node, group)| match node.health_override {
+        Some(_) => clear_health(node),
+        None => repair(&state.groups[group], node).remark(", and then resume"),
+    });
+    AdviceList::from(repair_first).or(remedies_for_steps(state, task, resume))
+}
+
+/// What removes the causes of a pause that its open steps have.
+fn remedies_for_steps(state: &State, task: &Task, resume: Advice) -> AdviceList {
     let is_away =
         |step: &TaskStep<'_>| task.pause_causes.contains(&PauseCause::NodeAway) && step.node.session().is_none();
     let step_of = |node: &_| TaskStep::new(state, task, *node);
@@ -126,7 +164,7 @@ fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
     let repair = broken.filter(|_| step.is_disturbed).map(|(group, _)| repair(group, node));
     let failed_in = step.failure.as_ref().map(|failure| failure.phase);
     let has_run = failed_in.is_some_and(Phase::is_past_b);
-    let again = if task.kind == JobKind::Run && has_run { ", which runs the command there again" } else { "" };
+    let again = if task.kind.is_run() && has_run { ", which runs the command there again" } else { "" };
     let output = has_run.then(|| Advice::shown_by(format!("rollcall logs {rollout} {name}"), "the output"));
     let hook_failed =
         step.failure.as_ref().is_some_and(|it| it.reason.starts_with("hook_") || it.reason == "drain_timeout");
@@ -152,6 +190,13 @@ impl Chain<'_> {
                 let text = with_detail(format!("{} has paused it", paused.by.0), paused.reason.as_ref());
                 self.link(depth + 1, subject.clone(), "paused_by", text, paused.at, task_advice(state, &on, task));
             }
+            if task.pause_causes.contains(&PauseCause::StarterRemoved) {
+                let text = format!("{} has started it, and was removed or has lost their key", task.started_by.0);
+                self.link(depth + 1, subject.clone(), "starter_removed", text, since, task_advice(state, &on, task));
+            }
+            if let Some((node, group)) = machine_gone_bad(state, task) {
+                self.health_of(node, group, depth + 1);
+            }
             self.failing_alert(task, depth + 1);
             let on = if task.pause_causes.contains(&PauseCause::ProgressDeadline) {
                 let on = task_wait_after_resume(state, task);
@@ -167,6 +212,9 @@ impl Chain<'_> {
         }
         let open = task.failed.keys().take(MAX_STEPS).chain(task.in_flight.values().take(MAX_STEPS));
         open.filter_map(|node| TaskStep::new(state, task, *node)).for_each(|step| self.task_step(&step, depth + 1));
+        for step in task.steps.values().filter(|step| step.was_killed).take(MAX_STEPS) {
+            self.kill(task.id, step, depth + 1);
+        }
     }
 
     /// Adds the node's steps in open tasks that have no turn. `disruption_of` adds the one that has.
@@ -175,7 +223,7 @@ impl Chain<'_> {
         let steps =
             state.open_tasks().filter(|task| task.is_active()).filter_map(|task| TaskStep::new(state, task, node.id));
         steps
-            .filter(|it| matches!(it.step.phase, Phase::Queued | Phase::Failed))
+            .filter(|it| !it.step.phase.is_settled() && state.task_of(node.id) != Some(it.task.id))
             .for_each(|it| self.task_step(&it, depth));
     }
 

@@ -26,7 +26,7 @@ pub struct TaskOrder {
     pub turn: Option<TaskTurn>,
 }
 
-/// A machine's turn in a task.
+/// A machine's turn in a task, or the grant of a `run --now`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskTurn {
     /// The grant.
@@ -42,7 +42,9 @@ pub struct TaskTurn {
 }
 
 pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
-    let steps = state.open_tasks().filter_map(|task| TaskStep::new(state, task, node.id));
+    // An older agent would not understand the job.
+    let known = state.open_tasks().filter(|task| task.kind.takes_turns() || node.runs_commands_now());
+    let steps = known.filter_map(|task| TaskStep::new(state, task, node.id));
     let is_open =
         |it: &TaskStep<'_>| it.step.phase.holds_token() || (it.task.is_active() && !it.step.phase.is_settled());
     let order = |it: TaskStep<'_>| TaskOrder {
@@ -51,10 +53,10 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         platform: node.task_support.as_ref().map(|support| support.platform.clone()),
         retries: it.step.machine().retries,
         wants_plan: it.wants_plan() && node.out.is_none(),
-        turn: state.disruptions.get(&node.id).filter(|_| it.step.phase.holds_token()).map(|open| TaskTurn {
-            fence: open.fence,
-            stage: open.stage,
-            scope: open.scope.clone(),
+        turn: it.stage().map(|stage| TaskTurn {
+            fence: it.step.fence.unwrap_or_default(),
+            stage,
+            scope: if it.task.kind.takes_turns() { state.disruptions[&node.id].scope.clone() } else { it.scope() },
             is_accepted: it.step.machine().is_accepted,
             is_rebooting: it.step.phase == Phase::Rebooting,
         }),

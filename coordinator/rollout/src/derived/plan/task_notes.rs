@@ -15,7 +15,7 @@ pub fn task_notes(state: &State, task: &Task) -> Vec<PlanNote> {
     let on_all = |kind, text| PlanNote { kind, nodes: NameList::default(), text };
     let patch = match &*task.target {
         Job::Patch(patch) => patch,
-        Job::Run(run) => {
+        Job::Run(run) | Job::RunNow(run) => {
             let restart =
                 run.group.iter().filter(|_| run.restarts).map(|it| on_all("restarted_groups", it.to_string()));
             return [on_all("command", task.target.description())].into_iter().chain(restart).collect();

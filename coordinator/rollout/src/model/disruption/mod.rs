@@ -53,6 +53,8 @@ pub struct Disruption {
     pub(crate) promoted: BTreeSet<GroupName>,
     /// The plan with which its step has passed commit point B. Since feature level 7.
     pub(crate) plan: Option<Arc<PackagePlan>>,
+    /// Until the work ends, the services outside the scope use their budgets too. Since feature level 8.
+    pub(crate) uses_every_budget: bool,
 }
 
 /// What a disruption is for.
@@ -175,6 +177,7 @@ impl Disruption {
             awaits_reboot: false,
             promoted: BTreeSet::new(),
             plan: None,
+            uses_every_budget: false,
         }
     }
 
@@ -209,7 +212,10 @@ impl Disruption {
     /// Whether the service uses its group's budget.
     #[must_use]
     pub fn covers(&self, group: &GroupName) -> bool {
-        self.works_on(group) || self.awaits_reboot || self.services.contains_key(group)
+        self.works_on(group)
+            || (self.uses_every_budget && self.stage != Stage::Ended)
+            || self.awaits_reboot
+            || self.services.contains_key(group)
     }
 
     /// Whether only verification and `undrain` are left, so that a repair can take the record over.

@@ -101,6 +101,8 @@ pub enum Report {
     Task(Box<TaskReport>),
     /// What waits for a patch. Since feature level 7.
     Pending(Arc<PendingUpdates>),
+    /// Replaces `Task` if the job has killed the services of these groups. Since feature level 8.
+    TaskAfterKill(Box<TaskReport>, Vec<GroupName>),
 }
 
 /// The outcome of fetching a release for a rollout.

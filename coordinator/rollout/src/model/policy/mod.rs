@@ -95,6 +95,13 @@ impl Policy {
     pub fn limits_sets(&self) -> bool {
         self.max_unavailable_per_set.0.is_some()
     }
+
+    /// Whether `needed_units` has one of these units. A name may leave out `.service`.
+    #[must_use]
+    pub fn needs_any_of(&self, units: &[String]) -> bool {
+        let names = |needed: &String, unit: &String| unit == needed || unit.strip_suffix(".service") == Some(needed);
+        self.needed_units.iter().any(|needed| units.iter().any(|unit| names(needed, unit)))
+    }
 }
 
 /// A policy is stored as its changes from the first level's defaults, so a new key changes no stored group.

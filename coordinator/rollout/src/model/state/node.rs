@@ -169,6 +169,11 @@ impl Node {
         !self.has_old_agent() && !self.agent_version.starts_with("0.3.")
     }
 
+    /// Whether its agent knows `run --now`.
+    pub(crate) fn runs_commands_now(&self) -> bool {
+        self.checks_past_hooks() && !self.agent_version.starts_with("0.4.")
+    }
+
     /// Whether its agent answers queries for logs. That came in the same version as those checks.
     #[must_use]
     pub fn serves_logs(&self) -> bool {

@@ -150,13 +150,16 @@ record! { Step {
         1 attempt, 2 failures, 3 fence, 4 from, 5 origin, 6 is_disturbed, 7 batch, 8 skipped, 9 turn,
         10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
         17 confirms_health, 18 legacy_soak, 20 is_soaked, 21 is_finishing, 22 reboot,
-        23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours, 29 machine,
+        23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours, 29 machine, 30 is_down_by_other_work,
     ],
 }}
 
 record! { Disruption {
     required: [work, scope, fence, granted_at, first_fence],
-    optional: [1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted, 8 plan],
+    optional: [
+        1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted, 8 plan,
+        9 uses_every_budget,
+    ],
 }}
 
 record! { Affected {

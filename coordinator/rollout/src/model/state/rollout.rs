@@ -333,4 +333,6 @@ pub enum PauseCause {
     NoWayBack,
     /// An alert of `fail_on_alerts` has begun since its first member went down. Since feature level 7.
     AlertFiring,
+    /// Whoever started the task was removed, or their key was revoked. Since feature level 8.
+    StarterRemoved,
 }

@@ -15,7 +15,7 @@ use crate::model::task::MachineStep;
 /// BOUND: the phases that a step remembers.
 const MAX_HISTORY: usize = 64;
 
-/// The failure reason of a step whose system packages have broken another service on its machine.
+/// The failure reason of a step whose system packages or command have broken another service on its machine.
 pub(crate) const NEIGHBOUR_UNHEALTHY: &str = "neighbour_unhealthy";
 
 /// One node's part of a rollout.
@@ -86,6 +86,8 @@ pub struct Step {
     pub(crate) rank: Option<Rank>,
     /// Present in a task.
     pub(crate) machine: Option<Box<MachineStep>>,
+    /// It has succeeded, and its member has not been well since a turn of other work. Since feature level 8.
+    pub(crate) is_down_by_other_work: bool,
 }
 
 impl Step {
@@ -124,6 +126,7 @@ impl Step {
             timings: None,
             rank: None,
             machine: None,
+            is_down_by_other_work: false,
         }
     }
 
@@ -204,6 +207,8 @@ pub enum SkipCause {
     Unmanaged,
     /// The node's agent does not know tasks. Since feature level 7.
     AgentTooOld,
+    /// An operator holds the node, and the task is a `run --now`. Since feature level 8.
+    Held,
 }
 
 /// The phase that a step enters after it has turned back.

@@ -7,6 +7,7 @@ use rollcall_ident::{Fence, GroupName, NodeId, NodeName, RolloutId};
 
 use super::JobKind;
 use crate::model::answer::Reason;
+use crate::model::log::Actor;
 use crate::model::state::{PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
 
 /// Something that has happened to a task.
@@ -31,6 +32,7 @@ pub enum TaskChange {
     Resumed,
     Ended(RolloutStatus),
     Step { node: NodeId, name: NodeName, change: StepChange },
+    TakenOver { from: Actor },
 }
 
 /// What has happened to a task's step.
@@ -43,13 +45,15 @@ pub enum StepChange {
     Failed(StepFailure),
     Skipped(SkipCause),
     Revoked(Fence),
+    Killed(Vec<GroupName>),
+    WentBad(Reason),
 }
 
 impl JobKind {
     /// The word for a phase of this job's steps.
     #[must_use]
     pub fn word_for(self, phase: Phase) -> String {
-        if (self, phase) == (Self::Run, Phase::Installing) { "running".to_owned() } else { phase.to_string() }
+        if self.is_run() && phase == Phase::Installing { "running".to_owned() } else { phase.to_string() }
     }
 }
 
@@ -62,6 +66,7 @@ impl TaskEvent {
             TaskChange::Paused(_) => "rollout_paused",
             TaskChange::Resumed => "rollout_resumed",
             TaskChange::Ended(_) => "rollout_ended",
+            TaskChange::TakenOver { .. } => "rollout_taken_over",
             TaskChange::Step { change, .. } => match change {
                 StepChange::Granted(_) => "token_granted",
                 StepChange::Entered(_) => "step_entered",
@@ -69,6 +74,8 @@ impl TaskEvent {
                 StepChange::Failed(_) => "step_failed",
                 StepChange::Skipped(_) => "step_skipped",
                 StepChange::Revoked(_) => "token_revoked",
+                StepChange::Killed(_) => "service_killed",
+                StepChange::WentBad(_) => "member_went_bad",
             },
         }
     }
@@ -98,7 +105,7 @@ impl TaskEvent {
     pub(crate) fn reason_mut(&mut self) -> Option<&mut Reason> {
         match &mut self.change {
             TaskChange::Step { change: StepChange::Failed(StepFailure { detail: reason, .. }), .. }
-            | TaskChange::Step { change: StepChange::Forced(reason), .. } => Some(reason),
+            | TaskChange::Step { change: StepChange::Forced(reason) | StepChange::WentBad(reason), .. } => Some(reason),
             _ => None,
         }
     }
@@ -118,7 +125,15 @@ impl fmt::Display for TaskEvent {
             TaskChange::Paused(cause) => write!(f, "{rollout} paused: {cause}"),
             TaskChange::Resumed => write!(f, "{rollout} resumed"),
             TaskChange::Ended(status) => write!(f, "{rollout} ended: {status}"),
+            TaskChange::TakenOver { from } => write!(f, "{rollout} was taken over from {}", from.0),
             TaskChange::Step { name, change, .. } => match change {
+                StepChange::Granted(fence) if !kind.takes_turns() => {
+                    write!(f, "{name} got the order of {rollout} with fence {fence}")
+                }
+                StepChange::Killed(groups) => {
+                    write!(f, "{} on {name} was killed or ended uncleanly during its stop", listed(groups))
+                }
+                StepChange::WentBad(detail) => write!(f, "{name} has become unhealthy after its turn: {detail}"),
                 StepChange::Granted(fence) => write!(f, "{name} got the token of {rollout} with fence {fence}"),
                 StepChange::Entered(phase) => write!(f, "{name} {}", kind.word_for(*phase)),
                 StepChange::Forced(why) => write!(f, "{name} continues without waiting for the hook: {why}"),

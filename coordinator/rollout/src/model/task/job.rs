@@ -17,6 +17,8 @@ pub enum Job {
     Run(RunJob),
     /// Drains all services, and takes the node out.
     Drain(DrainJob),
+    /// Runs a command without a turn. Since feature level 8.
+    RunNow(RunJob),
 }
 
 /// The kind of a [`Job`]. The names are part of the API.
@@ -27,6 +29,8 @@ pub enum JobKind {
     Patch,
     Run,
     Drain,
+    #[strum(serialize = "run")]
+    RunNow,
 }
 
 /// Installs updates of system packages.
@@ -49,7 +53,7 @@ pub struct RunJob {
     pub script: Vec<u8>,
     /// That file's name.
     pub script_name: String,
-    /// The only service to drain.
+    /// The only service to drain. Without a turn, it only selects the machines.
     pub group: Option<GroupName>,
     /// Restarts that service after the command.
     pub restarts: bool,
@@ -81,6 +85,20 @@ record! { DrainJob {
     optional: [1 until, 2 waives_majority],
 }}
 
+impl JobKind {
+    /// Whether the job is an operator's command.
+    #[must_use]
+    pub fn is_run(self) -> bool {
+        matches!(self, Self::Run | Self::RunNow)
+    }
+
+    /// Whether each machine does the job in a turn.
+    #[must_use]
+    pub fn takes_turns(self) -> bool {
+        self != Self::RunNow
+    }
+}
+
 impl Job {
     /// Its kind.
     #[must_use]
@@ -89,6 +107,7 @@ impl Job {
             Self::Patch(_) => JobKind::Patch,
             Self::Run(_) => JobKind::Run,
             Self::Drain(_) => JobKind::Drain,
+            Self::RunNow(_) => JobKind::RunNow,
         }
     }
 
@@ -101,6 +120,7 @@ impl Job {
             Self::Patch(job) => job.rules.description(),
             Self::Run(job) => job.command_line(),
             Self::Drain(_) => "take the node out".to_owned(),
+            Self::RunNow(job) => format!("without a turn: {}", job.command_line()),
         }
     }
 

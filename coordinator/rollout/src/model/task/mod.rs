@@ -5,7 +5,7 @@
 //!    ↑               └─ given back ─┘            └── needs another turn ──┘
 //! ```
 //!
-//! A machine's turn is a [`Disruption`](crate::Disruption) in which every service is passive.
+//! A machine's turn is a [`Disruption`](crate::Disruption) in which every service is passive. `run --now` takes none.
 
 mod event;
 mod job;
@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bincode::record;
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, KeyId, NodeId, RolloutId};
 
 pub use event::{StepChange, TaskChange, TaskEvent};
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
@@ -91,6 +91,10 @@ pub struct Machines {
     /// A machine has come through its turn.
     pub(crate) is_proven: bool,
     pub(crate) queue: TaskQueue,
+    /// The finished machines with a service that is not well. Since feature level 8.
+    pub(crate) unwell: Map<NodeId, ()>,
+    /// The key with which it was started or taken over. Since feature level 8.
+    pub(crate) starter_key: Option<KeyId>,
 }
 
 /// The part of a step that only a task has.
@@ -113,6 +117,12 @@ pub struct MachineStep {
     /// That of a run's command.
     pub exit_code: Option<i32>,
     pub(crate) place: Option<TaskPlace>,
+    /// The services that its last turn has verified or checked. Since feature level 8, as are the fields below.
+    pub(crate) verified: Vec<GroupName>,
+    /// The services that this try has killed.
+    pub(crate) killed: Vec<GroupName>,
+    /// The present turn has killed one whose `kill_action` is `pause`.
+    pub(crate) owes_pause: bool,
 }
 
 record! { StartTask {
@@ -122,14 +132,14 @@ record! { StartTask {
 
 record! { Machines {
     required: [],
-    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue],
+    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key],
 }}
 
 record! { MachineStep {
     required: [],
     optional: [
         1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
-        9 place,
+        9 place, 10 verified, 11 killed, 12 owes_pause,
     ],
 }}
 
@@ -147,6 +157,9 @@ impl Step {
             is_unchanged: false,
             exit_code: None,
             place: None,
+            verified: Vec::new(),
+            killed: Vec::new(),
+            owes_pause: false,
         };
         self.machine.as_deref().unwrap_or(OF_GROUP)
     }

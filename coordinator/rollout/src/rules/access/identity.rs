@@ -107,6 +107,15 @@ fn role_command(name: &UserName, grant: &Grant, role: Role) -> String {
     format!("rollcall user role {name}{kept} {role}{limit}")
 }
 
+/// The name under which the holder of a key gives commands. Peers and nodes give none of their own.
+pub(crate) fn actor_of_holder(holder: &KeyHolder) -> Option<Actor> {
+    match holder {
+        KeyHolder::User(name) => Some(Actor(name.to_string())),
+        KeyHolder::Bearer { name, .. } => Some(Actor(format!("{BEARER_PREFIX}{name}"))),
+        KeyHolder::Peer(_) | KeyHolder::Node(_) => None,
+    }
+}
+
 /// Whether two actors are one person. `ann`, `local:ann` and the claim `ann@laptop` are.
 pub(crate) fn is_same_person(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|actor| actor.trim_start_matches(LOCAL_PREFIX));

@@ -18,5 +18,5 @@ mod tasks;
 
 pub(crate) use authorize::refuse_unless;
 pub use identity::Identity;
-pub(crate) use identity::is_same_person;
+pub(crate) use identity::{actor_of_holder, is_same_person};
 pub use pending::PendingCaller;

@@ -37,7 +37,7 @@ impl State {
 impl Rules<'_> {
     pub(super) fn may_start_task<'n>(&self, kind: JobKind, nodes: impl IntoIterator<Item = &'n NodeId>) -> Verdict {
         self.identity.require(Role::Operator)?;
-        if kind == JobKind::Run {
+        if kind.is_run() {
             self.identity.require(Role::Publisher)?;
         }
         let may_take_any = self.state.may_take_any_machine(self.identity, kind);

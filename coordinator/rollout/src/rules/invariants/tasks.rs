@@ -2,8 +2,9 @@
 
 use super::Findings;
 use crate::model::disruption::Stage;
-use crate::model::state::{Phase, RolloutStatus, State, Tally};
+use crate::model::state::{PauseCause, Phase, RolloutStatus, State, Tally};
 use crate::model::task::{Task, TaskQueue};
+use crate::rules::aftermath::{Aftermath, worst_service};
 use crate::rules::task_step::TaskStep;
 
 pub(super) fn check_tasks(state: &State, found: &mut Findings) {
@@ -38,6 +39,10 @@ fn check_steps(state: &State, task: &Task, found: &mut Findings) {
         place.iter().for_each(|place| queue.put(place, Some(())));
         let open = state.disruptions.get(&node).filter(|_| state.task_of(node) == Some(id));
         let fits = match open.map(|open| open.stage) {
+            None if !task.kind.takes_turns() => {
+                !phase.holds_token() || matches!(phase, Phase::Preparing | Phase::Installing)
+            }
+            Some(_) if !task.kind.takes_turns() => false,
             None | Some(Stage::Ended) => !phase.holds_token(),
             Some(Stage::Ready) => phase == Phase::Preparing,
             Some(Stage::Drain) => phase == Phase::Draining,
@@ -49,6 +54,10 @@ fn check_steps(state: &State, task: &Task, found: &mut Findings) {
         found.require("I-08", !is_uncommitted || task.status.is_moving(), || {
             format!("{id} {node} may pass a commit point while its task is {}", task.status)
         });
+        let is_watched = task.is_active() && !task.pause_causes.contains(&PauseCause::MemberUnhealthy);
+        let worst = state.nodes.get(&node).filter(|_| is_watched).and_then(|it| worst_service(state, task, it));
+        let is_awaited = |(it, _): (Aftermath, _)| !it.needs_repair() && task.machines.unwell.contains_key(&node);
+        found.require("I-61", worst.is_none_or(is_awaited), || format!("{id} goes on although {node} is not well"));
         found.require("I-53", phase != Phase::Succeeded || step.neighbours.is_empty(), || {
             format!("{id} {node} succeeded before its neighbours had passed their checks")
         });

@@ -98,6 +98,7 @@ impl Scenario {
                 world.machine(name).agent.get_or_insert_default();
                 self.expect(&format!("{name} connect {name}"));
                 (self.world.proof, self.world.actor) = (Proof::Claimed, "rollcall".to_owned());
+                self.world.report(name, Report::Machine(None))?;
                 let support = TaskSupport { is_managed: true, platform: String::new() };
                 return self.world.report(name, Report::TaskSupport(support));
             }

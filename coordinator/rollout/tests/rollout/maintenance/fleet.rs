@@ -94,6 +94,11 @@ impl Fleet {
             ["needs" | "job" | "pending" | "unmanaged" | "old" | "bare" | "joins", ..] => {
                 return self.perform_on_hosts(&words);
             }
+            ["slow-stop", name] => self.world.service(name).stops_slowly = true,
+            ["version-0.4", name] => {
+                agent::of(&mut self.world, name).version = Some("0.4.0");
+                self.world.connect(name);
+            }
             ["claim", name] => return self.report_claim(name),
             ["old-report", name] => return self.world.report(name, Report::Machine(None)),
             ["connect", name] => return self.world.connect(name).outcome.map(drop),

@@ -5,6 +5,7 @@ mod concerns;
 mod facts;
 mod fleet;
 mod level_change;
+mod matrix;
 pub mod notify;
 mod packages;
 mod properties;

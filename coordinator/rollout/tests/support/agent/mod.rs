@@ -29,6 +29,8 @@ pub enum Suffers {
 /// What the agent keeps for the whole machine.
 #[derive(Debug, Clone, Default)]
 pub struct Agent {
+    /// Its version, unless it is the present one.
+    pub version: Option<&'static str>,
     pub caller: Option<Caller>,
     /// The step that has run the reboot command in this boot.
     pub pending_reboot: Option<Fence>,

@@ -132,8 +132,8 @@ impl Agent {
         self.last = Some(sequence);
         for order in orders.tasks {
             let event = self.event_for(&order);
-            let report =
-                v1::TaskReport { rollout_id: order.rollout_id, retries: order.retries, fence: order.fence, event };
+            let v1::TaskOrder { rollout_id, retries, fence, .. } = order;
+            let report = v1::TaskReport { rollout_id, retries, fence, event, ..Default::default() };
             reports.extend(report.event.is_some().then_some(report::Kind::Task(report)));
         }
         reports

@@ -54,6 +54,8 @@ async fn cluster_with_a_peer_of_level_6_refuses_tasks_and_logs_nothing_of_them()
         assert_refused(plan(&peer, request.clone()).await, "invalid_argument", too_low);
         assert_refused(start(&peer, request).await, "invalid_argument", too_low);
     }
+    let now = super::request(v1::job::Kind::RunNow(super::fstrim()), &[]);
+    assert_refused(start(&peer, now).await, "invalid_argument", "run_now: needs feature level 8");
     for report in [
         report::Kind::TaskSupport(v1::TaskSupport::default()),
         report::Kind::Task(v1::TaskReport::default()),

@@ -39,6 +39,8 @@ async fn request_that_selects_nobody_or_has_no_sound_job_is_refused() {
     ] {
         assert_refused(start(peer, request(Kind::Run(job), &[])).await, "invalid_argument", field);
     }
+    let restart_now = Kind::RunNow(v1::RunJob { group: GROUP.to_owned(), restart: true, ..fstrim() });
+    assert_refused(start(peer, request(restart_now, &[])).await, "invalid_argument", "restart: needs a turn");
     assert!(peer.consensus().state().state.tasks().is_empty());
     assert_eq!(Vec::from_iter(plan(peer, in_group(&[])).await.unwrap().into_keys()), ["web-1"]);
 }

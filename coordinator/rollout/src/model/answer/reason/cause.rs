@@ -230,6 +230,16 @@ causes! {
     125 AlertFires { alert: String } => "{alert} began to fire after the first member went down";
     126 AlertIsPassed { rollout: RolloutId, alert: String } => "{rollout} may pass alert {alert}";
     127 AwaitOrPassAlert { rollout: RolloutId, alert: String } => "alert {alert} still fires; see `rollcall explain {rollout}`";
+
+    // After a turn, and without one
+    128 NeighbourCheckedAfterCommand { group: GroupName } => "{group} to pass a health check after the command";
+    129 NeighbourBrokenByCommand { group: GroupName } => "{group} was healthy before the command";
+    130 DownByOtherWork => "other work on its machine has left it down";
+    131 OfGroup { group: GroupName } => "{group}";
+    132 RepairMachine { node: NodeName, group: GroupName } =>
+        "repair {group} on {node}, or run `rollcall node out {node}`";
+    133 LeftWithoutResult => "the agent has left without a result, so the command may have run";
+    134 CommandFailedOn { failed: u64, machines: u64 } => "the command has failed on {failed} of {machines} machines";
 }
 
 fn except(skipped: u64) -> String {

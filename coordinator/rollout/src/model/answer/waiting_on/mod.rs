@@ -362,6 +362,11 @@ pub enum WaitingOn {
     },
     /// An alert fires, or the alerts are not known or still watched.
     Alerts(AlertWait),
+    /// A member that has had its turn is down in the turn of other work. Since feature level 8.
+    MemberNotBack {
+        /// Its node.
+        node: NodeName,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -448,6 +453,7 @@ impl WaitingOn {
             | Self::NodeOut { node }
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
+            | Self::MemberNotBack { node }
             | Self::CannotDrain { node, .. }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }

@@ -2,7 +2,7 @@
 //!
 //! It remembers nothing across grants, so only the cluster keeps a run's command from starting twice.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rollcall_ident::{Fence, GroupName, RolloutId};
@@ -24,19 +24,27 @@ pub struct Host {
     course: Vec<String>,
     /// The grant whose job has begun, what that job stops, and its outcome once it has ended.
     begun: Option<(Fence, Scope, Option<TaskProgress>)>,
+    /// The grants under which a command without a turn has started.
+    begun_now: BTreeSet<Fence>,
+    /// The services that each try has killed.
+    killed: BTreeMap<(RolloutId, u32), Vec<GroupName>>,
     /// How often each run's command has started.
     pub starts: BTreeMap<RolloutId, u32>,
 }
 
 impl Host {
-    /// The words are `nothing`, or any of `reboot`, `late-reboot`, a package as `+NAME` and the groups to restart.
+    /// The words are `nothing`, or any of `reboot`, `late-reboot`, a package as `+NAME`, and the groups and other
+    /// units to restart.
     pub fn set_needs(&mut self, words: &[&str]) {
         let name = words.iter().find_map(|word| word.strip_prefix('+')).unwrap_or("libssl3").to_owned();
         let change = PatchChange { name, from: "1.0".to_owned(), to: "2.0".to_owned(), class: "security".to_owned() };
+        let restarted = words.iter().copied().filter(|word| word.contains('.'));
+        let (units, groups): (Vec<&str>, Vec<&str>) = restarted.partition(|word| word.ends_with(".service"));
         self.hides_reboot = words.contains(&"late-reboot");
         self.needs = PatchPlan {
             changes: Vec::from_iter((words != ["nothing"]).then_some(change)),
-            groups: words.iter().filter(|word| word.contains('.')).map(|group| group.parse().unwrap()).collect(),
+            groups: groups.into_iter().map(|group| group.parse().unwrap()).collect(),
+            restarted_units: units.into_iter().map(str::to_owned).collect(),
             reboot: if words.contains(&"reboot") { "a new kernel" } else { "" }.to_owned(),
             ..PatchPlan::default()
         };
@@ -66,7 +74,13 @@ impl Host {
             let Some(progress) = self.progress(world, name, order) else { continue };
             let fence = order.turn.as_ref().map(|turn| turn.fence).unwrap_or_default();
             let report = TaskReport { rollout: order.rollout, retries: order.retries, fence, progress };
-            world.report(name, Report::Task(report.into())).unwrap();
+            let killed = self.killed.get(&(order.rollout, order.retries)).cloned().unwrap_or_default();
+            let report = if killed.is_empty() {
+                Report::Task(report.into())
+            } else {
+                Report::TaskAfterKill(report.into(), killed)
+            };
+            world.report(name, report).unwrap();
             return true;
         }
         false
@@ -80,6 +94,10 @@ impl Host {
             None => Some(TaskProgress::Planned(plan)),
             Some(turn) if !turn.is_accepted => {
                 Some(TaskProgress::Accepted(matches!(*order.job, Job::Patch(_)).then_some(plan)))
+            }
+            Some(turn) if turn.stage == Stage::Act && matches!(*order.job, Job::RunNow(_)) => {
+                *self.starts.entry(order.rollout).or_default() += u32::from(self.begun_now.insert(turn.fence));
+                (!self.goes("slow")).then(|| self.end_job(world, name, false))
             }
             Some(turn) if turn.stage == Stage::Act => self.do_job(world, name, order, turn),
             Some(_) => None,
@@ -114,6 +132,11 @@ impl Host {
         }
         if reboots {
             agent::boot(world, name);
+        }
+        if !reboots && (is_patch || matches!(&*order.job, Job::Run(run) if run.restarts)) {
+            let services = world.machines[name].services.iter();
+            let killed = services.filter(|(group, service)| service.stops_slowly && stopped.contains(group));
+            self.killed.entry((order.rollout, order.retries)).or_default().extend(killed.map(|it| it.0.clone()));
         }
         let outcome = self.end_job(world, name, is_patch);
         self.begun = Some((turn.fence, stopped, Some(outcome.clone())));

@@ -27,14 +27,18 @@ fn task_scripts_match_their_golden_output() {
 }
 
 pub fn logs() -> Vec<Log> {
-    scripts_in("tests/tasks").iter().flat_map(|(_, script)| packages::replay(script).1).collect()
+    scripts_in("tests/tasks")
+        .iter()
+        .flat_map(|(_, script)| packages::replay(script).1)
+        .chain([properties::turn_at_the_raise()])
+        .collect()
 }
 
 fn each(names: &str) -> impl Iterator<Item = &str> {
     names.split_inclusive(char::is_alphabetic)
 }
 
-/// Parses what follows `task`: `patch NODES [PARALLEL]`, `run NODES [PARALLEL] [--group] [--restart]`,
+/// Parses what follows `task`: `patch NODES [PARALLEL]`, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
 /// `drain NODES [UNTIL] [--waive-majority]`, a verb for the latest task, or `on NODE VERB` for the node's latest.
 pub fn command(world: &World, words: &[&str]) -> Command {
     let has = |option| words.contains(&option);
@@ -44,12 +48,15 @@ pub fn command(world: &World, words: &[&str]) -> Command {
             let versions = [("libssl3".to_owned(), "2.0".to_owned())].into();
             Job::Patch(PatchJob { sets: [("debian-12/amd64".to_owned(), versions)].into(), ..PatchJob::default() })
         }
-        "run" => Job::Run(RunJob {
-            arguments: vec!["fstrim".to_owned(), "two words".to_owned()],
-            group: has("--group").then(|| world.group.clone()),
-            restarts: has("--restart"),
-            ..RunJob::default()
-        }),
+        "run" => {
+            let job = RunJob {
+                arguments: vec!["fstrim".to_owned(), "two words".to_owned()],
+                group: has("--group").then(|| world.group.clone()),
+                restarts: has("--restart"),
+                ..RunJob::default()
+            };
+            if has("--now") { Job::RunNow(job) } else { Job::Run(job) }
+        }
         "drain" => {
             Job::Drain(DrainJob { until: value.map(|it| script::at(it)), waives_majority: has("--waive-majority") })
         }
@@ -116,6 +123,10 @@ impl Fleet {
         };
         match query {
             "explain" => explained(world, &Subject::Rollout(task().id)),
+            "explain-paused" => {
+                let paused = state.tasks().values().find(|task| !task.pause_causes.is_empty()).unwrap();
+                explained(world, &Subject::Rollout(paused.id))
+            }
             "notes" => task_notes(state, task()).iter().map(|it| format!("{}: {}\n", it.kind, it.text)).collect(),
             "steps" => list(&|_, id| task().steps.get(&id).map(described)),
             "starts" => list(&|name, _| Some(self.hosts.get(name)?.starts.get(&task().id)?.to_string())),

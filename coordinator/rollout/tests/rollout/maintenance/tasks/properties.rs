@@ -7,9 +7,9 @@ use proptest::test_runner::RngSeed;
 use rollcall_ident::{ClusterId, Fence, PeerId, RolloutId};
 use rollcall_rollout::{Actor, Command, Recovery, Report, RolloutVerb, TaskProgress, TaskReport};
 
-use super::super::UPGRADE;
 use super::super::fleet::Fleet;
 use super::super::properties::{FAULTS, HARMLESS, history, perform};
+use super::super::{Log, UPGRADE};
 use crate::support::shared_machines::NAMES;
 
 /// Like [`HARMLESS`].
@@ -18,10 +18,12 @@ pub const TASKS: &[&str] = &[
     "task patch N",
     "task run abcd 2",
     "task run abcd --group --restart",
+    "task run abcd 3 --now",
     "task drain N",
     "node-in N",
     "needs N etcd.main",
     "needs N",
+    "needs N app.service",
     "needs N reboot",
     "needs N redis.default late-reboot",
     "job N slow",
@@ -41,6 +43,7 @@ pub const TASK_FAULTS: &[&str] = &[
     "job N no-mirror",
     "job N etcd.main",
     "job N restless",
+    "slow-stop N",
     "unmanaged N",
     "task retry",
     "task on N retry",
@@ -69,9 +72,10 @@ proptest! {
     #[test]
     fn only_a_retry_repeats_a_command(
         lines in history([HARMLESS, FAULTS, TASK_FAULTS, &["job N slow", "job N quick"], &["run", "task resume"].repeat(4)].concat()),
+        option in prop::sample::select(vec!["", " --now"]),
     ) {
         let mut fleet = Fleet::new();
-        fleet.expect(&format!("{UPGRADE}; task run abcd 2"));
+        fleet.expect(&format!("{UPGRADE}; task run abcd 2{option}"));
         let id = *fleet.world.state.tasks().first().unwrap().0;
         for line in lines {
             perform(&mut fleet, &line);
@@ -90,6 +94,29 @@ fn tasks_and_their_reports_need_level_7() {
     fleet.expect("task patch a => level_too_low; unmanaged a => level_too_low; pending a 1 => level_too_low");
     fleet.world.raise_level();
     fleet.expect("pending a 1; task run a; settle; ? task steps => a succeeded");
+}
+
+#[test]
+fn turn_that_is_open_when_level_8_begins_ends_well_under_the_new_rules() {
+    turn_at_the_raise();
+}
+
+pub fn turn_at_the_raise() -> Log {
+    let mut fleet = Fleet::at_level(7);
+    fleet.expect(UPGRADE);
+    fleet.expect(
+        "task run a --now => level_too_low
+         job a slow; task run abc --group --restart; run
+         in etcd.main; sick c; start 3; in redis.default",
+    );
+    fleet.world.raise_level();
+    fleet.expect(
+        "in etcd.main; well c; run; ? steps => queued queued queued queued; in redis.default
+         job a quick; settle
+         ? task steps => a succeeded (exit 0), b succeeded (exit 0), c succeeded (exit 0)
+         in etcd.main; ? rollout => update succeeded",
+    );
+    fleet.world.log
 }
 
 #[test]
