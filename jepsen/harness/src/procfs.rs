@@ -65,12 +65,14 @@ pub fn waits_in(pid: u32) -> String {
     fs::read_to_string(format!("/proc/{pid}/wchan")).unwrap_or_default()
 }
 
-/// Whether the process has exited or has a pending SIGKILL.
+/// Whether the process runs no more code of its own: it has exited, is exiting, or has a pending SIGKILL.
 pub fn is_dying(pid: Pid) -> bool {
+    const PF_EXITING: u64 = 4;
     let Ok(status) = fs::read_to_string(format!("/proc/{pid}/status")) else { return true };
     let field = |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim).unwrap_or_default();
     let killed = |name: &str| u64::from_str_radix(field(name), 16).is_ok_and(|mask| mask & (1 << 8) != 0);
-    field("State:").starts_with(['Z', 'X']) || killed("SigPnd:") || killed("ShdPnd:")
+    let flags = || stat_fields(u32::try_from(pid.as_raw()).ok()?)?.get(6)?.parse::<u64>().ok();
+    killed("SigPnd:") || killed("ShdPnd:") || flags().is_none_or(|flags| flags & PF_EXITING != 0)
 }
 
 /// All processes but this one whose command line, environment or working folder names `path` or something below it.

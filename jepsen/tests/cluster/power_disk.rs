@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
@@ -205,4 +205,38 @@ fn stalled_disk_blocks_requests_until_unsynced_data_is_dropped() {
     mounted.disk.unmount().unwrap();
     mounted.disk.power_on().unwrap();
     assert!(!path.exists());
+}
+
+/// The kernel drops signals for a process that is exiting, and closing a file waits for the disk.
+#[test]
+#[ignore = "needs root"]
+fn process_that_exits_on_a_silent_disk_counts_as_dying() {
+    if passes_in_own_process(process_that_exits_on_a_silent_disk_counts_as_dying) {
+        return;
+    }
+    let mounted = MountedDisk::new(Durability::Journaled);
+    let shell = |script: &str| {
+        let mut command = Command::new("sh");
+        command.args(["-c", script]).arg(mounted.at("a")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        command.spawn().unwrap()
+    };
+    let wait_until_it_hangs = |process: &Child| {
+        while procfs::waits_in(process.id()) != "request_wait_answer" {
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    };
+    let mut exiting = shell(r#"exec 3>"$0"; echo open; read -r _"#);
+    exiting.stdout.take().unwrap().read_exact(&mut [0; 5]).unwrap();
+    mounted.disk.silence();
+    let mut writer = shell(r#"echo text >"$0""#);
+    wait_until_it_hangs(&writer);
+    drop(exiting.stdin.take());
+    wait_until_it_hangs(&exiting);
+
+    exiting.kill().unwrap();
+    let is_dying = procfs::is_dying(nix::unistd::Pid::from_raw(exiting.id().try_into().unwrap()));
+    mounted.disk.lose();
+    exiting.wait().unwrap();
+    writer.wait().unwrap();
+    assert!(is_dying);
 }
