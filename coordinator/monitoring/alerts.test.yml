@@ -246,6 +246,29 @@ tests:
               summary: The agent of n1 in a has no session with a peer.
               description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
 
+  # n1 serves although it is drained, and n2 is drained again at once. The return of n3 is blocked.
+  - interval: 1m
+    input_series:
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="drain_mismatch", node="n1"}', values: 1x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="drain_mismatch", node="n2"}', values: 1 stale}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="missed_work", node="n3"}', values: 1x20}
+    alert_rule_test:
+      - alertname: RollcallDrainMismatch
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: a, node: n1}
+            exp_annotations:
+              summary: The machine n1 in a differs from its recorded drain.
+              description: Do not switch it off. Run `rollcall explain n1`.
+      - {alertname: RollcallReturnBlocked, eval_time: 14m, exp_alerts: []}
+      - alertname: RollcallReturnBlocked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, node: n3}
+            exp_annotations:
+              summary: The node n3 in a stays out, because work that it has missed can't begin.
+              description: Run `rollcall explain n3`.
+
   # The receiver of a keeps failing. That of b recovers.
   - interval: 1m
     input_series:

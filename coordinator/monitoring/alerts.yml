@@ -148,6 +148,24 @@ groups:
           summary: The agent of {{ $labels.node }} in {{ $labels.job }} has no session with a peer.
           description: The node uses the budget of its groups. Run `journalctl -u rollcall-node` on that machine.
 
+      - alert: RollcallDrainMismatch
+        expr: max by (job, node) (rollcall_concern{kind="drain_mismatch"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The machine {{ $labels.node }} in {{ $labels.job }} differs from its recorded drain.
+          description: Do not switch it off. Run `rollcall explain {{ $labels.node }}`.
+
+      - alert: RollcallReturnBlocked
+        expr: max by (job, node) (rollcall_concern{kind="missed_work"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.node }} in {{ $labels.job }} stays out, because work that it has missed can't begin.
+          description: Run `rollcall explain {{ $labels.node }}`.
+
   - name: rollcall-updates
     rules:
       # A nightly patch clears each need in time. Units on replaced files raise nothing, because a patch only lists some.

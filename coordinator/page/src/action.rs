@@ -88,7 +88,7 @@ impl Submission {
             "hold" => return Ok(Write::Hold(v1::HoldNodeRequest { node, until, options })),
             "release" => return Ok(Write::Release(v1::ReleaseNodeRequest { node, options })),
             "out" => return Ok(Write::TakeOut(v1::TakeNodeOutRequest { node, until, waive_majority: false, options })),
-            "in" => return Ok(Write::BringIn(v1::BringNodeInRequest { node, options })),
+            "in" => return Ok(Write::BringIn(v1::BringNodeInRequest { node, options, force: false })),
             "undo" => {
                 let group = self.group.clone();
                 return Ok(Write::Undo(v1::UndoRolloutRequest { group, to_rollout_id: String::new(), options }));

@@ -85,7 +85,7 @@ pub use model::state::{
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
-pub use model::state::{OfGroup, RolloutOf};
+pub use model::state::{DrainProblem, Obstacle, OfGroup, RolloutOf};
 pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Profile, ProfilePatch, Upgrade};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,

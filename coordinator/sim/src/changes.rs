@@ -1,8 +1,9 @@
-//! Derives from a seed what changes around the rollouts: checks that mislead, failovers, new members, new labels and
-//! restores. These happen at any time, also during a pause.
+//! Derives from a seed what changes around the rollouts: checks that mislead, failovers, new members, new labels,
+//! restores, silent machines and lost journals. These happen at any time, also during a pause.
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
+use rollcall_steps::Hook;
 
 use crate::groups::LAST_RELEASE;
 use crate::schedule::{Fault, Kind, Verb};
@@ -43,7 +44,8 @@ pub(crate) fn draw_kinds(seed: u64, size: Size) -> Vec<Kind> {
         ],
     };
     let rng = &mut stream(seed, "kinds of changes");
-    shares.iter().filter(|(_, share)| rng.random_bool(*share)).map(|(kind, _)| *kind).collect()
+    let of_any_size = [(Kind::Silence, 0.15), (Kind::Journals, 0.5)];
+    shares.iter().chain(&of_any_size).filter(|(_, share)| rng.random_bool(*share)).map(|(kind, _)| *kind).collect()
 }
 
 /// The time that these kinds add to the faults.
@@ -76,6 +78,12 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
         let restored_at_ms = rng.random_range(saved_at_ms + EXTRA_MS / 3..setup.faults_ms);
         events.push((restored_at_ms, Fault::Command(0, Verb::Restore)));
     }
+    if kinds.contains(&Kind::Silence) {
+        events.extend(draw_series(setup, rng, draw_silence).into_iter().step_by(3));
+    }
+    if kinds.contains(&Kind::Journals) && kinds.contains(&Kind::Drains) {
+        events.extend(draw_series(setup, rng, |node, _| Fault::LoseJournals { node }));
+    }
     events
 }
 
@@ -88,6 +96,11 @@ fn draw_series(setup: &Setup, rng: &mut StdRng, draw: fn(usize, &mut StdRng) -> 
         at_ms += rng.random_range(500..8_000);
     }
     events
+}
+
+fn draw_silence(_: usize, rng: &mut StdRng) -> Fault {
+    let hook = if rng.random() { Hook::ReadyToUpdate } else { Hook::Drain };
+    Fault::SilenceOther { hook, for_ms: rng.random_range(3_000..12_000) }
 }
 
 fn draw_misleading_check(node: usize, rng: &mut StdRng) -> Fault {

@@ -41,8 +41,14 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             if kill(run, name.clone(), for_ms, is_silent, "nodes without power") {
                 run.nodes[node].borrow_mut().cut_power();
                 run.judge.agent_crashed(&name);
+                // The last report of an older agent counts. The log may not know the version of a new member's yet.
+                if node < run.setup.first_nodes() && !run.nodes[node].borrow().has_old_agent {
+                    run.judge.lost_power(&name);
+                }
             }
         }
+        Fault::SilenceOther { hook, .. } => run.armed.push((hook, 0, fault)),
+        Fault::LoseJournals { node } => lose_journals(run, node),
         Fault::DieInHook { hook, after_ms, for_ms, is_power } => {
             // `trigger` fills in the node.
             let fault = match is_power {
@@ -159,9 +165,23 @@ pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
             run.judge.count("deaths in a hook");
         }
         Fault::MakeUnhealthy { node, .. } => *node = (number + 1) % run.setup.nodes,
+        Fault::SilenceOther { for_ms, .. } => {
+            run.judge.count("machines gone silent");
+            fault = Fault::CutNodePower { node: (number + 1) % run.setup.nodes, for_ms: *for_ms, is_silent: true };
+        }
         _ => unreachable!("nothing else waits for a hook"),
     }
     run.later.push((run.judge.now_ms() + after_ms, Later::Fault(fault)));
+}
+
+fn lose_journals(run: &mut Run<'_>, node: usize) {
+    let (name, services) = (run.nodes[node].borrow().name.clone(), run.nodes[node].borrow().services.clone());
+    let is_at_rest = services.iter().all(|service| service.borrow().journalled().open_step().is_none());
+    if is_at_rest && run.judge.drained_under(&name).is_some() {
+        inject(run, Fault::KillAgent { node, for_ms: KILLED_MS });
+        services.iter().for_each(|service| service.borrow_mut().lose_journal());
+        run.judge.count("journals lost");
+    }
 }
 
 fn move_replica(run: &Run<'_>, node: usize, to: Statement) {

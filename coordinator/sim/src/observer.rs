@@ -6,7 +6,7 @@ use std::rc::Rc;
 use rollcall_ident::Fence;
 
 use crate::groups::GROUPS;
-use crate::judge::{Condition, Judge, NO_GROUP, PatchLevel};
+use crate::judge::{Condition, Culprit, Judge, NO_GROUP, PatchLevel};
 use crate::node::Machine;
 
 /// What was last seen of each machine's services.
@@ -52,6 +52,12 @@ impl Observer {
             }
             for (group, service) in machine.services.iter().enumerate() {
                 let service = &mut *service.borrow_mut();
+                if let Some((task, _)) = service.breaks_later.take_if(|(_, at_ms)| *at_ms <= now_ms)
+                    && service.break_running()
+                {
+                    judge.count("services that a run breaks later");
+                    judge.for_group(group).broken_by(&machine.name, Culprit::Run(task));
+                }
                 service.misses_neighbour = depends_on_neighbours && has_stopped[group];
                 let condition = Condition {
                     passes: service.is_well(now_ms),

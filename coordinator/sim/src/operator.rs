@@ -217,7 +217,10 @@ impl Operator {
             self.caller.unanswered(back).into_iter().for_each(|id| self.resume_requested(&id));
         }
         if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_) | Verb::Revoke(_) | Verb::Restart { .. })
-            || matches!(verb, Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::LetGo(_) | Verb::StartTask(_))
+            || matches!(
+                verb,
+                Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::ForceIn(_) | Verb::LetGo(_) | Verb::StartTask(_)
+            )
         {
             self.caller.issue(verb, &v1::Rollout::default()).await;
             return;

@@ -65,8 +65,9 @@ pub(crate) async fn ask(
             }
             NodeServiceClient::new(channel).take_out(request).await.map(|answer| answer.into_inner().revision)
         }
-        Verb::BringIn(node) => {
-            let request = v1::BringNodeInRequest { node: node_name(node), options };
+        Verb::BringIn(node) | Verb::ForceIn(node) => {
+            let request =
+                v1::BringNodeInRequest { node: node_name(node), options, force: matches!(verb, Verb::ForceIn(_)) };
             NodeServiceClient::new(channel).bring_in(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::LetGo(node) => {

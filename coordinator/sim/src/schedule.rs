@@ -51,6 +51,8 @@ pub enum Kind {
     Runs,
     Drains,
     Alerts,
+    Silence,
+    Journals,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -63,7 +65,8 @@ impl Kind {
     pub const PLACEMENT: [Self; 6] = [Self::Sets, Self::Domains, Self::Out, Self::Moves, Self::Failovers, Self::Labels];
 
     /// The kinds whose events [`crate::changes`] draws.
-    pub const CHANGES: [Self; 5] = [Self::Checks, Self::Failovers, Self::Joins, Self::Labels, Self::Restores];
+    pub const CHANGES: [Self; 7] =
+        [Self::Checks, Self::Failovers, Self::Joins, Self::Labels, Self::Restores, Self::Silence, Self::Journals];
 
     /// The kinds whose events [`crate::tasks`] draws.
     pub const TASKS: [Self; 3] = [Self::Patches, Self::Runs, Self::Drains];
@@ -122,6 +125,10 @@ pub enum Fault {
     CutNodePower { node: usize, for_ms: u64, is_silent: bool },
     /// The next node to start `hook` loses power, or its agent crashes, `after_ms` later. A job counts as `install`.
     DieInHook { hook: Hook, after_ms: u64, for_ms: u64, is_power: bool },
+    /// When a node next starts `hook`, the machine of another node goes silent.
+    SilenceOther { hook: Hook, for_ms: u64 },
+    /// The agent of a node that `node drain` has taken out restarts without its services' journals.
+    LoseJournals { node: usize },
     /// A service crashes.
     CrashService { node: usize },
     /// A service stops serving for a while, and its check fails.
@@ -233,6 +240,7 @@ pub enum Verb {
         waives_majority: bool,
     },
     BringIn(usize),
+    ForceIn(usize),
     LetGo(usize),
     Promote,
     StartTask(TaskRequest),

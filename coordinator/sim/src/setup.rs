@@ -139,6 +139,9 @@ impl Setup {
         // A restore leaves one peer, and no Alertmanager. A simulated cluster has no CA key.
         let can_restore = peers == 1 && !kinds.contains(&Kind::Access) && !kinds.contains(&Kind::Alerts);
         kinds.retain(|kind| can_restore || *kind != Kind::Restores);
+        // A drain that both the cluster and the journal have lost is recorded nowhere.
+        let has_restore = kinds.contains(&Kind::Restores);
+        kinds.retain(|kind| !has_restore || *kind != Kind::Journals);
         let tuning = Tuning {
             snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
             keep_entries: rng.random_range(5..50),
@@ -394,6 +397,8 @@ impl Setup {
             | Kind::Runs
             | Kind::Drains
             | Kind::Alerts
+            | Kind::Silence
+            | Kind::Journals
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

@@ -13,7 +13,7 @@ fn cluster() -> TracedCluster {
 }
 
 /// Replaces the only peer with one that has the snapshot, and returns the id of the freeze.
-fn restore(cluster: &mut TracedCluster, snapshot: &str) -> String {
+pub fn restore(cluster: &mut TracedCluster, snapshot: &str) -> String {
     let peer = &mut cluster.peers.machines[0];
     peer.kill();
     peer.lose_disk();

@@ -15,6 +15,7 @@ mod databases;
 mod deploys;
 mod disruptions;
 mod downgrades;
+mod drains;
 mod earlier_release;
 mod error_resets;
 mod facts;

@@ -1,4 +1,4 @@
-//! `rollcall run` and `node drain`, observed through the hooks' trace. A patch needs machines, so the manual's tests run it.
+//! `rollcall run`, observed through the hooks' trace. A patch needs machines, so the manual's tests run it.
 
 use std::process::Output;
 
@@ -9,13 +9,13 @@ use crate::support::{done, fails};
 use crate::traced_cluster::{TracedCluster, assert_mentions, steps};
 
 /// A command's body that lasts until the test creates the file `go`.
-const AWAIT_GO: &str = "until [ -e go ]; do sleep 0.05; done";
+pub const AWAIT_GO: &str = "until [ -e go ]; do sleep 0.05; done";
 
 /// The health check fails while the test's file for the node exists.
 const CHECK: (&str, &str) = ("health-check", "[ ! -e $SHARED/sick-$ROLLCALL_NODE ] || exit 2");
 
 /// Gives the cluster managed nodes that run release 1 of `web`.
-fn with_web(mut cluster: TracedCluster, node_count: usize, policy: &str) -> TracedCluster {
+pub fn with_web(mut cluster: TracedCluster, node_count: usize, policy: &str) -> TracedCluster {
     cluster.group("web", policy);
     cluster.release("web", 1, "", &[CHECK]);
     (0..node_count).for_each(|_| add_managed(&mut cluster, &["web"]));
@@ -29,14 +29,14 @@ fn add_managed(cluster: &mut TracedCluster, services: &[&str]) {
 }
 
 /// Runs `body` in the test's folder, after it has traced `NODE web command`.
-fn run(cluster: &TracedCluster, options: &str, body: &str) -> Output {
+pub fn run(cluster: &TracedCluster, options: &str, body: &str) -> Output {
     let script = format!("cd '{}'; echo $ROLLCALL_NODE web command >> trace; {body}", cluster.peers.path().display());
     let options: Vec<_> = options.split_whitespace().collect();
     cluster.run(&[&["run", "--yes"], &options[..], &["--", "sh", "-c", &script]].concat())
 }
 
 /// Like [`run`], without the watch. Returns the id.
-fn start(cluster: &TracedCluster, options: &str, body: &str) -> String {
+pub fn start(cluster: &TracedCluster, options: &str, body: &str) -> String {
     let started = document(&run(cluster, &format!("--no-watch -o json {options}"), body));
     started["rollout"]["rollout_id"].as_str().unwrap().to_owned()
 }
@@ -46,16 +46,16 @@ fn document(output: &Output) -> Value {
 }
 
 /// The trace without health checks, as `NODE HOOK`.
-fn turns(cluster: &TracedCluster) -> Vec<String> {
+pub fn turns(cluster: &TracedCluster) -> Vec<String> {
     let lines = cluster.trace(" web ").into_iter().filter(|line| !line.contains("health-check"));
     lines.map(|line| line.replace(" web", "").split(' ').take(2).collect::<Vec<_>>().join(" ")).collect()
 }
 
-fn in_turn(nodes: &[usize], hooks: &[&str]) -> Vec<String> {
+pub fn in_turn(nodes: &[usize], hooks: &[&str]) -> Vec<String> {
     nodes.iter().flat_map(|node| hooks.iter().map(move |hook| format!("node-{node} {hook}"))).collect()
 }
 
-fn until_undrained(cluster: &mut TracedCluster) {
+pub fn until_undrained(cluster: &mut TracedCluster) {
     cluster.until("all turns are over", |cluster| {
         cluster.items("node list").iter().all(|node| node["disruption_open"] == false)
     });
@@ -254,37 +254,4 @@ fn run_and_its_output_need_operator_and_publisher_for_the_whole_machine() {
         let line = format!("{key} logs {id}");
         assert_refused(&cluster.run(&line.split(' ').collect::<Vec<_>>()), &["refused"]);
     }
-}
-
-#[test]
-fn drained_machine_stays_drained_through_a_power_cut_until_it_is_in_and_healthy() {
-    let mut cluster = with_web(TracedCluster::new(), 3, "");
-    assert_mentions(&cluster.cli("node drain node-3 --yes --reason disk"), &["you can switch it off"]);
-    let node = cluster.json("node get node-3");
-    assert_eq!([&node["drained"], &node["out"]["reason"]], [&json!(true), &json!("disk")]);
-    assert_eq!(turns(&cluster), ["node-3 drain"]);
-    assert_eq!(cluster.json("node drain node-3 --yes")["changed"], false);
-
-    // Two members are a bare majority, so neither may follow.
-    let id = start(&cluster, "--nodes node-1", "true");
-    cluster.until_explained(&id, "keeps a majority of its 3 members");
-
-    cluster.agent(3).cut_power().unwrap();
-    cluster.touch("sick-node-3");
-    cluster.agent(3).start().unwrap();
-    cluster.until_member(3, "web", 1, "critical");
-    assert_mentions(&fails(&cluster.run(&["node", "in", "node-3", "--timeout", "1s"]), 4), &["not undrained"]);
-    assert_eq!([cluster.trace("undrain"), cluster.trace("command")].concat(), [""; 0]);
-
-    cluster.remove("sick-node-3");
-    cluster.until_status(&id, "succeeded");
-    until_undrained(&mut cluster);
-    assert!(
-        turns(&cluster)
-            .ends_with(&[in_turn(&[3], &["undrain"]), in_turn(&[1], &["drain", "command", "undrain"])].concat())
-    );
-
-    cluster.cli("node drain node-2 --yes");
-    assert_mentions(&cluster.cli("node in node-2"), &["verified and undrained"]);
-    assert!(turns(&cluster).ends_with(&in_turn(&[2], &["drain", "undrain"])));
 }

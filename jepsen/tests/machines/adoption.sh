@@ -151,6 +151,30 @@ adopt_newer_member() {
     expect_installed sleeper 1:2.0-2 1:2.0-2
 }
 
+# A reinstalled machine is a new node, of which the adoption knows nothing.
+drain_reinstalled_member() {
+    local MEMBERS="m1 m2" before
+    start_cluster
+    publish_sleeper 1:2.0-1
+    install_from_debian "$MEMBERS" sleeper
+    on_each "$MEMBERS" systemctl start sleeper
+    printf '[group]\nname = "sleeper.default"\npackage = "local/sleeper"\n[policy]\ncatch_up = "manual"\n' | rollcall group apply -f -
+    answers 0 healthy adopt sleeper --nodes 'm*' --package sleeper --check true --drain 'hostname >>/mnt/drained' --yes
+    hurry sleeper
+    before=$(process_of sleeper m2)
+
+    stop_agent m2
+    rollcall node remove m2
+    on m2 sh -c 'apt-get purge -qy rollcall-node && rm -rf /var/lib/rollcall-node && apt-get install -qy ./rollcall-node_*.deb'
+    rollcall invite node | grep rollcall-node- | on m2 bash -e
+    eventually expect '*sleeper.default*healthy*' rollcall node get m2
+    answers 0 "you can switch it off" node drain m2 --yes
+    expect m2 cat "$SITE/shared/drained"
+    eventually expect '*1:2.0-1*' rollcall node get m2
+    answers 0 "verified and undrained" node in m2
+    expect "$before" process_of sleeper m2
+}
+
 adopt_databases() {
     start_cluster
     adopt_etcd

@@ -57,8 +57,8 @@ pub use report::{
 };
 pub use report_queue::ReportQueue;
 pub use sequence::{
-    Drains, LockAnswer, LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, Member, Sequence, ServiceOrder,
-    Stage, Turn, TurnState,
+    Drains, LockAnswer, LockClaim, LockOrder, LockPhase, LockProgress, LostDrain, MachineOrders, Member, Sequence,
+    ServiceOrder, Stage, Turn, TurnState,
 };
 pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};

@@ -2,7 +2,9 @@
 
 use rollcall_ident::{Digest, Fence, Millis, ReleaseIdent, Revision, RolloutId};
 
-use crate::{Go, HealthRules, Hook, Instance, Phase, ServiceOrder, Stage, StepOpened, StepState, Wanted};
+use crate::{
+    Ending, Go, HealthRules, Hook, Instance, LostDrain, Phase, ServiceOrder, Stage, StepOpened, StepState, Wanted,
+};
 
 /// The orders for one service.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -25,6 +27,16 @@ pub struct GroupOrders {
     pub is_checked: bool,
     /// The request for a good sample after another service's step has changed system packages, or 0 if there is none.
     pub check_request: u64,
+    /// The request for a sample before another node's turn goes on, or 0 if there is none.
+    pub recheck_request: u64,
+    /// For a unit that was adopted without a release: the release whose hooks it borrows.
+    pub hooks_from: Option<Target>,
+    /// `node drain` has taken the node out. Only a step that finishes undrains the service.
+    pub stays_drained: bool,
+    /// A drain that the cluster has recorded, and the journal lacks. [`crate::Sequence`] sets it.
+    pub lost_drain: Option<LostDrain>,
+    /// Something on the node keeps the service drained, whatever the cluster allows. [`crate::Sequence`] sets it.
+    pub keeps_drain: bool,
 }
 
 /// The rollout that waits for a prefetch.
@@ -48,7 +60,14 @@ impl GroupOrders {
     /// Whether a service without an open step must reverse its drain now.
     #[must_use]
     pub fn allow_undrain(&self) -> bool {
-        self.are_current && self.step.is_none() && self.passive.is_none_or(|order| order.stage == Stage::Undrain)
+        let is_ordered = self.step.is_none() && self.passive.is_none_or(|order| order.stage == Stage::Undrain);
+        self.are_current && is_ordered && !self.stays_drained && !self.keeps_drain
+    }
+
+    /// Whether a step with this ending leaves its service drained, instead of running `undrain`.
+    #[must_use]
+    pub fn leave_drained(&self, ending: Ending) -> bool {
+        self.stays_drained && ending != Ending::Finished
     }
 
     /// Whether the cluster verifies the service outside its own step.
@@ -62,7 +81,8 @@ impl GroupOrders {
     pub fn soak_request(&self) -> u64 {
         let of_step = self.step.as_ref().map(|step| step.soak_request);
         // Requests are revisions, so an answer to the later one answers both.
-        self.passive.map(|order| order.soak_request).or(of_step).unwrap_or(0).max(self.check_request)
+        let of_turn = self.passive.map(|order| order.soak_request).or(of_step).unwrap_or(0);
+        of_turn.max(self.check_request).max(self.recheck_request)
     }
 }
 

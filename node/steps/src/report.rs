@@ -41,6 +41,8 @@ pub struct MachineReport {
     pub services: Vec<ServiceProgress>,
     /// The fence of the step that has ordered a reboot in this boot, or zero.
     pub pending_reboot: Fence,
+    /// The grant of a `node drain` that a restore has lost, or zero.
+    pub unrecorded_drain: Fence,
 }
 
 /// How far a passive service is.
@@ -123,6 +125,10 @@ pub struct ServiceFacts {
     pub stale_units: Vec<String>,
     /// The last lines of its logs, from a failed check while it is verified.
     pub log_tail: String,
+    /// It counts as healthy, but has failed the check for another node's turn.
+    pub has_failed_recheck: bool,
+    /// It has no release of its own, and runs the hooks of one of its group.
+    pub has_borrowed_hooks: bool,
 }
 
 impl ServiceFacts {

@@ -163,6 +163,7 @@ mod tests {
             fence: Fence(7),
             services: vec![ServiceProgress { group, stage: Stage::Drain, is_done: true, setback: None }],
             pending_reboot: Fence(0),
+            unrecorded_drain: Fence(0),
         }))
     }
 

@@ -1,6 +1,6 @@
 //! Converts the messages about the whole machine: its lock and its passive services.
 
-use rollcall_ident::{Fence, mask_secrets};
+use rollcall_ident::{FEATURE_LEVEL, Fence, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_steps::{
     LockClaim, LockOrder, LockPhase, LockProgress, MachineOrders, MachineReport, ServiceOrder, ServiceProgress, Stage,
@@ -21,12 +21,20 @@ pub fn machine_orders(wire: Option<&v1::MachineOrders>) -> MachineOrders {
     let services = wire.sequence.as_ref().map(|sequence| {
         let services = sequence.services.iter().filter_map(|order| {
             let stage = stage(order.stage()).unwrap_or(Stage::Act);
-            let (fence, skips_hook, soak_request) = (Fence(sequence.fence), order.skip_hook, order.confirm);
-            Some((order.group.parse().ok()?, ServiceOrder { fence, stage, skips_hook, soak_request }))
+            let converted = ServiceOrder {
+                fence: Fence(sequence.fence),
+                stage,
+                skips_hook: order.skip_hook,
+                soak_request: order.confirm,
+                drained_under: Fence(order.drained_under),
+                serves_again: order.serves_again,
+            };
+            Some((order.group.parse().ok()?, converted))
         });
         services.collect()
     });
-    MachineOrders { has_locks: true, lock: wire.lock.as_ref().map(lock_order), services }
+    let restored_at = Fence(wire.sequence.as_ref().map_or(0, |sequence| sequence.restored_at));
+    MachineOrders { has_locks: true, lock: wire.lock.as_ref().map(lock_order), services, restored_at }
 }
 
 pub(crate) fn stage(wire: v1::Stage) -> Option<Stage> {
@@ -56,6 +64,8 @@ pub(crate) fn machine_report(number: u64, report: MachineReport) -> v1::MachineR
         fence: report.fence.0,
         services: report.services.into_iter().map(service_progress).collect(),
         pending_reboot: report.pending_reboot.0,
+        agent_level: FEATURE_LEVEL,
+        unrecorded_drain: report.unrecorded_drain.0,
         skip_drain: report.claim.as_ref().is_some_and(|claim| claim.turn.skips_drain),
     };
     v1::MachineReport { lock: report.claim.map(claim), sequence: report.has_sequence.then_some(sequence) }

@@ -35,16 +35,9 @@ pub enum OrderError {
 /// # Errors
 /// [`OrderError`] names the invalid value.
 pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), OrderError> {
-    let prefetch = match wire.prefetch.as_str() {
-        "" => None,
-        release => Some(Target {
-            release: release.parse()?,
-            digest: optional(&wire.prefetch_digest)?,
-            config: non_empty(&wire.prefetch_config),
-        }),
-    };
     let orders = GroupOrders {
-        prefetch,
+        prefetch: target(&wire.prefetch, &wire.prefetch_digest, &wire.prefetch_config)?,
+        hooks_from: target(&wire.hooks_from, &wire.hooks_digest, &wire.hooks_config)?,
         prefetch_for: optional(&wire.prefetch_rollout_id)?.map(|rollout| PrefetchFor {
             rollout,
             progress_interval: Millis(wire.progress_interval_ms),
@@ -60,9 +53,18 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
         are_current: false,
         passive: None,
         is_checked: false,
+        stays_drained: wire.stays_drained,
+        lost_drain: None,
+        keeps_drain: false,
         check_request: wire.check_request,
+        recheck_request: wire.recheck_request,
     };
     Ok((wire.group.parse()?, orders))
+}
+
+fn target(release: &str, digest: &str, config: &str) -> Result<Option<Target>, OrderError> {
+    let Some(release) = optional(release)? else { return Ok(None) };
+    Ok(Some(Target { release, digest: optional(digest)?, config: non_empty(config) }))
 }
 
 fn ordered_step(wire: &v1::StepOrder) -> Result<OrderedStep, OrderError> {

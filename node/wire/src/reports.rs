@@ -69,6 +69,8 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         cannot_drain,
         stale_units,
         log_tail,
+        has_failed_recheck,
+        has_borrowed_hooks,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -85,6 +87,8 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         cannot_drain: mask_secrets(&cannot_drain),
         stale_units,
         log_tail,
+        failed_recheck: has_failed_recheck,
+        borrowed_hooks: has_borrowed_hooks,
     }
 }
 

@@ -176,6 +176,11 @@ features! {
         TaskConsent,
         /// A command runs without a turn.
         RunNow,
+        /// Both commit points follow a fresh check of the other members.
+        Rechecks,
+        /// No turn takes a member down without hooks. A drained machine is compared with its record, can be drained again,
+        /// and does the work that it has missed before it is in again.
+        DrainFacts,
     }
 }
 

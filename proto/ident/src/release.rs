@@ -67,6 +67,15 @@ pub struct ReleaseIdent {
 }
 
 impl ReleaseIdent {
+    /// The release of a unit that was adopted without one. It has no files.
+    pub const PLACEHOLDER: &str = "adopted/unit/unknown/19700101000000";
+
+    /// Whether this is [`Self::PLACEHOLDER`], with any configuration.
+    #[must_use]
+    pub fn is_placeholder(&self) -> bool {
+        self.version() == "unknown" && self.bare().to_string() == Self::PLACEHOLDER
+    }
+
     /// The package it is a release of.
     #[must_use]
     pub fn package(&self) -> &PackageName {

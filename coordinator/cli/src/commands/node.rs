@@ -113,10 +113,16 @@ Example:
   rollcall node drain m6 --until 7d --reason 'new disk'
 
 It waits until the budgets, windows and freezes of the machine's groups allow it, and runs their drain hooks. The services \
-stay drained, also through a reboot, until `rollcall node in`. Ctrl-C ends only the watching.")]
+stay drained, also through a reboot, until `rollcall node in`. On a drained machine, it runs the hooks again. Ctrl-C \
+ends only the watching.")]
     Drain(drain::DrainArgs),
     /// Count a node that was taken out against the budgets again; verify and undrain a drained one
-    #[command(after_help = "Example:\n  rollcall node in redis-3")]
+    #[command(after_help = "\
+Example:
+  rollcall node in redis-3
+
+A drained node first does a rollback, a restart or a reboot that it has missed. If that can't begin, the node stays out, \
+and the exit code is 1.")]
     In(node_in::InArgs),
     /// Let an unhealthy member take its next turn although other members are worse off
     #[command(after_help = "\

@@ -23,6 +23,9 @@ pub struct InArgs {
     /// Do not wait until a drained node is verified and undrained
     #[arg(long)]
     no_watch: bool,
+    /// Let a drained node serve without the rollback or the restart that it has missed
+    #[arg(long)]
+    force: bool,
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -31,18 +34,23 @@ pub struct InArgs {
 pub async fn run(args: InArgs, app: &App) -> Outcome {
     let too_old = |failure: Failure| failure.or_too_old_for("`node in`");
     let before = node::fetch(&args.node, &ReadArgs::default(), app).await.map_err(too_old)?.item;
-    let request = v1::BringNodeInRequest { node: args.node, options: Some(args.write.into_wire()) };
+    let request = v1::BringNodeInRequest { node: args.node, options: Some(args.write.into_wire()), force: args.force };
     let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
     let response = call.await.map_err(too_old)?;
-    if !before.drained {
+    let is_returning = response.node.as_ref().is_some_and(|node| node.returning);
+    if !before.drained && !before.returning {
         return node::show_changed(response, "is in again", app);
+    }
+    if args.no_watch && is_returning {
+        return node::show_changed(response, "stays out until it has done the work that it has missed", app);
     }
     if args.no_watch {
         return node::show_changed(response, "is in again, and is undrained once its services are healthy", app);
     }
     let name = &before.name;
     let advice = format!("`rollcall explain {name}` says what it waits on");
-    app.output.note(&format!("{name} is in; waiting until its services are verified and undrained"));
+    let stage = if is_returning { "first does the work that it has missed" } else { "is in" };
+    app.output.note(&format!("{name} {stage}; waiting until its services are verified and undrained"));
     let limit = app.config.watch_timeout;
     tokio::select! {
         biased;
@@ -55,7 +63,8 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
         }
         () = tokio::time::sleep(limit.unwrap_or_default() + WATCH_GRACE), if limit.is_some() => {
             let limit = duration(limit.unwrap_or_default());
-            Err(Failure::TimedOut(format!("{name} is in, but not undrained after {limit}\n  {advice}")))
+            let stage = if is_returning { "is" } else { "is in, but" };
+            Err(Failure::TimedOut(format!("{name} {stage} not undrained after {limit}\n  {advice}")))
         }
     }
 }
@@ -70,8 +79,16 @@ async fn await_undrained(node_id: &str, since: u64, app: &App) -> Result<v1::Nod
         let Some(Content::Node(v1::NodeView { node: Some(node), chain, .. })) = view.content else {
             return Err(Failure::incomplete_answer("the node"));
         };
-        if !node.drained && !node.disruption_open {
+        if !node.drained && !node.returning && !node.disruption_open {
             return Ok(ControlFlow::Break(v1::NodeVerbResponse { revision: view.revision, node: Some(node) }));
+        }
+        if node.drained && !node.returning {
+            return Err(Failure::Failed(format!("{} was taken out again, and stays drained", node.name)));
+        }
+        let subject = format!("node {}", node.name);
+        if let Some(blocked) = chain.iter().find(|link| link.reason == "missed_work" && link.subject == subject) {
+            let advice: String = blocked.advice.iter().map(|advice| format!("\n  {}", advice.text)).collect();
+            return Err(Failure::Failed(format!("{} stays out: {}{advice}", node.name, blocked.text)));
         }
         let is_open = |link: &&v1::Explanation| link.advice.iter().all(|advice| advice.action != "none");
         if let Some(cause) = chain.iter().rfind(is_open).filter(|cause| cause.reason != told) {

@@ -143,7 +143,8 @@ fn short_note(node: &NodeView, has_drift: bool) -> String {
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
     let unknown = node.services.iter().any(|service| service.group_unknown).then(|| "unknown group".to_owned());
     let drift = has_drift.then(|| "drift".to_owned());
-    let out = node.out.as_ref().map(|_| if node.drained { "drained" } else { "out" }.to_owned());
+    let out = if node.drained { "drained" } else { "out" };
+    let out = node.out.as_ref().map(|_| if node.returning { "returning" } else { out }.to_owned());
     out.into_iter().chain(held).chain(health).chain(drift).chain(unknown).collect::<Vec<_>>().join(", ")
 }
 
@@ -151,7 +152,8 @@ fn out_lines(node: &NodeView) -> String {
     let discounted = node.services.iter().filter(|service| service.discounted);
     let effects = discounted.map(|service| format!("it does not use the budgets of {}", service.group));
     let drained = node.drained.then(|| format!("its services stay drained until `rollcall node in {}`", node.name));
-    node.out.iter().map(out_text).chain(drained).chain(effects).collect::<Vec<_>>().join("\n")
+    let returning = node.returning.then(|| "it is in once it has done the work that it has missed".to_owned());
+    node.out.iter().map(out_text).chain(returning.or(drained)).chain(effects).collect::<Vec<_>>().join("\n")
 }
 
 fn sets_lines(node: &NodeView) -> String {

@@ -117,7 +117,7 @@ impl WaitingOnView {
 
     /// Whether it adds information to the phase or status.
     pub fn is_informative(&self) -> bool {
-        !matches!(self.reason.as_str(), "not_ready" | "step_runs" | "soak" | "nothing" | "ended")
+        !matches!(self.reason.as_str(), "not_ready" | "step_runs" | "rechecks" | "soak" | "nothing" | "ended")
     }
 }
 

@@ -38,6 +38,8 @@ pub struct NodeView {
     pub out: Option<OutView>,
     /// `node drain` has taken it out, and its services stay drained until it is brought in.
     pub drained: bool,
+    /// It was brought in, and stays out until it has done the work that it has missed.
+    pub returning: bool,
     /// A turn on it has not ended with verified and undrained services.
     pub disruption_open: bool,
     /// `None` unless its agent reports on system packages.
@@ -113,6 +115,7 @@ impl From<v1::Node> for NodeView {
             health_override: node.health_override.map(HealthOverrideView::from),
             out: node.out.map(OutView::from),
             drained: node.drained,
+            returning: node.returning,
             disruption_open: node.disruption_open,
             pending: node.pending.map(PendingView::from),
         }

@@ -54,6 +54,8 @@ impl Sources {
             .chain(changed(&self.locks, &state.locks))
             .chain(changed(&self.disruptions, &state.disruptions))
             .chain(timed)
+            // Any rollout or member can block the return of a node.
+            .chain(state.followed_drains.keys())
             .collect();
         let mut groups: BTreeSet<&GroupName> = changed(&self.groups, &state.groups).collect();
         groups.extend(nodes.iter().filter_map(|id| state.nodes.get(id)).flat_map(|node| node.services.keys()));

@@ -32,7 +32,7 @@ impl Transition<'_> {
             // The entry itself wakes the planner.
             AlarmKey::WaitingLocks | AlarmKey::TaskOpenness(_) => {}
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
-            AlarmKey::BringNodeIn(node) => self.end_out(node),
+            AlarmKey::BringNodeIn(node) => self.end_repair(node),
         }
     }
 
@@ -44,6 +44,7 @@ impl Transition<'_> {
             | DeadlineKey::DrainTimeout(_, node)
             | DeadlineKey::LockTimeout(node)
             | DeadlineKey::TaskTimeout(node) => self.time_out_turn(node, key),
+            DeadlineKey::Rechecks(node) => self.time_out_rechecks(node),
             DeadlineKey::Silence(node, fence) => self.time_out_silence((node, fence)),
             // Every entry reconciles the tasks.
             DeadlineKey::AlertWatch(rollout) => {

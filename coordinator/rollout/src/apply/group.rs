@@ -146,6 +146,8 @@ impl Transition<'_> {
             worse_than_critical: Map::default(),
             down: Map::default(),
             broken_by_packages: Map::default(),
+            set_members: Map::default(),
+            former_hooks: None,
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

@@ -1,6 +1,6 @@
 //! Group membership, and the status of each member's service.
 
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{Feature, GroupName, NodeId};
 
 use super::Transition;
 use super::kept_placement::Trust;
@@ -8,6 +8,7 @@ use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::log::ServiceStatus;
 use crate::model::state::{Health, Service, ServiceFacts};
+use crate::rules::hooks::release_with_hooks;
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.
@@ -26,9 +27,20 @@ impl Transition<'_> {
         self.emit(Event::MemberJoined { node: id, name, group: group.clone() });
     }
 
+    /// Keeps the release that lends its hooks, before a new rollout unsettles the group.
+    pub(super) fn remember_hooks(&mut self, name: &GroupName) {
+        let lender = release_with_hooks(self.state, &self.state.groups[name]).cloned();
+        if self.state.has(Feature::DrainFacts)
+            && let Some(group) = self.state.groups.get_mut(name)
+        {
+            group.former_hooks = lender;
+        }
+    }
+
     /// Removes the node from the group. Reconciliation then skips its step.
     pub(super) fn remove_member(&mut self, id: NodeId, group: &GroupName) {
         self.drop_primary_claim(id, group);
+        self.end_rechecks_of(id, group);
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         if node.services.remove(group).is_none() {
             return;
@@ -97,6 +109,7 @@ impl Transition<'_> {
                 self.note_promotion(id, group, is_first_check);
             }
         }
+        self.follow_drained_service(id, group, status.primary && !was_primary);
         self.on_service_changed(id, group);
         if reports_drain {
             // The node's steps in other groups may take this service down.

@@ -33,6 +33,7 @@ mod kept_placement;
 mod let_go;
 mod lock;
 mod member;
+mod missed_work;
 mod offers;
 mod operator;
 mod out;
@@ -163,6 +164,7 @@ impl State {
         };
         transition.fire_deadlines();
         transition.reconcile();
+        transition.follow_drains();
         transition.reconcile_tasks(&surroundings);
         transition.follow_watches();
         transition.announce(&watched);
@@ -287,7 +289,8 @@ impl Transition<'_> {
             Command::TakeNodeOut { node, until, waives_majority } => {
                 self.take_node_out(*node, *until, *waives_majority)
             }
-            Command::BringNodeIn { node } => self.bring_node_in(*node),
+            Command::BringNodeIn { node } => self.bring_node_in(*node, false),
+            Command::ForceNodeIn { node } => self.bring_node_in(*node, true),
             Command::LetNodeGo { node } => self.let_node_go(*node),
             Command::SetHealth { node, is_healthy } => self.set_health(*node, *is_healthy),
             Command::RevokeToken { node, force } => self.revoke_token(*node, *force),

@@ -5,7 +5,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
 use super::Transition;
 use crate::model::answer::{Cause, Rejection, Reply};
 use crate::model::history::Event;
-use crate::model::state::{AlarmKey, Out, PauseCause, SkipCause};
+use crate::model::state::{AlarmKey, Out, PauseCause, RolloutStatus, SkipCause};
 use crate::rules::candidate::Candidate;
 
 impl Transition<'_> {
@@ -22,8 +22,13 @@ impl Transition<'_> {
         let was_updated = self.forget_update_while_out(id);
         let node = self.node_mut(id)?;
         let is_known = |known: &Out| (known.until, known.waives_majority) == (until, waives_majority);
-        if node.out.as_ref().is_some_and(is_known) && !was_updated {
+        // Until its missed work has begun, this takes a `node in` back.
+        let ends_return = node.is_returning() && node.is_drained();
+        if node.out.as_ref().is_some_and(is_known) && !was_updated && !ends_return {
             return Err(Rejection::AlreadySo(Cause::NodeIsOut { node: node.name.clone() }.into()));
+        }
+        if ends_return {
+            self.end_return(id);
         }
         self.declare_out(id, out);
         Ok(Reply::Done)
@@ -45,24 +50,45 @@ impl Transition<'_> {
         }
     }
 
-    pub(super) fn bring_node_in(&mut self, id: NodeId) -> Result<Reply, Rejection> {
+    pub(super) fn bring_node_in(&mut self, id: NodeId, skips_missed_work: bool) -> Result<Reply, Rejection> {
         self.expect_node_unchanged(id)?;
         let node = self.node_mut(id)?;
         if node.out.is_none() {
             return Err(Rejection::AlreadySo(Cause::NodeNotOut { node: node.name.clone() }.into()));
         }
-        self.end_out(id);
+        if node.drain.is_some() {
+            let why = Cause::NodeBroughtIn { node: node.name.clone() };
+            for task in self.drains_of(id).map(|task| task.id).collect::<Vec<RolloutId>>() {
+                self.end_task(task, RolloutStatus::Stopped, why.clone().into());
+            }
+        }
+        if skips_missed_work {
+            self.end_out(id)
+        } else {
+            self.end_repair(id)
+        }
         Ok(Reply::Done)
+    }
+
+    /// Brings the node in, after the work that it has missed.
+    pub(super) fn end_repair(&mut self, id: NodeId) {
+        if !self.begin_return(id) {
+            self.end_out(id);
+        }
     }
 
     pub(super) fn end_out(&mut self, id: NodeId) {
         let Ok(node) = self.node_mut(id) else { return };
         node.out = None;
+        let missed = node.drain.as_ref().map(|drain| drain.missed.clone()).unwrap_or_default();
+        node.drain.iter_mut().for_each(|drain| drain.is_returning = false);
         let name = node.name.clone();
         self.state.alarms.clear(&AlarmKey::BringNodeIn(id));
         self.forget_update_while_out(id);
         self.emit(Event::NodeBroughtIn { node: id, name });
         self.end_drained(id);
+        self.node_mut(id).into_iter().for_each(|node| node.drain = None);
+        self.stop_repetitions(id, &missed);
         self.touch_groups_of(id);
     }
 
@@ -102,6 +128,7 @@ impl Transition<'_> {
             && Candidate::new(self.state, rollout, node).is_some_and(|first| first.is_set_aside())
         {
             self.skip_step(id, node, SkipCause::Out);
+            self.note_missed_work(id, node);
         }
     }
 }

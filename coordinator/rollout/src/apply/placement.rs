@@ -47,8 +47,28 @@ impl Transition<'_> {
         for placed in [&before, &now].into_iter().flatten() {
             self.wake_lanes(name, rollout, placed);
         }
+        if self.state.has(Feature::Rechecks) {
+            let [before, now] = [&before, &now].map(|placed| placed.as_ref().map_or(&[][..], Placed::set_names));
+            self.move_between_sets(name, id, before, now);
+        }
         if let Some(group) = self.state.groups.get_mut(name) {
             group.layout.put(id, now);
+        }
+    }
+
+    /// Updates the index of each set's members. Both lists are sorted.
+    fn move_between_sets(&mut self, name: &GroupName, id: NodeId, before: &[String], now: &[String]) {
+        let Some(group) = self.state.groups.get_mut(name).filter(|_| !std::ptr::eq(before, now)) else { return };
+        for (sets, other, entry) in [(before, now, None), (now, before, Some(()))] {
+            let changed = sets.iter().filter(|set| other.binary_search(set).is_err());
+            changed.for_each(|set| group.set_members.put((set.as_str().into(), id), entry));
+        }
+    }
+
+    /// Fills that index, when the feature level rises.
+    pub(super) fn index_set_members(&mut self) {
+        for (name, group) in self.state.groups.clone().iter() {
+            group.layout.members().for_each(|(id, placed)| self.move_between_sets(name, *id, &[], placed.set_names()));
         }
     }
 

@@ -110,6 +110,11 @@ impl Transition<'_> {
                 self.service_mut(node, group).facts.cannot_drain.clear();
                 self.touch_services(node);
             }
+            WaitingOn::HooksMissing { node, group, .. } => {
+                let node = self.state.node_names[node];
+                self.service_mut(node, group).facts.has_borrowed_hooks = true;
+                self.touch_services(node);
+            }
             WaitingOn::LeaderMoves { leader, .. } => {
                 let leaves = quorum::nodes_of(self.state, *leader).next();
                 let successor = leaves.and_then(|node| quorum::successors(self.state, node).first().copied());
@@ -169,12 +174,18 @@ impl Transition<'_> {
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         node.hold = None;
         node.health_override = None;
+        node.has_unrecorded_drain = false;
+        node.last_sequence_report = node.last_sequence_report.max(1);
+        if !node.is_drained() {
+            node.drain = None;
+        }
         let was_unconfirmed = std::mem::take(&mut node.is_claim_unconfirmed);
         if node.session().is_none() {
             let (host, epoch) = Default::default();
             node.presence = Presence::Present(Session { host, epoch, opened_at });
         }
         if let Some(service) = node.services.get_mut(group).filter(|service| service.release.is_some()) {
+            service.missed_recheck = None;
             service.health = Health::Healthy;
         }
         if was_unconfirmed {

@@ -21,7 +21,10 @@ impl Transition<'_> {
         while let Some(group) = self.touched.pop_first() {
             reconciled.push(group.clone());
             let members = self.take_touched_members(&group);
-            members.iter().for_each(|node| self.verify(*node));
+            for node in &members {
+                self.verify(*node);
+                self.follow_rechecks(*node, &group);
+            }
             let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else { continue };
             for node in members {
                 self.reconcile_step(id, &group, node);

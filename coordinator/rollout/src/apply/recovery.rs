@@ -17,11 +17,7 @@ use super::{NewCa, RecoveredAccess, Transition};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Stamp};
 use crate::model::notify::Subscription;
-use crate::model::state::{Peer, State};
-
-/// A recovered cluster starts at a multiple of this. It is 31 years at 1,000 entries per second, so no lost majority
-/// can be that far ahead. An id such as `r2000000000042` also shows that there were two recoveries.
-const RECOVERY_STEP: u64 = 1_000_000_000_000;
+use crate::model::state::{Peer, RECOVERY_STEP, State};
 
 /// The minimum gap to the last known revision: three years at 1,000 entries per second.
 const LEAST_GAP: u64 = RECOVERY_STEP / 10;

@@ -223,6 +223,7 @@ impl Transition<'_> {
 
     /// Stores a new rollout as the active one of its group.
     pub(super) fn activate(&mut self, mut rollout: Rollout, steps: Vec<Step>) -> RolloutId {
+        self.remember_hooks(&rollout.group);
         let id = rollout.id;
         steps.into_iter().for_each(|step| rollout.put_step(step));
         let group = self.state.groups.get_mut(&rollout.group).expect("the caller looked it up");
@@ -287,6 +288,7 @@ impl Transition<'_> {
 
     /// Ends a rollout. Steps before commit point B turn back. Later ones keep their token until they end.
     pub(super) fn end_rollout(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
+        self.note_unfinished_rollback(id);
         let (now, revision, why) = (self.now, self.revision, self.stored(why));
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         assert!(rollout.is_active() && !status.is_active(), "{id} is {} and can't become {status}", rollout.status);

@@ -371,7 +371,7 @@ impl Transition<'_> {
         let chosen = node.or_else(|| rollout.next_in_turn().map(|(_, first)| *first));
         let cannot_drain = |step: &Step| {
             chosen == Some(step.node)
-                && Candidate::with_step(self.state, rollout, step).is_some_and(|it| it.can_be_drained().is_err())
+                && Candidate::with_step(self.state, rollout, step).is_some_and(|it| it.needs_skip_drain())
         };
         let waits = |step: &&Step| match step.phase {
             Phase::Preparing | Phase::Draining | Phase::Failed => true,

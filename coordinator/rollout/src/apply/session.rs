@@ -77,7 +77,16 @@ impl Transition<'_> {
             task_support: before.as_ref().and_then(|before| before.task_support.clone()),
             drained_under: before.as_ref().and_then(|before| before.drained_under),
             pending: before.as_ref().and_then(|before| before.pending.clone()),
+            agent_level: before
+                .as_ref()
+                .filter(|it| it.agent_version == hello.agent_version)
+                .map_or(0, |it| it.agent_level),
+            drain: before.as_ref().and_then(|before| before.drain.clone()),
+            has_unrecorded_drain: before.as_ref().is_some_and(|before| before.has_unrecorded_drain),
         };
+        if before.as_ref().is_some_and(|before| before.boot_id != hello.boot_id) {
+            node.drain.iter_mut().for_each(|drain| drain.booted_at = self.revision);
+        }
         if !node.checks_past_hooks() {
             (node.task_support, node.pending) = (None, None);
         }

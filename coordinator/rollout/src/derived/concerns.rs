@@ -53,6 +53,7 @@ impl Concern {
         match &self.subject {
             Subject::Group(_) => opened_at,
             Subject::Rollout(id) => opened_at.or_else(|| Some(state.rollouts.get(id)?.waiting.as_ref()?.since)),
+            Subject::Node(_) if matches!(self.kind, ConcernKind::DrainMismatch | ConcernKind::MissedWork) => opened_at,
             Subject::Node(id) => match (state.held_lock(*id), &state.nodes[id].presence) {
                 (Some(lock), _) => lock.grant.map(|(_, at)| at),
                 (None, Presence::Away { since } | Presence::Departed { since }) => Some(*since),

@@ -3,7 +3,9 @@
 use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::derived::explain::{adoption_advice, advice_on, away_advice, down_advice, recovery_advice, task_advice};
+use crate::derived::explain::{
+    adoption_advice, advice_on, away_advice, down_advice, drain_advice, recovery_advice, task_advice,
+};
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
@@ -71,6 +73,11 @@ impl Notice {
                 let dead = state.node_named(node).filter(|node| node.session().is_none());
                 let advice = dead.map_or_else(has_ended, |node| away_advice(state, node, None));
                 (format!("{node} has had no contact with a peer for lost_after"), advice, node.to_string())
+            }
+            Topic::Drain { node, problem } => {
+                let drained = state.node_named(node).filter(|node| node.drain.is_some() || node.has_unrecorded_drain);
+                let advice = drained.map_or_else(has_ended, |node| drain_advice(state, node, problem));
+                (problem.to_string(), advice, node.to_string())
             }
             Topic::Quorum { lasted } => {
                 let advice = Advice::shown_by("rollcall cluster status", "whether all peers are back");

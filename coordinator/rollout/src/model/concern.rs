@@ -40,6 +40,10 @@ pub enum ConcernKind {
     Promotion,
     /// A rollout in manual mode waits for `rollout next`.
     Next,
+    /// A drained machine serves again, or differs from a restored state.
+    DrainMismatch,
+    /// A drained node stays out, because the work that it has missed can't begin.
+    MissedWork,
 }
 
 /// How severe a concern is. The names are part of the API.

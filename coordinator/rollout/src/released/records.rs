@@ -157,7 +157,7 @@ released! {
     lacks [
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
         guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases,
-        down, broken_by_packages
+        down, broken_by_packages, set_members, former_hooks
     ]
 }
 
@@ -208,7 +208,8 @@ released! {
     }
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
-        is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending
+        is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending, agent_level, drain,
+        has_unrecorded_drain
     ]
 }
 
@@ -225,7 +226,7 @@ released! {
     }
     lacks [
         fetched, facts, overruled, sets, has_doubtful_sets, formerly_labelled_sets, former_domain, one_way_release,
-        restored
+        restored, recheck_askers, missed_recheck
     ]
 }
 

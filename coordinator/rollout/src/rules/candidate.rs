@@ -52,6 +52,10 @@ impl<'a> Candidate<'a> {
     }
 
     pub fn urgency(&self) -> Urgency {
+        // The others may need it back for their majority.
+        if self.node.returns_for(&self.group.name) {
+            return Urgency::Broken;
+        }
         if !self.is_repair() {
             return Urgency::Healthy;
         }
@@ -64,7 +68,7 @@ impl<'a> Candidate<'a> {
 
     /// Whether the member is under repair, so that its step waits.
     pub fn is_set_aside(&self) -> bool {
-        self.state.is_set_aside(self.group, self.node)
+        self.state.is_set_aside(self.group, self.node) && !self.node.returns_for(&self.group.name)
     }
 
     /// Whether the current batch has room for the step, and is for its failure domain.

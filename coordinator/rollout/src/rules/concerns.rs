@@ -23,6 +23,7 @@ use crate::model::state::{
     member_count,
 };
 use crate::rules::budget::provisioned_in;
+use crate::rules::drains::{blocked_return, drain_mismatch};
 
 /// BOUND: a pause stands for a group that is down if it explains this many of the members that are down, or all of them.
 const MAX_COMPARED: usize = 16;
@@ -78,8 +79,9 @@ impl<'a> Assessment<'a> {
         let groups = self.state.groups.values();
         let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout);
         let rollouts = rollouts.chain(self.state.open_tasks.keys().copied()).map(Subject::Rollout);
-        let departed = self.state.nodes.values().filter(|node| node.is_departed()).map(|node| node.id);
-        let nodes = departed.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
+        let is_unusual = |node: &&Node| node.is_departed() || node.drain.is_some() || node.has_unrecorded_drain;
+        let unusual = self.state.nodes.values().filter(is_unusual).map(|node| node.id);
+        let nodes = unusual.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
         let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
         subjects.chain(nodes.map(Subject::Node)).flat_map(|subject| self.open_of(&subject))
     }
@@ -93,7 +95,9 @@ impl<'a> Assessment<'a> {
                 state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout)),
                 state.tasks.get(id).and_then(|task| self.of_rollout(task)),
             ],
-            Subject::Node(id) => [state.nodes.get(id).and_then(|node| self.of_node(node)), None],
+            Subject::Node(id) => {
+                state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
+            }
         };
         let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };
         found.into_iter().flatten().map(concern).collect()
@@ -164,6 +168,12 @@ impl<'a> Assessment<'a> {
             | RolloutStatus::Superseded
             | RolloutStatus::Denied => None,
         }
+    }
+
+    fn of_drain(&self, node: &Node) -> Option<(ConcernKind, ConcernSeverity)> {
+        let mismatch = drain_mismatch(node).map(|_| (ConcernKind::DrainMismatch, ConcernSeverity::Error));
+        mismatch
+            .or_else(|| blocked_return(self.state, node).map(|_| (ConcernKind::MissedWork, ConcernSeverity::Decision)))
     }
 
     /// A node that is out raises nothing. One in its turn may be away: for `reboot_timeout` in a step, and for an hour

@@ -13,7 +13,11 @@ impl Disruption {
         if self.works_on(group) && self.stage <= Stage::Verify {
             return Some(self.stage);
         }
-        Some(if self.services.get(group)?.soak.has_passed() { Stage::Undrain } else { Stage::Verify })
+        Some(if self.services.get(group)?.soak.has_passed() && !node.is_returning() {
+            Stage::Undrain
+        } else {
+            Stage::Verify
+        })
     }
 
     /// What the work waits for in its passive services. After the work, what the record waits for.

@@ -13,8 +13,12 @@ use crate::model::state::{DeadlineKey, Group, Node, Phase, Rollout, RolloutStatu
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
+use crate::rules::hooks::services_have_hooks;
 use crate::rules::lanes::obstacle;
-use crate::rules::node_gates::{can_be_drained, has_no_other_work, is_idle, is_not_held, is_present, is_reachable};
+use crate::rules::node_gates::{
+    can_be_drained, has_no_other_work, has_reported_since_restore, is_idle, is_not_drained, is_not_held, is_present,
+    is_reachable,
+};
 use crate::rules::primary_last::primaries_go_last;
 use crate::rules::task_step::{TaskStep, task_has_room};
 use crate::rules::turn_queue::{Prospect, has_no_earlier};
@@ -127,7 +131,10 @@ fn node_is_free(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> {
         }
         (_, Point::Commit | Point::Widening) => is_not_held(node)?,
     }
-    if node.is_drained() { Err(WaitingOn::NodeOut { node: node.name.clone() }) } else { Ok(()) }
+    if point == Point::Grant {
+        has_reported_since_restore(state, node)?;
+    }
+    is_not_drained(waiter).and_then(|()| services_have_hooks(waiter))
 }
 
 /// The budget of a step's own group, or that of the nodes without a group.

@@ -82,6 +82,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartRollout { kind, .. } if kind.is_restart() => Feature::Restarts,
         Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,
         Command::TakeNodeOut { .. } | Command::BringNodeIn { .. } => Feature::NodesOut,
+        Command::ForceNodeIn { .. } => Feature::DrainFacts,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,

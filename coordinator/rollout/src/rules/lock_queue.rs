@@ -12,6 +12,7 @@ use crate::model::disruption::Cost;
 use crate::model::placement::SetReport;
 use crate::model::placement::shared_domain_of;
 use crate::model::state::{DeadlineKey, Lock, LockPhase, Node, Queue, QueuePlace, Service, State};
+use crate::rules::hooks::lacks_hooks;
 use crate::rules::quorum;
 
 impl QueuePlace {
@@ -29,6 +30,8 @@ impl QueuePlace {
             || node.is_claim_unconfirmed
             || node.services.values().any(|service| service.facts.is_voter() || !service.facts.cannot_drain.is_empty())
             || (state.has(Feature::UnreadableSetsBesideOut) && node.services.values().any(has_unreadable_sets))
+            || (state.has(Feature::DrainFacts) && node.services.values().any(|service| lacks_hooks(node, service)))
+            || node.services.values().any(|service| service.missed_recheck.is_some())
             || state.disruptions.contains_key(&node.id)
             || !quorum::hosted(state, node).is_empty();
         let queue = Queue {

@@ -112,6 +112,8 @@ impl Condition {
         let health = node.health_of(&node.services[&group.name]);
         if node.session().is_none() || node.hold.is_some() || node.is_drained() || node.is_down(&group.name) {
             Self::Down
+        } else if health.is_good(group.policy.on_warning) && node.services[&group.name].missed_recheck.is_some() {
+            Self::Critical
         } else if health.is_good(group.policy.on_warning) {
             Self::Healthy
         } else if health == Health::Warning {
@@ -175,7 +177,7 @@ impl MemberSets {
                 && group.target.is_some()
                 && service.release != group.target
                 // A catch-up would skip it, and the next one would start at once.
-                && !is_set_aside
+                && (!is_set_aside || node.returns_for(&group.name))
                 && !group.left_out.contains_key(&id)
                 && !downgrade::is_kept(state, group, id, service),
         }

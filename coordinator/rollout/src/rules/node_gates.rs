@@ -1,13 +1,15 @@
 //! The gates that read only the node itself: it is connected, no operator holds it back, it has no other work, and its
 //! services can be drained.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{Feature, GroupName};
 
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{Health, Node, Service, State};
+use crate::model::task::JobKind;
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
+use crate::rules::hooks::services_have_hooks;
 use crate::rules::task_step::TaskStep;
 use crate::rules::waiter::Waiter;
 
@@ -38,6 +40,26 @@ pub(crate) fn is_present(node: &Node) -> Result<(), WaitingOn> {
         return Ok(());
     }
     Err(WaitingOn::NodeAway { node: node.name.clone(), departed: node.is_departed() })
+}
+
+/// INVARIANT I-58: a drained node takes a turn only for another drain, or for the work that it has missed.
+pub(super) fn is_not_drained(waiter: &Waiter<'_>) -> Result<(), WaitingOn> {
+    let node = waiter.node();
+    let is_drained = node.is_drained() || node.is_returning() || node.has_unrecorded_drain;
+    match waiter {
+        _ if !is_drained => Ok(()),
+        Waiter::Step(step) if node.returns_for(&step.group.name) => Ok(()),
+        Waiter::Task(step) if step.task.kind == JobKind::Drain && node.drain.is_some() => Ok(()),
+        _ => Err(WaitingOn::NodeOut { node: node.name.clone() }),
+    }
+}
+
+/// In a restored cluster, only the agent's first report of a session says whether its machine is drained.
+pub(super) fn has_reported_since_restore(state: &State, node: &Node) -> Result<(), WaitingOn> {
+    if node.last_sequence_report == 0 && node.knows(Feature::DrainFacts) && state.restored_at().is_some() {
+        return Err(WaitingOn::NodeAway { node: node.name.clone(), departed: node.is_departed() });
+    }
+    Ok(())
 }
 
 /// INVARIANT I-02: a node has at most one step or lock at a time, over all its groups.
@@ -83,6 +105,11 @@ pub(crate) fn is_undrainable(state: &State, node: &Node, group: &GroupName) -> b
 }
 
 impl Candidate<'_> {
+    /// Whether only `--skip-drain` lets this step begin.
+    pub fn needs_skip_drain(&self) -> bool {
+        self.can_be_drained().is_err() || services_have_hooks(&Waiter::Step(*self)).is_err()
+    }
+
     /// [`can_be_drained`] for this step.
     pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
         can_be_drained(&Waiter::Step(*self))
@@ -90,8 +117,9 @@ impl Candidate<'_> {
 }
 
 impl TaskStep<'_> {
-    /// [`can_be_drained`] for a task's step.
-    pub fn can_be_drained(&self) -> Result<(), WaitingOn> {
-        can_be_drained(&Waiter::Task(*self))
+    /// Whether only `--skip-drain` lets this step begin.
+    pub fn needs_skip_drain(&self) -> bool {
+        let waiter = Waiter::Task(*self);
+        can_be_drained(&waiter).is_err() || services_have_hooks(&waiter).is_err()
     }
 }

@@ -8,6 +8,7 @@ use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFac
 use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutOf, State, last_line_of, member_count};
 use crate::model::task::Task;
 use crate::rules::aftermath::machine_gone_bad;
+use crate::rules::drains::{blocked_return, drain_mismatch};
 use crate::rules::task_turns::task_wait_after_resume;
 use crate::rules::waiting::{away_members, bad_members};
 
@@ -26,6 +27,13 @@ pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
         Subject::Group(name) => {
             let facts = group_facts(state, &state.groups[name]).expect("the concern is open");
             notice(NoticeKind::GroupDown, Topic::Group(Box::new(facts)))
+        }
+        Subject::Node(id) if matches!(concern.kind, ConcernKind::DrainMismatch | ConcernKind::MissedWork) => {
+            let node = &state.nodes[id];
+            let mismatch = drain_mismatch(node).map(|problem| (NoticeKind::DrainMismatch, problem));
+            let found = mismatch.or_else(|| Some((NoticeKind::MissedWork, blocked_return(state, node)?)));
+            let (kind, problem) = found.expect("the concern is open");
+            notice(kind, Topic::Drain { node: node.name.clone(), problem: Box::new(problem) })
         }
         Subject::Node(id) => match state.held_lock(*id) {
             Some(lock) => stuck_lock_notice(state, *id, &lock.claim.purpose, lock.is_overdue),

@@ -286,7 +286,7 @@ impl State {
     pub fn absence_of(&self, node: &Node, kind: JobKind) -> Option<SkipCause> {
         let obstacle = match kind {
             JobKind::Patch | JobKind::Run => node.out.is_some().then_some(SkipCause::Out),
-            JobKind::Drain => node.is_drained().then_some(SkipCause::Out),
+            JobKind::Drain => (node.is_drained() && node.drain.is_none()).then_some(SkipCause::Out),
             JobKind::RunNow if !node.runs_commands_now() => Some(SkipCause::AgentTooOld),
             JobKind::RunNow => node.hold.is_some().then_some(SkipCause::Held),
         };

@@ -5,6 +5,7 @@ use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{MachineKind, Task, TaskPlace};
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
+use crate::rules::recheck::awaited_rechecks;
 use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
 use crate::rules::waiter::Waiter;
 
@@ -106,7 +107,7 @@ impl TaskStep<'_> {
                 };
                 match self.state.disruptions[&step.node].waits_for(self.node).or_else(neighbour) {
                     Some(on) => WaitingOn::OtherService { node, on },
-                    None => WaitingOn::StepRuns { node, phase },
+                    None => awaited_rechecks(self.state, self.node).unwrap_or(WaitingOn::StepRuns { node, phase }),
                 }
             }
         }

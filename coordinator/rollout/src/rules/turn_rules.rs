@@ -6,6 +6,7 @@ use rollcall_ident::Feature;
 
 use crate::model::state::State;
 use crate::model::task::JobKind;
+use crate::model::testing::planted::{Planted, is_planted};
 
 /// The columns of the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +58,12 @@ pub enum TurnRule {
     WatchesFinishedMembers,
     /// The work does not succeed while other work has one of those services down, and takes no blame for it.
     AwaitsOtherWork,
+    /// Both commit points follow a fresh check of the other members that the budgets rely on.
+    RechecksOthers,
+    /// A running service without a release of its own goes down only with the hooks of its group.
+    NeedsHooks,
+    /// The orders name the drain of a passive service, so that an agent which has lost its journal still undrains it.
+    RecordsDrains,
 }
 
 /// A cell of the table.
@@ -90,6 +97,22 @@ impl TurnRule {
             Self::UsesEveryBudget => [Never, Never, Since(F::OneTurn), Since(F::OneTurn), Never],
             Self::WatchesFinishedMembers => [Always, Never, Since(F::OneTurn), Since(F::OneTurn), Never],
             Self::AwaitsOtherWork => [Since(F::OneTurn), Never, Since(F::OneTurn), Since(F::OneTurn), Never],
+            Self::RechecksOthers => [Since(F::Rechecks); 5],
+            Self::NeedsHooks | Self::RecordsDrains => [Since(F::DrainFacts); 5],
+        }
+    }
+
+    /// Whether a planted fault gives this kind of work the cell of level 7.
+    fn is_planted_out(self, kind: WorkKind) -> bool {
+        let is_step = kind == WorkKind::Step;
+        match self {
+            Self::AppliesKillAction => !is_step && is_planted(Planted::TaskKillsIgnored),
+            Self::WatchesFinishedMembers => !is_step && is_planted(Planted::FinishedMachinesUnwatched),
+            Self::AwaitsOtherWork => is_planted(Planted::OtherWorkIgnored),
+            Self::ChecksNeighbours => kind == WorkKind::Run && is_planted(Planted::RunNeighboursUnchecked),
+            Self::UsesEveryBudget => is_planted(Planted::UndrainedBudgetsIgnored),
+            Self::RechecksOthers => is_planted(Planted::NoRechecks),
+            _ => false,
         }
     }
 }
@@ -97,7 +120,7 @@ impl TurnRule {
 impl State {
     /// Whether turns of this kind follow the rule at the cluster's feature level.
     pub(crate) fn follows(&self, kind: WorkKind, rule: TurnRule) -> bool {
-        self.is_in_force(rule.row()[kind as usize])
+        self.is_in_force(rule.row()[kind as usize]) && !rule.is_planted_out(kind)
     }
 
     /// Whether turns of every kind do.

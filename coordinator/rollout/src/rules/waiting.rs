@@ -8,6 +8,7 @@ use crate::model::state::{Node, PauseCause, Phase, Rollout, RolloutOf, State, St
 use crate::rules::aftermath::member_not_back;
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::{self, Point};
+use crate::rules::recheck::awaited_rechecks;
 use crate::rules::{alerts, fetched};
 
 /// What a rollout is waiting for.
@@ -57,7 +58,7 @@ pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
         phase => match other_service().or_else(|| awaited_neighbour(candidate)) {
             Some(on) => WaitingOn::OtherService { node, on },
             None if phase == Phase::Verifying && !step.is_soaked => WaitingOn::Soak { node },
-            None => WaitingOn::StepRuns { node, phase },
+            None => awaited_rechecks(candidate.state, candidate.node).unwrap_or(WaitingOn::StepRuns { node, phase }),
         },
     }
 }

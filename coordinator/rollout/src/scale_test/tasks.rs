@@ -79,6 +79,8 @@ impl Fleet {
             fence: sequence.fence,
             services: vec![done],
             pending_reboot: Fence(0),
+            agent_level: 0,
+            unrecorded_drain: Fence(0),
         };
         self.report(node, Report::Sequence(Box::new(report)));
     }

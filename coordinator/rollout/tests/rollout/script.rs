@@ -55,6 +55,7 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
             waives_majority: options.contains(&"--waive-majority"),
         },
         ["node-in", name] => Command::BringNodeIn { node: world.id(name) },
+        ["node-in", name, "--force"] => Command::ForceNodeIn { node: world.id(name) },
         ["let-go", name] => Command::LetNodeGo { node: world.id(name) },
         ["set-health", name, health] => {
             let is_healthy = match health {

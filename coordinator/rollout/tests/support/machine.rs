@@ -44,6 +44,8 @@ pub struct Service {
     pub confirmed: Revision,
     /// `drain` has begun, and `undrain` has not succeeded since.
     pub is_drained: bool,
+    /// Its journal no longer says so.
+    pub has_lost_drain: bool,
     /// Its health check fails until the test says otherwise, or a step replaces the process.
     pub is_sick: bool,
     /// The same for a warning.
@@ -77,6 +79,7 @@ impl Service {
             facts: ServiceFacts::default(),
             confirmed: Revision(0),
             is_drained: false,
+            has_lost_drain: false,
             is_sick: false,
             is_degraded: false,
             is_flaky: false,

@@ -292,6 +292,7 @@ impl World {
             (_, Phase::Granted) => self.report_step(name, StepEvent::Accepted),
             // It has asked for commit point A already.
             (_, Phase::Preparing) if self.awaits_silence(name) => return false,
+            _ if self.state.disruptions().get(&self.id(name)).is_some_and(|it| it.awaits_rechecks()) => return false,
             (_, Phase::Preparing) => self.report_step(name, StepEvent::Prepared),
             (Go::Drain, _) => self.report_step(name, StepEvent::Drained),
             // Restart the step's release after a crash.
@@ -399,7 +400,7 @@ impl World {
         for _ in 0..10_000 {
             let names: Vec<String> = self.machines.keys().cloned().collect();
             let groups: Vec<GroupName> = self.state.groups().keys().cloned().collect();
-            let mut is_busy = !self.plan().is_empty();
+            let mut is_busy = !self.plan().is_empty() | agent::answer_rechecks(self);
             for (name, group) in names.iter().flat_map(|name| groups.iter().map(move |group| (name, group))) {
                 if self.machine(name).services.contains_key(group) {
                     is_busy |= self.within(group, |world| world.prefetch(name) | world.act(name, is_good));

@@ -53,6 +53,7 @@ fn arguments(action: &Action) -> v1::Advice {
         | Action::ClearHealth { node }
         | Action::ConfirmPeer { node }
         | Action::LetGo { node } => v1::Advice { node: node.to_string(), ..none },
+        Action::ForceIn { node } => v1::Advice { node: node.to_string(), force: true, ..none },
         Action::Out { node } => v1::Advice { node: node.to_string(), duration_ms: Some(Action::OUT_FOR.0), ..none },
         Action::WaiveMajority { node, until } => {
             v1::Advice { node: node.to_string(), until: until.map(timestamp), ..none }

@@ -116,6 +116,8 @@ pub fn node_report(
                     if !Feature::LogTails.is_in(feature_level) {
                         facts.log_tail.clear();
                     }
+                    facts.failed_recheck &= Feature::Rechecks.is_in(feature_level);
+                    facts.borrowed_hooks &= Feature::DrainFacts.is_in(feature_level);
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
                 None => Report::Checked(checked),
@@ -126,10 +128,13 @@ pub fn node_report(
         v1::report::Kind::Prefetch(prefetch) => prefetch_report(prefetch, feature_level)?,
         v1::report::Kind::Download(download) if Feature::Facts.is_in(feature_level) => download_report(download)?,
         v1::report::Kind::Download(_) => return Err(FieldError::new("download", "needs feature level 6")),
-        v1::report::Kind::Machine(v1::MachineReport { lock, sequence: Some(sequence) })
+        v1::report::Kind::Machine(v1::MachineReport { lock, sequence: Some(mut sequence) })
             if Feature::Disruptions.is_in(feature_level) =>
         {
             at_most("services", sequence.services.len(), MAX_SERVICES)?;
+            if !Feature::DrainFacts.is_in(feature_level) {
+                (sequence.agent_level, sequence.unrecorded_drain) = (0, 0);
+            }
             Report::Sequence(Box::new(sequence_report(sequence, lock.map(lock_claim).transpose()?)?))
         }
         v1::report::Kind::Machine(machine) if Feature::Locks.is_in(feature_level) => {
@@ -273,13 +278,18 @@ pub fn orders(orders: &Orders) -> v1::Orders {
 }
 
 fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
-    let GroupOrders { group, package, prefetch, step, check_request, on_warning, success_threshold, failure_threshold } =
-        orders;
+    let GroupOrders { group, package, prefetch, step, on_warning, success_threshold, failure_threshold, .. } = orders;
+    let GroupOrders { check_request, recheck_request, hooks_from, .. } = orders;
     let digest = prefetch.as_ref().and_then(|prefetch| prefetch.digest);
     let config = prefetch.as_ref().and_then(|prefetch| prefetch.config.clone());
     let report_to = prefetch.as_ref().and_then(|prefetch| prefetch.report_to);
     v1::GroupOrders {
         check_request: check_request.unwrap_or_default().0,
+        stays_drained: orders.stays_drained,
+        recheck_request: recheck_request.unwrap_or_default().0,
+        hooks_from: hooks_from.as_ref().map(|lender| lender.release.to_string()).unwrap_or_default(),
+        hooks_digest: hooks_from.as_ref().and_then(|lender| Some(lender.digest?.to_string())).unwrap_or_default(),
+        hooks_config: hooks_from.as_ref().and_then(|lender| lender.config.clone()).unwrap_or_default(),
         prefetch_rollout_id: report_to.map(|(rollout, _)| rollout.to_string()).unwrap_or_default(),
         progress_interval_ms: report_to.map_or(0, |(_, interval)| interval.0),
         prefetch_awaits_approval: prefetch.as_ref().is_some_and(|prefetch| prefetch.awaits_approval),

@@ -38,6 +38,8 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         cannot_drain,
         stale_units,
         log_tail,
+        failed_recheck,
+        borrowed_hooks,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -57,6 +59,8 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         cannot_drain: masked(&cannot_drain, MAX_DETAIL_BYTES, Keep::Begin),
         stale_units: first_units(stale_units),
         log_tail: masked(&log_tail, MAX_OUTPUT_BYTES, Keep::End),
+        has_failed_recheck: failed_recheck,
+        has_borrowed_hooks: borrowed_hooks,
     })
 }
 
@@ -130,6 +134,8 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         cannot_drain: facts.cannot_drain.clone(),
         stale_units: facts.stale_units.clone(),
         log_tail: String::new(),
+        failed_recheck: facts.has_failed_recheck,
+        borrowed_hooks: facts.has_borrowed_hooks,
     })
 }
 

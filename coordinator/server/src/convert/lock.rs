@@ -70,8 +70,11 @@ fn sequence_order(order: &SequenceOrder) -> v1::SequenceOrder {
         stage: stage(service.stage).into(),
         skip_hook: service.skips_hook,
         confirm: service.confirm.map_or(0, |asked| asked.0),
+        drained_under: service.drained_under.0,
+        serves_again: service.serves_again,
     });
-    v1::SequenceOrder { fence: order.fence.0, services: services.collect() }
+    let restored_at = order.restored_at.unwrap_or_default().0;
+    v1::SequenceOrder { fence: order.fence.0, services: services.collect(), restored_at }
 }
 
 pub(super) fn sequence_report(
@@ -85,6 +88,8 @@ pub(super) fn sequence_report(
         fence: Fence(report.fence),
         services: report.services.into_iter().map(service_progress).collect::<Result<_, _>>()?,
         pending_reboot: Fence(report.pending_reboot),
+        agent_level: report.agent_level,
+        unrecorded_drain: Fence(report.unrecorded_drain),
     })
 }
 

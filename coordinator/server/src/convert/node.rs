@@ -37,6 +37,7 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
         pending: node.pending.as_deref().map(pending),
         drained: node.is_drained(),
+        returning: node.is_returning(),
         disruption_open: state.disruptions().contains_key(&node.id),
     }
 }

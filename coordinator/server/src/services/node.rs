@@ -119,8 +119,12 @@ impl NodeService for Services {
 
     async fn bring_in(&self, request: Request<v1::BringNodeInRequest>) -> Verb {
         let caller = Caller::of(&request);
-        let v1::BringNodeInRequest { node, options } = request.into_inner();
+        let v1::BringNodeInRequest { node, options, force } = request.into_inner();
         self.api.expect_feature(Feature::NodesOut, "node in")?;
+        if force {
+            self.api.expect_feature(Feature::DrainFacts, "node in --force")?;
+            return self.write_for_node(&caller, &node, options, |node| Command::ForceNodeIn { node }).await;
+        }
         self.write_for_node(&caller, &node, options, |node| Command::BringNodeIn { node }).await
     }
 

@@ -28,8 +28,10 @@ const FIRST_WAIT: Duration = Duration::from_millis(100);
 const MAX_FINDINGS: usize = 30;
 
 /// The overview shows these from its own revision, with buttons.
-const SHOWN_AS_CONCERNS: [&str; 7] = [
+const SHOWN_AS_CONCERNS: [&str; 9] = [
     "group_down",
+    "drain_mismatch",
+    "missed_work",
     "rollout_paused",
     "rollout_blocked",
     "stuck_lock",

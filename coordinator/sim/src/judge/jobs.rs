@@ -93,7 +93,7 @@ impl Jobs {
         let state = self.latest.as_ref()?;
         let node = state.nodes().values().find(|it| it.is_drained() && it.name.as_str() == node)?;
         let steps = state.tasks().values().filter_map(|task| task.steps.get(&node.id));
-        steps.filter_map(|step| step.fence).max()
+        steps.filter(|step| step.phase == Phase::Succeeded).filter_map(|step| step.fence).max()
     }
 
     /// Checks a state, if it is newer than all before.

@@ -2,9 +2,10 @@
 
 use rollcall_ident::{Fence, ReleaseIdent, RolloutId};
 use rollcall_rollout::Stage;
+use rollcall_steps::Hook;
 
 use super::serving::Verdict;
-use super::{Condition, Inner, Judge, NO_GROUP, PatchLevel, Trail, Violation};
+use super::{Condition, Culprit, Inner, Judge, NO_GROUP, PatchLevel, Trail, Violation};
 use crate::placement::{Place, Statement};
 
 impl Judge {
@@ -78,7 +79,7 @@ impl Judge {
         serving[self.group].undrain_failed(node, fence);
     }
 
-    /// Records that the packages of another group's step or of a patch have broken this group's member.
+    /// Records that a task, or the packages of another group's step, have broken this group's member.
     pub fn broken_by_packages(&self, node: &str, rollout: RolloutId, fence: Fence) {
         let Inner { neighbours, serving, .. } = &mut *self.lock();
         if serving[self.group].was_healthy_at_b(node, fence) {
@@ -88,7 +89,41 @@ impl Judge {
 
     /// Records a good health sample of this group's member.
     pub fn passed_check(&self, node: &str) {
-        self.lock().neighbours[self.group].passed_check(node);
+        let Inner { neighbours, harms, .. } = &mut *self.lock();
+        neighbours[self.group].passed_check(node);
+        harms.passed_check(node, self.group);
+    }
+
+    /// Records that a command has broken this group's member.
+    pub fn broken_by(&self, node: &str, culprit: Culprit) {
+        self.lock().harms.broken(node, self.group, culprit);
+    }
+
+    /// Records that a task has killed a service that was slow to stop.
+    pub fn killed(&self, node: &str, task: RolloutId) {
+        self.count("services killed by tasks");
+        self.lock().harms.killed(node, task);
+    }
+
+    /// Records that a machine answers nothing until its agent starts again.
+    pub fn lost_power(&self, node: &str) {
+        let Inner { serving, at_ms, .. } = &mut *self.lock();
+        serving.iter_mut().for_each(|serving| serving.is_silent(node, Some(*at_ms)));
+    }
+
+    /// Records that a node's agent starts.
+    pub fn agent_starts(&self, node: &str) {
+        self.lock().serving.iter_mut().for_each(|serving| serving.is_silent(node, None));
+    }
+
+    /// Records that a member's hook has succeeded. `ready-to-update` and `drain` each precede a commit point.
+    pub fn hook_succeeded(&self, node: &str, fence: Fence, hook: Hook) {
+        let Inner { serving, at_ms, .. } = &mut *self.lock();
+        match hook {
+            Hook::ReadyToUpdate => serving[self.group].agrees(node, (fence, Stage::Drain), *at_ms),
+            Hook::Drain => serving[self.group].agrees(node, (fence, Stage::Act), *at_ms),
+            _ => {}
+        }
     }
 
     /// Records what a member runs when its agent starts. Only the first time counts.

@@ -2,13 +2,16 @@
 //!
 //! Each group has a [`Witness`], which checks the hooks that nodes run, and a [`Trail`], which checks the log's events.
 //! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
-//! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken.
+//! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken, and `Harms` that a task
+//! stops at a service that it has killed or broken.
 //! [`Jobs`] checks what the machines do for tasks, and `AlertCheck` the alerts and silences.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
 
+mod aftermath;
 mod alerts;
+mod counters;
 mod forecast;
 mod jobs;
 mod logged_places;
@@ -34,12 +37,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1;
-use rollcall_rollout::{
-    ChainedRecord, Event, HistoryRecord, JobKind, LockChange, LockPhase, Phase, RolloutStatus, State, StepChange,
-    TaskChange, TaskEvent,
-};
+use rollcall_rollout::{ChainedRecord, Event, HistoryRecord, LockChange, LockPhase, State, StepChange};
 use rollcall_steps::Hook;
 
+pub use aftermath::Culprit;
 pub use jobs::{Jobs, PatchLevel};
 pub use rights::Rights;
 pub use serving::{Condition, Serving};
@@ -50,7 +51,9 @@ pub use versions::Versions;
 pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
+use self::aftermath::Harms;
 use self::alerts::AlertCheck;
+use self::counters::counter_of;
 use self::neighbours::Neighbours;
 use self::soaks::Soaks;
 use crate::groups::GROUPS;
@@ -101,6 +104,7 @@ struct Inner {
     serving: [Serving; NO_GROUP + 1],
     versions: [Versions; GROUPS.len()],
     jobs: Jobs,
+    harms: Harms,
     alerts: AlertCheck,
     states: States,
     writes: Writes,
@@ -134,6 +138,7 @@ impl Judge {
             }),
             versions: GROUPS.map(Versions::new),
             jobs: Jobs::default(),
+            harms: Harms::default(),
             alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
             writes: Writes::default(),
@@ -158,8 +163,9 @@ impl Judge {
     /// Shows the judge a state, from which it reads the members' reports and the commit points.
     pub fn reached(&self, state: &State) {
         self.jobs(|jobs| jobs.reached(state));
+        let harm = self.lock().harms.reached(state);
         let found = self.lock().alerts.reached(state);
-        found.into_iter().for_each(|violation| self.report(violation));
+        found.into_iter().chain(harm).for_each(|violation| self.report(violation));
         let Inner { trails, serving, restored_at, .. } = &mut *self.lock();
         serving.iter_mut().for_each(|serving| serving.reached(state));
         if restored_at.is_none() {
@@ -412,6 +418,7 @@ impl Inner {
             // A restore may lose the commit point at which the log recorded the neighbours.
             if self.restored_at.is_none() {
                 found.extend(self.neighbours.iter_mut().filter_map(|neighbours| neighbours.follow(event)));
+                found.extend(self.harms.follow(event));
             }
         }
         found
@@ -455,31 +462,5 @@ impl Inner {
             counted.for_each(|what| *self.counts.entry(what).or_default() += 1);
         }
         found
-    }
-}
-
-fn counter_of(event: &Event) -> Option<&'static str> {
-    match event {
-        Event::Lock { change: LockChange::Entered(LockPhase::Waiting), .. } => Some("turns yielded"),
-        Event::Lock { change: LockChange::TakenOver, .. } => Some("turns taken over"),
-        Event::StepFailed { reason, .. } if reason == "neighbour_unhealthy" => Some("steps failed for a neighbour"),
-        Event::RolloutEnded { status: RolloutStatus::Succeeded, .. } => Some("rollouts succeeded"),
-        Event::Task(event) => counter_of_task(event),
-        Event::Alerts(event) => alerts::counter_of(event),
-        _ => None,
-    }
-}
-
-fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
-    match (&event.change, event.step().map(|(.., change)| change)) {
-        (TaskChange::Started { .. }, _) => Some("tasks started"),
-        (TaskChange::Ended(RolloutStatus::Succeeded), _) => Some("tasks succeeded"),
-        (_, Some(StepChange::Granted(_))) => Some("turns of tasks"),
-        (_, Some(StepChange::Entered(Phase::Succeeded))) if event.kind == JobKind::Patch => Some("machines patched"),
-        (_, Some(StepChange::Failed(failure))) if failure.reason == "unknown_outcome" => Some("unknown outcomes"),
-        (_, Some(StepChange::Failed(_))) => Some("steps of tasks failed"),
-        (_, Some(StepChange::Revoked(_))) => Some("turns of tasks revoked"),
-        (_, Some(StepChange::Skipped(_))) => Some("machines skipped"),
-        _ => None,
     }
 }

@@ -44,6 +44,8 @@ pub(super) struct Known {
 pub(super) struct Permit {
     /// The log held everything up to this revision before it decided.
     pub knew_up_to: Revision,
+    /// The turn is that of a drained node, for work that it has missed.
+    pub is_return: bool,
     /// If the turn continues earlier ones, from which this group's member had not come back: the first one's fence.
     pub continues_turn: Option<Fence>,
     /// The members whose reports are known for sure, by name.
@@ -110,6 +112,7 @@ impl Permits {
             let drained = drained.filter(|node| node.is_drained());
             let permit = Permit {
                 drained: drained.map(|it| (it.name.to_string(), self.absence(it.id, [&before, state]))).collect(),
+                is_return: [&before, state].iter().any(|it| it.nodes().get(id).is_some_and(Node::is_returning)),
                 knew_up_to: before.revision(),
                 continues_turn: was_involved.then_some(open.first_fence),
                 members: state.nodes().values().filter_map(known).collect(),

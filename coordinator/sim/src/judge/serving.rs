@@ -3,8 +3,10 @@
 //! The machines say who serves, whatever the checks report. A missing member is excused only in these cases:
 //!
 //! - At the commit point, its last report was no worse than that of the member that goes. Rollcall then could not tell
-//!   the two apart, or could not know yet. This never excuses a member that Rollcall itself had taken away.
+//!   the two apart, or could not know yet. This never excuses a member that Rollcall itself had taken away, or
+//!   one that was silent before a healthy member's hook had agreed.
 //! - An operator has waived it: with `node out`, `node drain`, `node let-go`, a health override or a revoked turn.
+//! - The member that goes was drained, and does work that it has missed.
 //! - The member that goes is unhealthy, and has not come back from its own last turn. Its repair may go at any cost.
 //!
 //! It shares no code with the gate, and reads none of its indexes.
@@ -56,6 +58,10 @@ struct Member {
     revoked: Fence,
     /// The latest grant under which its `undrain` failed. It may need a repair of that turn although its check passes.
     undrain_failed_under: Option<Fence>,
+    /// Its machine has been without power since this time.
+    silent_since_ms: Option<u64>,
+    /// When its hook first agreed to each stage of each turn, if the log had not decided by then.
+    agreed_at_ms: BTreeMap<(Fence, Stage), u64>,
 }
 
 /// A member that does not serve, and has no excuse in at least one budget.
@@ -108,6 +114,16 @@ impl Serving {
         self.member(node).undrain_failed_under = Some(fence);
     }
 
+    pub(super) fn is_silent(&mut self, node: &str, since_ms: Option<u64>) {
+        self.members.get_mut(node).into_iter().for_each(|member| member.silent_since_ms = since_ms);
+    }
+
+    pub(super) fn agrees(&mut self, node: &str, (fence, stage): (Fence, Stage), at_ms: u64) {
+        if self.permits.get(fence, stage).is_none() {
+            self.member(node).agreed_at_ms.entry((fence, stage)).or_insert(at_ms);
+        }
+    }
+
     pub(super) fn revoked(&mut self, node: &str, up_to: Fence) {
         self.members.entry(node.to_owned()).and_modify(|member| member.revoked = up_to);
     }
@@ -138,8 +154,9 @@ impl Serving {
 
     /// Judges the start of a drain (`Stage::Drain`), or of a stop, a command or a reboot (`Stage::Act`).
     pub(super) fn takes(&self, node: &str, fence: Fence, stage: Stage) -> Verdict {
+        let agreed_at_ms = self.members.get(node).and_then(|member| member.agreed_at_ms.get(&(fence, stage)));
         let verdict = match self.permits.get(fence, stage) {
-            Some(permit) => self.judge(node, permit),
+            Some(permit) => self.judge(node, permit, agreed_at_ms.copied()),
             None => Verdict::Allowed("outages without a known commit point"),
         };
         match verdict {
@@ -155,7 +172,7 @@ impl Serving {
         }
     }
 
-    fn judge(&self, node: &str, permit: &Permit) -> Verdict {
+    fn judge(&self, node: &str, permit: &Permit, agreed_at_ms: Option<u64>) -> Verdict {
         let member = self.members.get(node).filter(|member| member.condition.works);
         let own = permit.members.get(node).filter(|own| own.report != Report::Down);
         let Some((member, own)) = member.zip(own) else {
@@ -165,10 +182,11 @@ impl Serving {
         // An operator who takes an unhealthy member out, or lets it go, says that nobody relies on it.
         let is_waived = !is_healthy && (own.is_let_go || own.absence != Absence::Counts);
         let standing = if is_waived { Report::Down } else { own.report };
-        let missing = self.missing_beside(node, standing, permit);
+        let missing = self.missing_beside(node, standing, permit, agreed_at_ms.filter(|_| is_healthy));
         let is_repair =
             permit.continues_turn.is_some_and(|first| !is_healthy || member.undrain_failed_under >= Some(first));
         match self.shortage(&member.position, own.is_voter, &missing, permit.knew_up_to) {
+            Some(_) if permit.is_return => Verdict::Allowed("outages of drained members beside a short budget"),
             Some(_) if is_repair => Verdict::Allowed("repairs that left a budget short"),
             Some((rule, what)) => {
                 Verdict::Violated(Violation::new(rule, format_args!("as {:?} while {what}", own.report)))
@@ -179,8 +197,14 @@ impl Serving {
         }
     }
 
-    /// The other members that don't serve, and of which Rollcall knew that.
-    fn missing_beside<'a>(&'a self, node: &str, own: Report, permit: &Permit) -> Vec<Missing<'a>> {
+    /// The other members that don't serve, and of which Rollcall knew that, or could have found out after `agreed_at_ms`.
+    fn missing_beside<'a>(
+        &'a self,
+        node: &str,
+        own: Report,
+        permit: &Permit,
+        agreed_at_ms: Option<u64>,
+    ) -> Vec<Missing<'a>> {
         let missing = |(name, member): (&'a String, &'a Member)| {
             let Condition { works, taken_under, .. } = member.condition;
             let position = &member.position;
@@ -192,7 +216,8 @@ impl Serving {
             if is_needed && taken_under.is_some_and(|fence| member.revoked < fence && fence.0 <= permit.knew_up_to.0) {
                 return Some(Missing { name, position, absence: Absence::Counts });
             }
-            let known = permit.members.get(name).filter(|known| known.report > own)?;
+            let was_silent = member.silent_since_ms.zip(agreed_at_ms).is_some_and(|(since_ms, at_ms)| since_ms < at_ms);
+            let known = permit.members.get(name).filter(|known| known.report > own || was_silent)?;
             (!works || taken_under.is_some()).then_some(Missing { name, position, absence: known.absence })
         };
         self.members.iter().filter(|(name, _)| *name != node).filter_map(missing).collect()

@@ -46,7 +46,7 @@ impl Case {
     }
 
     fn rule(&self) -> Option<String> {
-        match self.serving.judge("n1", &self.permit) {
+        match self.serving.judge("n1", &self.permit, None) {
             Verdict::Allowed(_) => None,
             Verdict::Violated(violation) => Some(violation.rule),
         }

@@ -127,7 +127,9 @@ impl Trail {
         });
         let entry = Entry { record, forced: forced.collect() };
         let own = self.group;
-        let is_ours = |event: &&Event| event.group().is_none_or(|group| group.as_str() == own);
+        let is_ours = |event: &&Event| {
+            matches!(event, Event::NodeReturning { .. }) || event.group().is_none_or(|group| group.as_str() == own)
+        };
         self.members.iter_mut().for_each(|(name, member)| member.has_failed_undrain = witness.has_failed_undrain(name));
         for event in &record.events {
             // Another group's reboot may leave this group's service unverified too.
@@ -187,10 +189,14 @@ impl Trail {
             Event::ReleaseChanged { name, to, .. } => self.member(name).release.clone_from(to),
             Event::NodeHeld { name, .. } => self.member(name).is_held = true,
             Event::NodeReleased { name, .. } => self.member(name).is_held = false,
-            Event::NodeTakenOut { name, .. } => self.member(name).is_out = true,
+            Event::NodeTakenOut { name, .. } => {
+                let member = self.member(name);
+                (member.is_out, member.is_returning) = (true, false);
+            }
+            Event::NodeReturning { name, .. } => self.member(name).is_returning = true,
             Event::NodeBroughtIn { name, .. } => {
                 let member = self.member(name);
-                (member.is_out, member.is_drained) = (false, false);
+                (member.is_out, member.is_drained, member.is_returning) = (false, false, false);
             }
             Event::Task(task) => found.extend(self.follow_task(task).map(|(rule, what)| entry.violation(rule, what))),
             Event::Lock { name, change, .. } => {

@@ -144,6 +144,7 @@ impl PlacementTrail {
             {
                 self.stopped_while_out.insert(name.to_string(), *rollout);
             }
+            Event::NodeReturning { name, .. } => drop(self.out.insert(name.to_string(), None)),
             Event::NodeBroughtIn { name, .. } => {
                 let until = self.out.remove(name.as_str()).flatten();
                 self.counted.extend(until.filter(|at| *at <= record.stamp.wall_time).map(|_| "nodes in by deadline"));
@@ -187,13 +188,13 @@ impl PlacementTrail {
         is_trial.then(|| ("I-43", format!("{node} is granted a token of {id} while {other} goes first")))
     }
 
-    /// Checks that a member that is out and unavailable gets a step only to continue an open turn.
+    /// Checks that a member that is out and unavailable gets a step only to continue an open turn, or after `node in`.
     fn check_out(&self, revision: u64, node: &str, members: &Members) -> Option<Broken> {
         let member = members.get(node)?;
         let [before, _] = self.places.around(revision)?;
         let was_open = before.revision().0 + 1 < revision
             || before.disruptions().keys().any(|id| before.nodes()[id].name.as_str() == node);
-        (member.is_out && member.is_unavailable() && !was_open)
+        (member.is_out && member.is_unavailable() && !was_open && !member.is_returning)
             .then(|| ("I-45", format!("{node} is admitted, but it is out and unavailable")))
     }
 

@@ -17,6 +17,8 @@ pub(super) struct Member {
     pub is_out: bool,
     /// `node drain` has done that.
     pub is_drained: bool,
+    /// An operator has brought it in since, and it is still out.
+    pub is_returning: bool,
     /// Its current release, or `None` if it was never provisioned.
     pub release: Option<ReleaseIdent>,
     pub token: Option<Fence>,
@@ -37,6 +39,11 @@ pub(super) struct Member {
 impl Member {
     pub fn has_open_turn(&self) -> bool {
         self.is_unfinished || self.has_failed_reboot
+    }
+
+    /// Whether its step may go out of order.
+    fn may_overtake(&self) -> bool {
+        self.is_broken() || self.has_open_turn() || self.is_returning
     }
 
     /// Updates `well_since_ms` after a change.
@@ -85,9 +92,7 @@ impl LoggedRollout {
     /// A queued member that precedes `node` by name and is not held. Repairs and retries may go out of order.
     pub fn turn_ahead<'a>(&self, node: &str, members: &'a BTreeMap<String, Member>) -> Option<&'a str> {
         let is_tried_again = self.steps.get(node).is_some_and(|step| step.left == Some(Phase::Failed));
-        let overtakes = members
-            .get(node)
-            .is_none_or(|member| member.is_broken() || member.has_open_turn() || member.release.is_none());
+        let overtakes = members.get(node).is_none_or(|member| member.may_overtake() || member.release.is_none());
         if self.goes_back || is_tried_again || overtakes {
             return None;
         }
@@ -103,7 +108,7 @@ impl LoggedRollout {
     /// members.
     pub fn turn_before(&self, node: &str, members: &BTreeMap<String, Member>) -> Option<&str> {
         let own = self.steps.get(node).filter(|step| step.is_rollback)?;
-        if members.get(node).is_some_and(|member| member.is_broken() || member.has_open_turn() || member.is_held) {
+        if members.get(node).is_some_and(|member| member.may_overtake() || member.is_held) {
             return None;
         }
         let is_before = |name: &str, step: &LoggedStep| {

@@ -99,7 +99,12 @@ impl Versions {
         let rollout = step.map(|(rollout, _)| rollout);
         let is_after_restore = step.is_some_and(|(_, fence)| fence.0 > self.restored_at.0);
         let to = self.group.index_of(release);
-        let from = self.started.insert(node.to_owned(), to).filter(|from| *from > to)?;
+        let before = self.started.insert(node.to_owned(), to);
+        // The restored cluster knows of a change that its own step has made.
+        if is_after_restore && before.is_some_and(|before| before < to) {
+            self.saved.remove(node);
+        }
+        let from = before.filter(|from| *from > to)?;
         let is_rollback =
             rollout.is_some_and(|id| self.rolling_back.contains(&id) && self.targets.get(&id) == Some(&from));
         let is_named = rollout.is_some_and(|id| self.named.contains(&id) && self.targets[&id] == to);

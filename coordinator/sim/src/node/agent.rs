@@ -23,8 +23,8 @@ pub(super) struct Agent {
     pub sequence: watch::Sender<Sequence>,
     /// The orders that the sequence derives for each service.
     pub orders: Vec<watch::Sender<Option<GroupOrders>>>,
-    /// Makes the agent repeat its reports on the machine and its tasks.
-    pub new_session: Notify,
+    /// Makes the agent repeat its reports on the machine and its tasks, in each session and at each new feature level.
+    pub repeat_reports: Notify,
 }
 
 /// Identifies the milestone that a reply is for.
@@ -39,11 +39,12 @@ pub(super) struct SentMilestone {
 pub async fn run(machine: Rc<RefCell<Machine>>, endpoints: Vec<String>, judge: Judge) -> turmoil::Result {
     let (name, groups) = (machine.borrow().name.clone(), machine.borrow().services.len());
     let boot_id = machine.borrow().boot_id();
+    judge.agent_starts(&name);
     let agent = Rc::new(Agent {
         name,
         sequence: watch::Sender::new(Sequence::new(boot_id)),
         orders: (0..groups).map(|_| watch::Sender::new(None)).collect(),
-        new_session: Notify::new(),
+        repeat_reports: Notify::new(),
         machine,
         judge,
         outbox: RefCell::default(),
@@ -82,7 +83,7 @@ async fn report_machine(agent: Rc<Agent>) {
         reported_tasks = tasks;
         tokio::select! {
             biased;
-            () = agent.new_session.notified() => (reported, reported_tasks) = (None, Vec::new()),
+            () = agent.repeat_reports.notified() => (reported, reported_tasks) = (None, Vec::new()),
             _ = sequence.changed() => {}
         }
     }

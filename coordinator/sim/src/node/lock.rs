@@ -9,7 +9,8 @@ use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
 use super::agent::Agent;
-use crate::schedule::LockRequest;
+use crate::judge::Culprit;
+use crate::schedule::{Effect, LockRequest};
 
 /// Restores the claim of an interrupted lock, and serves the machine's callers one at a time.
 pub(super) fn start(agent: &Rc<Agent>) {
@@ -55,6 +56,11 @@ async fn serve(agent: &Agent, request: LockRequest, leaves_at_ms: u64) {
         agent.judge.count("commands");
         agent.takes_machine(fence, None, request.skips_drain);
         agent.machine.borrow_mut().run_command(request, fence, agent.judge.now_ms());
+        for (group, service) in agent.machine.borrow().services.iter().enumerate() {
+            if request.effect == Effect::Break && service.borrow().broken_in.is_some() {
+                agent.judge.for_group(group).broken_by(&agent.name, Culprit::Lock);
+            }
+        }
     }
     if agent.machine.borrow().lock_record.is_some() {
         finish(agent).await;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
-use rollcall_ident::{BootId, Fence, ReleaseIdent, SetNames};
-use rollcall_steps::{Baseline, Event, Health, Hook, Instance, Report, RunToken, ServiceFacts};
+use rollcall_ident::{BootId, Fence, ReleaseIdent, RolloutId, SetNames};
+use rollcall_steps::{Baseline, Event, Health, Hook, Instance, Report, RunToken, ServiceFacts, ServiceState};
 
 use crate::groups::{ANNOUNCED_REBOOT, Group, UNANNOUNCED_REBOOT};
 use crate::placement::{Statement, set_name};
@@ -136,6 +136,8 @@ pub struct ServiceModel {
     pub false_alarm: Option<(Health, u64)>,
     /// A command has broken the service while it ran this release.
     pub broken_in: Option<ReleaseIdent>,
+    /// The command of this run breaks it at this time, usually after its soak.
+    pub breaks_later: Option<(RolloutId, u64)>,
     /// Another member of its group is down. It serves, and its check warns or fails.
     pub misses_neighbour: bool,
     /// This hook does not succeed until this time.
@@ -188,6 +190,7 @@ impl ServiceModel {
             hangs_until_ms: 0,
             false_alarm: None,
             broken_in: None,
+            breaks_later: None,
             misses_neighbour: false,
             blocked: None,
             facts: ServiceFacts { voters: setup.needs_majority.then_some(1), ..ServiceFacts::default() },
@@ -364,6 +367,26 @@ impl ServiceModel {
         }
     }
 
+    /// Breaks it while it has its present release. Returns false if it does not run.
+    pub fn break_running(&mut self) -> bool {
+        let Some(process) = &self.process else { return false };
+        self.broken_in = Some(process.instance.release.clone());
+        true
+    }
+
+    /// What its journal says.
+    #[must_use]
+    pub fn journalled(&self) -> ServiceState {
+        ServiceState::from_events(&self.journal).expect("the agent has folded each event")
+    }
+
+    /// Loses all of the journal but the releases, which the agent finds on the disk.
+    pub fn lose_journal(&mut self) {
+        let ServiceState { current, installed, .. } = self.journalled();
+        self.journal = vec![Event::Baseline(Baseline { current, installed, ..Baseline::default() })];
+        self.synced = 1;
+    }
+
     /// Cuts the power: ends all processes and loses a random tail of the unsynced records.
     pub fn cut_power(&mut self) {
         let kept = self.draw((self.journal.len() - self.synced) as u64 + 1);
@@ -388,7 +411,7 @@ impl ServiceModel {
         self.rates = HookRates::default();
         (self.sick_until_ms, self.misses_neighbour, self.blocked) = (0, false, None);
         self.hangs_until_ms = 0;
-        self.false_alarm = None;
+        (self.false_alarm, self.breaks_later) = (None, None);
         if let Some(process) = &mut self.process {
             process.healthy_at_ms = Some(process.healthy_at_ms.unwrap_or(now_ms));
             (process.crashes_at_ms, process.flaps_ms) = (None, None);

@@ -78,6 +78,7 @@ impl Agent {
             platform: PLATFORM.to_owned(),
             changes: changed().map(change).collect(),
             groups: groups.into_iter().map(name_of).collect(),
+            restarted_units: changed().filter(|it| *it == Package::Tool).map(|it| format!("{it}.service")).collect(),
             ..PatchPlan::default()
         };
         plan.with_reboot(job.rules.reboot, cause.map(|package| package.to_string()))
@@ -118,8 +119,7 @@ impl Agent {
             machine.command = Some((fence, ends_at_ms));
         } else if breaks_service {
             let group = usize::try_from(machine.draw(machine.services.len() as u64)).unwrap_or(0);
-            if let Some(instance) = machine.instance_of(group) {
-                machine.services[group].borrow_mut().broken_in = Some(instance.release);
+            if machine.services[group].borrow_mut().break_running() {
                 self.judge.for_group(group).broken_by_packages(&self.name, id.rollout, fence);
             }
         }
@@ -134,6 +134,10 @@ impl Agent {
             let from = self.machine.borrow().boot_id();
             let plan = Some(PatchPlan { reboot, ..done });
             return self.record(id, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan }).await;
+        }
+        if !done.restarted_units.is_empty() && !self.machine.borrow().services.is_empty() {
+            self.judge.count("units restarted by patches");
+            self.judge.for_group(0).stops(&self.name, self.record_of(id).fence);
         }
         let restarted = self.restart_owed(id).await;
         let rest = self.plan(job);

@@ -180,6 +180,9 @@ impl Service {
 
     /// Applies the real effect of a hook that begins, or that ends with `exit`.
     pub fn note_hook(&self, hook: Hook, exit: Option<Exit>) {
+        if exit == Some(Exit::Ok) {
+            self.judge.hook_succeeded(&self.name, self.state.borrow().fence, hook);
+        }
         let traffic = &mut self.model.borrow_mut().traffic;
         match (hook, exit) {
             (Hook::ReadyToUpdate, Some(exit)) => traffic.is_ready = exit == Exit::Ok || traffic.is_drained,
@@ -366,10 +369,10 @@ async fn supervise(service: Rc<Service>) {
     }
 }
 
-/// Samples the service and reports each change. A start or an exit triggers a sample at once.
+/// Samples the service and reports each change. A start, an exit or another node's turn triggers a sample at once.
 async fn watch_health(service: Rc<Service>) {
-    let mut process = service.process.subscribe();
-    let mut reported = None;
+    let (mut process, mut orders) = (service.process.subscribe(), service.orders.subscribe());
+    let (mut reported, mut sampled_for) = (None, 0);
     loop {
         let status = service.status.borrow().clone();
         let is_good = status.health == Some(Health::Healthy);
@@ -392,10 +395,16 @@ async fn watch_health(service: Rc<Service>) {
             biased;
             () = service.status_requested.notified() => reported = None,
             _ = process.changed() => {}
+            _ = orders.wait_for(|orders| recheck_request(orders) > sampled_for) => {}
             () = sleep(delay) => {}
         }
+        sampled_for = recheck_request(&service.orders.borrow());
         service.sample();
     }
+}
+
+fn recheck_request(orders: &Option<GroupOrders>) -> u64 {
+    orders.as_ref().map_or(0, |orders| orders.recheck_request)
 }
 
 /// Fetches the release named in the orders.

@@ -99,12 +99,14 @@ async fn session(
     *failures = 0;
     agent.outbox.borrow_mut().begin_session();
     agent.outgoing.notify_one();
-    agent.new_session.notify_one();
+    agent.repeat_reports.notify_one();
     services.iter().for_each(|service| service.repeat_prefetch());
     let mut heartbeats = interval(Duration::from_millis(welcome.heartbeat_interval_ms.clamp(50, 60_000)));
     // A hello has no facts. As the agent's `repeat_facts` does, report them once the cluster stores them.
-    let mut with_facts: Vec<_> = services.iter().filter(|it| it.model.borrow().facts != Default::default()).collect();
-    let mut owes_support = takes_tasks(agent);
+    let has_facts =
+        |it: &&Rc<Service>| it.model.borrow().facts != Default::default() || it.status.borrow().confirmed != 0;
+    let mut with_facts: Vec<_> = services.iter().filter(has_facts).collect();
+    let (mut owes_support, mut feature_level) = (takes_tasks(agent), 0);
     loop {
         if agent.sequence.borrow().machine.as_ref().is_some_and(|machine| machine.services.is_some()) {
             with_facts.drain(..).for_each(|service| service.resend_status());
@@ -113,6 +115,11 @@ async fn session(
             biased;
             message = incoming.message() => match message {
                 Ok(Some(message)) => {
+                    if let Some(In::Orders(orders)) = &message.kind
+                        && std::mem::replace(&mut feature_level, orders.feature_level) < orders.feature_level
+                    {
+                        agent.repeat_reports.notify_one();
+                    }
                     if allows_tasks(&message) && std::mem::take(&mut owes_support) {
                         let support = TaskSupport { is_managed: true, platform: PLATFORM.to_owned() };
                         agent.report(Report::TaskSupport(support), None);
@@ -128,7 +135,7 @@ async fn session(
                 let unsent = agent.outbox.borrow_mut().take_unsent();
                 let mut is_open = true;
                 for (number, report) in unsent {
-                    is_open &= outgoing.send(rollcall_wire::report(number, report)).await.is_ok();
+                    is_open &= outgoing.send(to_wire(agent, number, report)).await.is_ok();
                 }
                 is_open
             }
@@ -138,6 +145,17 @@ async fn session(
             return End::Broken;
         }
     }
+}
+
+/// An older agent does not say which feature level it knows.
+fn to_wire(agent: &Agent, number: u64, report: Report) -> v1::AgentMessage {
+    let mut message = rollcall_wire::report(number, report);
+    if let Some(Out::Report(v1::Report { kind: Some(v1::report::Kind::Machine(machine)), .. })) = &mut message.kind
+        && agent.machine.borrow().has_old_agent
+    {
+        machine.sequence.iter_mut().for_each(|sequence| sequence.agent_level = 0);
+    }
+    message
 }
 
 fn takes_tasks(agent: &Agent) -> bool {

@@ -6,7 +6,7 @@ use std::ops::{Index, IndexMut};
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
-use rollcall_steps::{TaskId, TaskJournal};
+use rollcall_steps::{TaskId, TaskJournal, TaskKills};
 
 use crate::groups::GROUPS;
 
@@ -17,7 +17,7 @@ pub const PLATFORM: &str = "debian-12/amd64";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display, strum::EnumString)]
 #[strum(serialize_all = "lowercase")]
 pub enum Package {
-    /// At first, nothing uses it.
+    /// An application without a group uses it. The first group's service needs that application.
     Tool,
     /// The first group's service uses it.
     LibApp,
@@ -104,6 +104,8 @@ pub struct System {
     pub journal: TaskJournal,
     /// What the disk surely holds of it.
     pub synced_journal: TaskJournal,
+    /// The services that its jobs have killed.
+    pub kills: TaskKills,
     /// The versions on the disk.
     pub installed: PackageVersions,
     /// What the latest job installs. The agent stores it before that job begins.
@@ -134,6 +136,7 @@ impl System {
         Self {
             journal: TaskJournal::default(),
             synced_journal: TaskJournal::default(),
+            kills: TaskKills::new(),
             installed,
             transaction: PackageVersions::default(),
             restarts: None,

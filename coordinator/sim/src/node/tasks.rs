@@ -26,11 +26,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// BOUND: the polls for a restarted service's new process.
 const RESTART_POLLS: u32 = 100;
 
+/// After this time, a service that is slow to stop is killed.
+const STOP_TIMEOUT: Duration = Duration::from_millis(1_300);
+
 /// Recovers the task journal, and follows the orders for tasks.
 pub(super) fn start(agent: &Rc<Agent>) {
     let Some(journal) = agent.machine.borrow().system.as_ref().map(|system| system.journal.clone()) else { return };
     agent.fences.borrow_mut().raise(journal.fence);
-    agent.change(|sequence| sequence.tasks.journal = journal);
+    let kills = agent.system(|system| system.kills.clone());
+    agent.change(|sequence| (sequence.tasks.journal, sequence.tasks.kills) = (journal, kills));
     let agent = agent.clone();
     spawn_local(async move {
         loop {
@@ -146,6 +150,7 @@ impl Agent {
         self.judge.jobs(|jobs| jobs.command_starts(&self.name, id));
         self.takes_for_job(fence, group);
         let ends_at_ms = self.start_process(id);
+        self.draw_harm(id, group, ends_at_ms);
         let delay_ms = self.system(|system| system.draw(1_000));
         let machine = &mut *self.machine.borrow_mut();
         if group.is_none() {
@@ -153,6 +158,23 @@ impl Agent {
         }
         if job.arguments == [REBOOT_COMMAND] {
             machine.order_reboot(fence, ends_at_ms + delay_ms);
+        }
+    }
+
+    /// As faults, a command breaks the service that it is for after a while, or the machine's other service at once.
+    fn draw_harm(&self, id: TaskId, group: Option<usize>, ends_at_ms: u64) {
+        let services = self.machine.borrow().services.clone();
+        if let Some(service) = services.get(group.unwrap_or(0)).filter(|_| self.system(|system| system.has_fault(0.1)))
+        {
+            let delay_ms = 2_000 + self.system(|system| system.draw(4_000));
+            service.borrow_mut().breaks_later = Some((id.rollout, ends_at_ms + delay_ms));
+        }
+        if let Some(other) = group.filter(|_| services.len() == 2).map(|group| 1 - group)
+            && self.system(|system| system.has_fault(0.1))
+            && services[other].borrow_mut().break_running()
+        {
+            self.judge.count("neighbours broken by runs");
+            self.judge.for_group(other).broken_by_packages(&self.name, id.rollout, self.record_of(id).fence);
         }
     }
 
@@ -195,11 +217,14 @@ impl Agent {
                 continue;
             }
             let stopped = self.machine.borrow().with_dependents([group]);
-            for group in stopped {
+            for group in &stopped {
                 self.judge.count("services restarted by tasks");
-                self.takes_for_job(fence, Some(group));
-                self.machine.borrow().services[group].borrow_mut().process = None;
+                self.takes_for_job(fence, Some(*group));
             }
+            if instance().is_some() && self.system(|system| system.has_fault(0.1)) {
+                self.kill_after_timeout(id, restart.group.clone()).await;
+            }
+            stopped.into_iter().for_each(|group| self.machine.borrow().services[group].borrow_mut().process = None);
             // The supervisor starts them again.
             for _ in (0..RESTART_POLLS).take_while(|_| instance().is_none()) {
                 sleep(POLL_INTERVAL).await;
@@ -207,6 +232,14 @@ impl Agent {
             instance().ok_or_else(|| failure(TaskFault::RestartFailed))?;
         }
         Ok(())
+    }
+
+    async fn kill_after_timeout(&self, id: TaskId, group: GroupName) {
+        sleep(STOP_TIMEOUT).await;
+        self.judge.killed(&self.name, id.rollout);
+        let kills = self.sequence.borrow().tasks.record_kill(id, group);
+        self.system(|system| system.kills = kills.clone());
+        self.change(|sequence| sequence.tasks.kills = kills);
     }
 
     async fn finish_run(&self, id: TaskId) {

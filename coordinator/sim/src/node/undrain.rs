@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_steps::{Drain, Ending, Event, GroupOrders, Hook, Phase, Wanted};
+use rollcall_steps::{Drain, Ending, Event, GroupOrders, Hook, LostDrain, Phase, Reason, RunToken, Wanted};
 use tokio::time::{sleep, timeout};
 
 use super::engine::Engine;
@@ -16,6 +16,10 @@ impl Engine {
     /// Calls the hook until it succeeds or fails. A failure fails a step that would otherwise succeed.
     pub(super) async fn undrain_in_step(&mut self, ending: Ending) {
         let step = self.service.step();
+        if self.orders.borrow().as_ref().is_some_and(|orders| orders.leave_drained(ending)) {
+            self.service.judge.count("steps that leave a returning member drained");
+            return self.append(Event::LeftDrained(Drain::begun(Reason::Drain))).await;
+        }
         for tries in 0.. {
             let exit = self.run_hook(Hook::Undrain).await;
             self.service.publish_setback(Hook::Undrain, exit);
@@ -31,9 +35,21 @@ impl Engine {
         }
     }
 
+    /// Journals a drain that only the cluster has recorded, once its `undrain` is due.
+    async fn recover_lost_drain(&mut self) {
+        let lost = self.orders.borrow().as_ref().filter(|orders| orders.allow_undrain()).and_then(|it| it.lost_drain);
+        let Some(LostDrain { fence, reason }) = lost else { return };
+        if self.service.state.borrow().drained.is_none() {
+            self.service.judge.count("drains that a journal lacked");
+            self.append(Event::LeftDrained(Drain::begun(reason))).await;
+        }
+        self.service.agent.change(|sequence| sequence.members[self.service.index].recovered_drain = fence);
+    }
+
     /// Between steps, calls the hook once if the orders allow it. Returns whether it was due.
     pub(super) async fn undrain_if_due(&mut self) -> bool {
         let is_allowed = |orders: &Option<GroupOrders>| orders.as_ref().is_some_and(GroupOrders::allow_undrain);
+        self.recover_lost_drain().await;
         let (service, drained) = (self.service.clone(), self.service.state.borrow().drained);
         let Some(drain) = drained.filter(|_| is_allowed(&self.orders.borrow())) else { return false };
         let Some(release) = service.model.borrow().process.as_ref().map(|process| process.instance.release.clone())
@@ -41,8 +57,9 @@ impl Engine {
             let _ = timeout(RETRY_DELAY, self.orders_changed()).await;
             return true;
         };
-        if drain.is_complete {
-            self.append(Event::LeftDrained(Drain::begun(drain.reason))).await;
+        if drain.token.is_none() {
+            self.append(Event::LeftDrained(Drain { token: Some(RunToken([0; 16])), ..Drain::begun(drain.reason) }))
+                .await;
         }
         if let Some(fence) = service.model.borrow_mut().traffic.must_soak.take() {
             service.judge.undrains_passive(&service.name, fence);

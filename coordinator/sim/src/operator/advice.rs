@@ -1,7 +1,8 @@
 //! Chooses among the advice of `explain`. The operator knows no other way out of a wait.
 //!
 //! It takes at once what lets the work go on. It leaves a member or a rollout behind only after nothing has moved for a
-//! while, and never in the last rollout. It gives up a guarantee only to revoke a turn that a restore has brought back.
+//! while, and never in the last rollout. It gives up a guarantee only to revoke a turn that a restore has brought back,
+//! and to force a node in whose missed work can't begin.
 //! Otherwise all machines are up and the last release is good, so a run that needs such advice has found a fault.
 
 use std::collections::BTreeMap;
@@ -47,7 +48,7 @@ pub(super) struct Chooser {
     repairs_by_hand: bool,
     /// The second group stops with the first. No release of the first repairs it, so the operator always does.
     has_dependents: bool,
-    /// The same holds for each group whose service the packages of the other, or a patch, can break.
+    /// The same holds for each group whose service the packages of the other, or a task, can break.
     has_packages: bool,
     is_restored: bool,
     /// The node that stays without power, and so can't follow any advice.
@@ -60,7 +61,7 @@ pub(super) struct Chooser {
 impl Chooser {
     pub fn new(setup: &Setup, is_restored: bool, absent: Option<usize>) -> Self {
         let Setup { repairs_by_hand, has_dependents, has_packages, .. } = *setup;
-        let has_packages = has_packages || setup.tasks.is_some_and(|tasks| tasks.has_last_patch);
+        let has_packages = has_packages || setup.tasks.is_some();
         Self { repairs_by_hand, has_dependents, has_packages, is_restored, absent, ..Self::default() }
     }
 
@@ -86,13 +87,16 @@ impl Chooser {
         let revocations = risky.iter().filter(|(_, advice)| may_revoke && advice.action == "revoke");
         let revoking =
             revocations.filter_map(|(answer, advice)| Some(command(answer, advice, Verb::Revoke(node_of(advice)?))));
+        let overrides = risky.iter().filter(|(_, advice)| still_ms >= LAST_RESORT_MS && advice.action == "force_in");
+        let forcing =
+            overrides.filter_map(|(answer, advice)| Some(command(answer, advice, Verb::ForceIn(node_of(advice)?))));
         // Each killed service pauses its rollout again, so it renews the tries.
         let links = answers.iter().flat_map(|answer| &answer.chain);
         let kills = links.filter(|link| link.reason == "service_killed");
         let kills: Vec<_> = kills.map(|link| (&link.subject, &link.text)).collect();
         let key = |deed: &Deed| format!("{deed:?} {kills:?}");
         let is_untried = |deed: &Deed| self.tries.get(&key(deed)).is_none_or(|count| *count < MAX_TRIES);
-        let chosen = going_on.chain(leaving).chain(revoking).find(is_untried);
+        let chosen = going_on.chain(leaving).chain(revoking).chain(forcing).find(is_untried);
         match &chosen {
             // Each batch needs its own.
             Some(Deed::Command { verb: Verb::Promote, .. }) => {}

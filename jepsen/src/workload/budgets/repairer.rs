@@ -227,7 +227,9 @@ impl Repairer {
 async fn send(mut peer: NodeServiceClient<Channel>, repair: &Repair, request_id: &str) -> Result<(), Status> {
     let (node, options) = (repair.node.clone(), Some(options(request_id)));
     if repair.standing == Standing::Counted {
-        return within_try(peer.bring_in(within(TRY_FOR, v1::BringNodeInRequest { node, options }))).await.map(drop);
+        return within_try(peer.bring_in(within(TRY_FOR, v1::BringNodeInRequest { node, options, force: false })))
+            .await
+            .map(drop);
     }
     let waive_majority = repair.standing == Standing::Waived;
     let request = v1::TakeNodeOutRequest { node, until: None, waive_majority, options };

@@ -6,6 +6,7 @@ mod commands;
 mod degraded;
 mod neighbours;
 mod placement;
+mod rechecks;
 mod repairs;
 
 use std::collections::BTreeSet;

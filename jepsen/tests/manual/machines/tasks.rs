@@ -171,6 +171,12 @@ fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn reinstalled_member_drains_with_the_hooks_of_its_group() {
+    SystemdMachines::start().run(". adoption.sh; drain_reinstalled_member");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn adoption_finds_debians_etcd_postgresql_and_patroni() {
     let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
     machines_offering(&packages).run(". adoption.sh; adopt_databases");

@@ -12,7 +12,6 @@ use crate::context::fresh_checks::FreshChecks;
 use crate::context::hook_configs::Configs;
 use crate::context::node::NodeContext;
 use crate::context::package_state::PackageState;
-use crate::context::placeholder::{PLACEHOLDER, is_placeholder};
 use crate::context::process_view::ProcessView;
 use crate::context::unit_record::UnitRecord;
 use crate::host::disk::ServiceLayout;
@@ -60,7 +59,7 @@ impl ServiceContext {
     /// # Errors
     /// [`FetchError`] if either is missing or damaged.
     pub fn load(&self, ident: &ReleaseIdent) -> Result<Release, FetchError> {
-        if self.unit.is_some() && is_placeholder(ident) {
+        if self.unit.is_some() && ident.is_placeholder() {
             return load_placeholder(self, ident);
         }
         let release = self.store.load(ident)?;
@@ -174,15 +173,16 @@ impl ServiceContext {
 
 /// Loads the placeholder with its borrowed hooks, if it has any yet.
 fn load_placeholder(context: &ServiceContext, ident: &ReleaseIdent) -> Result<Release, FetchError> {
-    let lender = UnitRecord::load(&context.layout).hooks_from.and_then(|lender| lender.parse().ok());
-    if let Some(lender) = lender.filter(|lender| !is_placeholder(lender)) {
+    let lender = UnitRecord::load(&context.layout).hooks_from.and_then(|lender| lender.parse::<ReleaseIdent>().ok());
+    if let Some(lender) = lender.filter(|lender| !lender.is_placeholder()) {
         return Ok(Release { ident: ident.clone(), ..context.load(&lender)? });
     }
     Ok(Release {
         ident: ident.clone(),
         config: context.configs.load(&ident.bare())?,
-        manifest: toml::from_str(&format!("ident = {PLACEHOLDER:?}")).expect("a manifest needs only an ident"),
-        path: context.layout.node().packages().join(PLACEHOLDER),
+        manifest: toml::from_str(&format!("ident = {:?}", ReleaseIdent::PLACEHOLDER))
+            .expect("a manifest needs only an ident"),
+        path: context.layout.node().packages().join(ReleaseIdent::PLACEHOLDER),
     })
 }
 

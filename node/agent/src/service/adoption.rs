@@ -8,7 +8,6 @@ use std::sync::Arc;
 use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{ServiceState, Target};
 
-use crate::context::placeholder::is_placeholder;
 use crate::context::release_to_adopt::ReleaseToAdopt;
 use crate::context::service::ServiceContext;
 use crate::context::unit_record::{Installation, UnitRecord};
@@ -22,7 +21,8 @@ impl ReleaseToAdopt {
     /// Whether the unit is still to be adopted as this release. It is not once a step has changed the unit.
     pub(crate) fn is_due(&self, context: &ServiceContext, state: &ServiceState) -> bool {
         let record = UnitRecord::load(&context.layout);
-        let is_untouched = state.current.as_ref().is_none_or(is_placeholder) && record.installation.is_none();
+        let is_untouched =
+            state.current.as_ref().is_none_or(ReleaseIdent::is_placeholder) && record.installation.is_none();
         let replaces_earlier = self.is_assigned
             && record.assigned_release.as_ref().is_some_and(|earlier| *earlier != self.text)
             && state.current.as_ref().map(ToString::to_string) == record.assigned_release;

@@ -3,6 +3,7 @@
 //! # Invariants
 //! - A sample belongs to one instance. A sample of an old instance never counts for a new one.
 //! - An exit makes the health critical at once, without waiting for a sample.
+//! - The checks for another node's turn don't make a healthy service unhealthy sooner than its own checks would.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +41,7 @@ pub struct HealthSettings {
     pub rules: HealthRules,
     /// How often to sample.
     pub mode: SamplingMode,
-    /// The coordinator's request for a good sample to end the soak, or 0 if there is none.
+    /// The coordinator's request for a good sample, or 0 if there is none. An idle service gets it for another node's turn.
     pub soak_request: u64,
 }
 
@@ -218,6 +219,7 @@ async fn watch_instance(
     let mut backoff = Backoff::new(FIRST_DELAY, interval);
     let mut streaks = Streaks::default();
     let mut requests = context.fresh_checks.requests.subscribe();
+    let mut counted_at = Instant::now();
     loop {
         let requested = *requests.borrow();
         let has_new_hooks = requested.last_with_new_hooks > view.borrow().answered;
@@ -230,7 +232,16 @@ async fn watch_instance(
         let HealthSettings { rules, mut mode, mut soak_request } = now;
         let (before, confirmed) = (view.borrow().health, view.borrow().confirmed);
         let before = if has_new_hooks && !sample.health.is_good(rules) { Health::Unknown } else { before };
-        let health = streaks.record(sample.health, before, now.effective_rules());
+        let fails_recheck = mode == SamplingMode::Idle && soak_request > confirmed && !sample.health.is_good(rules);
+        let is_extra = sampled_at < counted_at + interval && requested.last <= view.borrow().answered;
+        let health = if fails_recheck && is_extra && before.is_good(rules) {
+            before
+        } else {
+            counted_at = sampled_at;
+            streaks.record(sample.health, before, now.effective_rules())
+        };
+        let has_failed_recheck = fails_recheck && health.is_good(rules);
+        sample.facts.has_failed_recheck = has_failed_recheck;
         // A sample confirms the soak if it began while the service was healthy and ended after the request arrived.
         let confirms_soak = before.is_good(rules) && health.is_good(rules) && sample.health.is_good(rules);
         let confirmed = if confirms_soak { soak_request.max(confirmed) } else { confirmed };
@@ -239,13 +250,13 @@ async fn watch_instance(
         }
         publish(view, HealthView { health, confirmed, answered: requested.last, ..HealthView::of(instance, sample) });
         loop {
-            let delay = match (health.is_good(rules), mode) {
+            let delay = match (health.is_good(rules) && !has_failed_recheck, mode) {
                 (true, SamplingMode::Idle) => interval,
                 (true, SamplingMode::Verifying) => SOAK_INTERVAL.min(interval),
                 (false, _) => retry_delay(&mut backoff, since, interval),
             };
             tokio::select! {
-                () = tokio::time::sleep_until(sampled_at + delay) => break,
+                () = tokio::time::sleep_until((sampled_at + delay).min(counted_at + interval)) => break,
                 _ = requests.wait_for(|requests| requests.last > requested.last) => break,
                 changed = settings.changed() => if changed.is_err() { return },
             }

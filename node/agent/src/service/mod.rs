@@ -4,6 +4,7 @@
 //! into the outbox, and the session sends it to a peer.
 
 pub(crate) mod adoption;
+pub(crate) mod borrowed_hooks;
 pub(crate) mod download_reports;
 pub mod driver;
 pub mod error;

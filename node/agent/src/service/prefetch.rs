@@ -8,7 +8,6 @@ use rollcall_ident::{Digest, ReleaseIdent, RolloutId};
 use rollcall_steps::{GroupOrders, PrefetchFor, PrefetchOutcome, Target};
 use tokio::sync::watch;
 
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::ServiceContext;
 use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
@@ -18,7 +17,7 @@ use crate::service::removal::remove_abandoned;
 use crate::tools::releases::{DownloadProgress, FetchError, Manifest};
 
 /// The longest delay between retries. A missing release or a full disk may be fixed at any time.
-const RETRY_LIMIT: Duration = Duration::from_secs(60);
+pub(super) const RETRY_LIMIT: Duration = Duration::from_secs(60);
 
 /// A verified release on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +45,7 @@ async fn fetch_with_progress(
     target: &Target,
     progress: &watch::Sender<DownloadProgress>,
 ) -> Result<Fetched, FetchError> {
-    if context.unit.is_some() && is_placeholder(&target.release) {
+    if context.unit.is_some() && target.release.is_placeholder() {
         check_placeholder_target(context)?;
         return Ok(Fetched {
             digest: Digest(blake3::hash(&[]).into()),

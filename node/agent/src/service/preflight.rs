@@ -9,20 +9,16 @@ use rollcall_steps::{Hook, PackagePlan, PrefetchFor, ServiceStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::{ServiceContext, new_token};
-use crate::context::unit_record::UnitRecord;
 use crate::host::disk::Journal;
 use crate::host::process::Exit;
+use crate::service::borrowed_hooks::borrow_hooks;
 use crate::service::driver::prepare_unit;
 use crate::service::sample::read_voters;
 use crate::service::status::effective_voters;
 use crate::tools::hooks::{HookEnd, HookReason, StepFacts};
 use crate::tools::package_worker::{Question, Task, ask};
 use crate::tools::releases::{FetchError, Release};
-
-/// BOUND: the wait for the first sample with borrowed hooks. The prefetch is repeated after it.
-const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
 
 /// BOUND: the time for a plan without a download, which may refresh the package lists.
 const PLAN_LIMIT: Duration = Duration::from_secs(300);
@@ -50,7 +46,7 @@ pub async fn run_preflight(
         Some(task) => Some(context.with_task(run, task, None)),
         None => release.hook(Hook::Preflight).map(|_| run),
     };
-    let run = run.filter(|_| !is_placeholder(&release.ident))?;
+    let run = run.filter(|_| !release.ident.is_placeholder())?;
     let turn = Arc::clone(&context.preflight_turn).lock_owned().await;
     let cancel = CancellationToken::new();
     let _cancel_on_drop = cancel.clone().drop_guard();
@@ -111,12 +107,9 @@ impl EarlyChecks {
             };
             let _ = self.status.clone().wait_for(is_known).await;
         }
-        if state.current.as_ref().is_some_and(is_placeholder) && !is_placeholder(target) {
-            context.hand_over(&release);
-            UnitRecord::update(&context.layout, |record| record.hooks_from = Some(target.to_string()))?;
+        if state.current.as_ref().is_some_and(ReleaseIdent::is_placeholder) && !target.is_placeholder() {
             // ORDER: the cluster must know the health, the role and the sets before the prefetch report lets the rollout begin.
-            let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
-            sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))?;
+            borrow_hooks(context, &release).await?;
         }
         readiness(context, context.plan_prepared_for(rollout, target), end.as_ref()).await
     }

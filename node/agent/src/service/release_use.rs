@@ -7,7 +7,6 @@ use std::sync::Arc;
 use rollcall_ident::ReleaseIdent;
 use tokio::task::spawn_blocking;
 
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::ServiceContext;
 use crate::host::disk::{Claims, DiskError, sync_dir};
 use crate::host::process::Account;
@@ -24,7 +23,7 @@ impl ServiceContext {
     /// # Errors
     /// [`DiskError`]. The link is unchanged.
     pub fn link_release(&self, current: &ReleaseIdent) -> Result<(), DiskError> {
-        if self.unit.is_none() || is_placeholder(current) {
+        if self.unit.is_none() || current.is_placeholder() {
             return Ok(());
         }
         let link = self.layout.release_link();

@@ -146,7 +146,7 @@ pub(crate) async fn publish_status(
     }
 }
 
-/// Repeats a status with facts in each session and at each new level, once the cluster stores them. A hello has none.
+/// Repeats a status with facts or a confirmed check in each session and at each new level, once the cluster stores them. A hello has none.
 pub(crate) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Receiver<ServiceStatus>) {
     let mut repeat_requests = context.node.outbox.repeat_requests();
     let stores_facts = |sequence: &Sequence| sequence.machine.as_ref()?.services.as_ref().map(drop);
@@ -154,7 +154,7 @@ pub(crate) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Re
         context.node.sequencer.until(stores_facts).await;
         repeat_requests.mark_unchanged();
         let now = status.borrow().clone();
-        if now.facts != ServiceFacts::default() && !now.is_pending {
+        if (now.facts != ServiceFacts::default() || now.confirmed != 0) && !now.is_pending {
             context.node.outbox.push_status(now);
         }
         if repeat_requests.changed().await.is_err() {

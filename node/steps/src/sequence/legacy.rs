@@ -9,7 +9,7 @@ impl Sequence {
     }
 
     pub(super) fn legacy_order_of(&self, member: &Member) -> Option<ServiceOrder> {
-        let order = |fence, stage| ServiceOrder { fence, stage, skips_hook: false, soak_request: 0 };
+        let order = ServiceOrder::new;
         // The step may have passed commit point B before the level rose, so this applies at any level.
         let rebooting = self.members.iter().find(|other| other.needs_machine && other.group != member.group);
         if let Some(fence) = rebooting.map(|other| other.state.fence) {

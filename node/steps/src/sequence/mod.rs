@@ -11,11 +11,13 @@
 //! - A service that is not running is not asked. If it starts in time for its `drain`, the work waits for that hook.
 
 mod check;
+mod drains;
 mod legacy;
 mod orders;
 mod turn;
 
 pub use check::Drains;
+pub use drains::LostDrain;
 pub use orders::{LockOrder, LockPhase, MachineOrders, ServiceOrder, Stage};
 use rollcall_ident::{BootId, Fence, GroupName, RolloutId};
 pub use turn::{LockAnswer, LockClaim, LockProgress, Turn, TurnState};
@@ -59,6 +61,8 @@ pub struct Member {
     pub setback: Option<Setback>,
     /// The drains that its last check for commit point B has followed. See [`Sequence::check_due`].
     pub checked_after: Option<Drains>,
+    /// The grant of the last [`LostDrain`] that this agent process has put into the journal.
+    pub recovered_drain: Fence,
 }
 
 impl Member {
@@ -74,6 +78,7 @@ impl Member {
             needs_machine: false,
             setback: None,
             checked_after: None,
+            recovered_drain: Fence(0),
         }
     }
 
@@ -82,8 +87,9 @@ impl Member {
     }
 
     /// Whether earlier work has drained it and left it broken. Its hooks must not keep a repair from taking over.
-    fn awaits_repair(&self) -> bool {
-        self.state.drained.is_some_and(|drain| drain.is_complete) && !self.is_healthy()
+    fn awaits_repair(&self, order: Option<ServiceOrder>) -> bool {
+        let serves_again = order.is_some_and(|order| order.serves_again);
+        self.state.drained.is_some_and(|drain| drain.is_complete) && !self.is_healthy() && !serves_again
     }
 
     fn passive_step(&self, fence: Fence) -> Option<&StepState> {
@@ -102,14 +108,14 @@ impl Member {
             && !order.skips_hook
             && self.is_up
             && self.state.current.is_some()
-            && !self.awaits_repair()
+            && !self.awaits_repair(Some(order))
     }
 
     fn is_done(&self, order: ServiceOrder) -> bool {
         let reached =
             |milestone| self.passive_step(order.fence).is_some_and(|step| step.milestones.contains(&milestone));
         match order.stage {
-            Stage::Act | Stage::Verify | Stage::Undrain => self.state.drained.is_none(),
+            Stage::Act | Stage::Verify | Stage::Undrain => self.state.drained.is_none() && !self.has_lost_drain(order),
             _ if self.failure(order.fence).is_some() => false,
             _ if !self.runs_hook(order) => self.state.open_step().is_none(),
             Stage::Ready => reached(Milestone::Prepared),
@@ -167,6 +173,8 @@ impl Sequence {
         let mut orders = member.orders.clone()?;
         orders.passive = self.order_of(member);
         orders.is_checked = self.is_checked();
+        orders.lost_drain = self.lost_drain(member);
+        orders.keeps_drain = self.has_unrecorded_drain(member) || self.obstacle_to_undrain(member).is_some();
         let mut before = &self.members[..];
         if let Some(order) = orders.passive.as_mut() {
             let reason = self.passive_reason(order.fence);
@@ -179,10 +187,12 @@ impl Sequence {
             }
         }
         let Some(step) = &mut orders.step else { return Some(orders) };
-        step.skip_hooks |= member.awaits_repair();
+        step.skip_hooks |= member.awaits_repair(orders.passive);
         let is_before_b = matches!(step.direction, Direction::Proceed(Go::Prepare | Go::Drain));
         let is_behind = |(it, order): (&Member, ServiceOrder)| order.stage <= Stage::Drain && !it.is_done(order);
-        if (is_before_b && self.ordered(before).any(is_behind))
+        // The step that does missed work ends with an `undrain`.
+        let awaits_command = orders.passive.is_none() && self.is_under_repair(member);
+        if (is_before_b && (awaits_command || self.ordered(before).any(is_behind)))
             || (step.direction == Direction::Proceed(Go::Replace) && self.has_late_drain())
         {
             // Without current orders, a step waits.
@@ -213,7 +223,7 @@ impl Sequence {
         self.machine.as_ref().filter(|machine| machine.has_locks)?;
         let ordered = || self.members.iter().filter_map(|member| Some((member, self.cluster_order_of(member)?)));
         let pending = self.members.iter().filter_map(|member| member.state.pending_reboot);
-        let mut services: Vec<_> = ordered().map(|(member, order)| member.progress(order)).collect();
+        let mut services: Vec<_> = ordered().map(|(member, order)| self.progress_of(member, order)).collect();
         // The end of the last drain is the request for commit point B.
         if let Some(last) = services.iter_mut().rfind(|progress| progress.stage == Stage::Drain) {
             last.is_done &= !self.passive_services_await_check();
@@ -229,6 +239,7 @@ impl Sequence {
                 .chain(self.tasks.pending_reboot(self.boot_id))
                 .max()
                 .unwrap_or_default(),
+            unrecorded_drain: self.unrecorded_drain(),
         })
     }
 

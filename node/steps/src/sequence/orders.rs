@@ -13,6 +13,8 @@ pub struct MachineOrders {
     pub lock: Option<LockOrder>,
     /// The orders for the passive services. `None` below feature level 6.
     pub services: Option<BTreeMap<GroupName, ServiceOrder>>,
+    /// The cluster was restored, and may not know the grants below this one. Otherwise zero.
+    pub restored_at: Fence,
 }
 
 /// The order for a passive service.
@@ -26,6 +28,18 @@ pub struct ServiceOrder {
     pub skips_hook: bool,
     /// The request for a good sample, or 0.
     pub soak_request: u64,
+    /// The grant under which the cluster has recorded its drain, or zero.
+    pub drained_under: Fence,
+    /// It has become a primary since its drain, so its hooks run whatever its health is.
+    pub serves_again: bool,
+}
+
+impl ServiceOrder {
+    /// An order with nothing but a stage.
+    #[must_use]
+    pub fn new(fence: Fence, stage: Stage) -> Self {
+        Self { fence, stage, skips_hook: false, soak_request: 0, drained_under: Fence(0), serves_again: false }
+    }
 }
 
 /// The stages of a disruption, in order.

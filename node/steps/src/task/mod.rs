@@ -134,6 +134,13 @@ impl Tasks {
             || self.pending_reboot(boot_id).is_some()
     }
 
+    /// Whether a job of the lane has started its process in this boot, and has not seen it end.
+    pub(crate) fn has_process(&self, lane: TaskLane, boot: BootId) -> bool {
+        let runs =
+            |record: &TaskRecord| matches!(record.progress, Progress::Working { boot_id, .. } if boot_id == boot);
+        self.journal_of(lane).records.iter().any(runs)
+    }
+
     /// The grant under which a job has ordered a reboot in this boot.
     pub(crate) fn pending_reboot(&self, boot_id: BootId) -> Option<Fence> {
         self.journal.records.iter().find(|record| record.is_rebooting_from(boot_id)).map(|record| record.fence)

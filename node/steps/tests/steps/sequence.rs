@@ -71,10 +71,11 @@ impl Node {
             is_blocked: false,
             is_uncovered: false,
         };
-        let order = ServiceOrder { fence, stage, skips_hook: false, soak_request: 0 };
+        let order = ServiceOrder::new(fence, stage);
         let services =
             self.has_level_6.then(|| self.sequence.members.iter().map(|it| (it.group.clone(), order)).collect());
-        self.sequence.machine = Some(MachineOrders { has_locks: true, lock: Some(lock), services });
+        self.sequence.machine =
+            Some(MachineOrders { has_locks: true, lock: Some(lock), services, restored_at: Fence(0) });
         self.run()
     }
 

@@ -34,19 +34,24 @@ pub struct DrainArgs {
 pub async fn run(args: DrainArgs, app: &App) -> Outcome {
     let node = node::fetch(&args.node, &ReadArgs::default(), app).await?.item;
     let name = &node.name;
-    if let Some(out) = node.out.as_ref().filter(|_| node.drained) {
-        let outcome =
-            say(&format!("{name} is drained already, {}\n`rollcall node out` changes these terms", out_text(out)), app);
-        let task = Task::unplanned(&args.roll);
-        return task.conclude(&task, outcome, app);
-    }
-    let job = v1::DrainJob { until_ms: args.until.map(When::epoch_ms), waive_majority: args.waive_majority };
+    // A repeated drain keeps the terms that it does not name.
+    let terms = node.out.as_ref().filter(|_| node.drained);
+    let until = args.until.or_else(|| terms?.until_at.as_deref()?.parse().ok());
+    let waive_majority = args.waive_majority || terms.is_some_and(|out| out.majority_waived);
+    let job = v1::DrainJob { until_ms: until.map(When::epoch_ms), waive_majority };
     let request = v1::TaskRequest {
         job: Some(v1::Job { kind: Some(v1::job::Kind::Drain(job)) }),
         node_ids: vec![node.node_id.clone()],
         ..Default::default()
     };
-    let mut task = Task::plan(request, &args.roll, "`node drain`", app).await?;
+    let planned = Task::plan(request, &args.roll, "`node drain`", app).await;
+    if let Some(out) = node.out.as_ref().filter(|_| node.drained && cannot_drain_again(&planned)) {
+        let outcome =
+            say(&format!("{name} is drained already, {}\n`rollcall node out` changes these terms", out_text(out)), app);
+        let task = Task::unplanned(&args.roll);
+        return task.conclude(&task, outcome, app);
+    }
+    let mut task = planned?;
     task.machines.iter().try_for_each(refuse_skipped)?;
     let groups: Vec<_> = task.machines.iter().flat_map(|machine| machine.drained_groups.clone()).collect();
     let drain = if groups.is_empty() { String::new() } else { format!("drains {} and ", groups.join(", ")) };
@@ -56,6 +61,14 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
     args.roll.consent.show(&wrap(&lines.join("\n"), page.width).join("\n"), app)?;
     let outcome = task.roll(&format!("Drain {name}?"), &args.roll, app).await;
     task.conclude(&task, outcome, app)
+}
+
+/// Below feature level 8, a cluster has only its record of the earlier drain.
+fn cannot_drain_again(planned: &Result<Task, Failure>) -> bool {
+    match planned {
+        Ok(task) => task.machines.iter().any(|machine| machine.skipped.as_deref() == Some("out")),
+        Err(failure) => failure.is_refusal("already_so"),
+    }
 }
 
 fn refuse_skipped(machine: &MachinePlanView) -> Result<(), Failure> {

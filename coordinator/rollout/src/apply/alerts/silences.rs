@@ -66,7 +66,7 @@ impl Transition<'_> {
         self.put_silence(turn, Some(Silence { stage: SilenceStage::Held, ..silence }));
         let is_waiting = |open: &Disruption| open.fence == fence && open.stage == Stage::Ready;
         if self.state.disruptions.get(&node).is_some_and(is_waiting) {
-            self.repeat_commit_point_a(node);
+            self.repeat_commit_point(node);
         }
     }
 

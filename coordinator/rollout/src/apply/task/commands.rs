@@ -143,7 +143,7 @@ impl Transition<'_> {
         let is_held_up = |step: &Step| match step.phase {
             _ if !task.kind.takes_turns() => false,
             Phase::Preparing | Phase::Draining => true,
-            Phase::Queued => TaskStep::new(self.state, task, step.node).is_some_and(|it| it.can_be_drained().is_err()),
+            Phase::Queued => TaskStep::new(self.state, task, step.node).is_some_and(|it| it.needs_skip_drain()),
             _ => false,
         };
         let named = task.steps.values().filter(|step| only.is_none_or(|node| node == step.node));

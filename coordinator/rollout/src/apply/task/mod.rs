@@ -14,6 +14,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 use super::Transition;
 use crate::model::access::Role;
 use crate::model::answer::{Cause, Reason, Rejection, Reply, Waiting, WaitingOn};
+use crate::model::disruption::Disruption;
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{NoticeKind, TaskFacts};
@@ -39,6 +40,7 @@ const MAX_ENDED: usize = 30;
 pub(super) struct Surroundings {
     nodes: Map<NodeId, Node>,
     groups: Map<GroupName, Group>,
+    disruptions: Map<NodeId, Disruption>,
     has_tasks: bool,
 }
 
@@ -47,7 +49,12 @@ impl Surroundings {
         if state.open_tasks.is_empty() {
             return Self::default();
         }
-        Self { nodes: state.nodes.clone(), groups: state.groups.clone(), has_tasks: true }
+        Self {
+            nodes: state.nodes.clone(),
+            groups: state.groups.clone(),
+            disruptions: state.disruptions.clone(),
+            has_tasks: true,
+        }
     }
 
     /// The nodes that have changed, or whose group has another policy.
@@ -69,6 +76,10 @@ impl Transition<'_> {
     pub(super) fn start_task(&mut self, request: &StartTask) -> Result<Reply, Rejection> {
         self.check_machines(request)?;
         let (id, kind) = (self.free_id(), request.job.kind());
+        let drained = request.nodes.first().filter(|_| kind == JobKind::Drain && self.state.has(Feature::DrainFacts));
+        if let Some(waiting) = drained.and_then(|node| self.join_drain(*node, &request.job)) {
+            return Ok(Reply::RolloutStarted(waiting));
+        }
         let identity = self.proof.map(|proof| self.state.identify(proof, self.now)).transpose()?;
         let is_admin = identity.is_none_or(|it| it.require(Role::Admin).is_ok()) || !self.is_proved();
         let active = || self.state.open_tasks().filter(|task| task.is_active());
@@ -107,7 +118,7 @@ impl Transition<'_> {
                 stranger.map_or(Ok(()), |node| Err(Rejection::NotAMember { node: *node, group: name.clone() }))
             }),
             Job::Drain(_) if request.nodes.len() > 1 => Err(TaskRejection::DrainOfSeveral.into()),
-            Job::Drain(_) if first.is_drained() => {
+            Job::Drain(_) if first.is_drained() && first.drain.is_none() => {
                 Err(Rejection::AlreadySo(Cause::NodeIsOut { node: first.name.clone() }.into()))
             }
             Job::Drain(_) if first.session().is_none() || self.state.inability_of(first).is_some() => {
@@ -150,9 +161,13 @@ impl Transition<'_> {
         }
         let ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
         let changed = before.changed_nodes(self.state);
+        let mut watched = changed.clone();
+        watched.extend(
+            before.disruptions.changes(&self.state.disruptions).map(|(id, ..)| *id).filter(|_| before.has_tasks),
+        );
         for id in &ids {
             changed.iter().for_each(|node| self.follow_machine(*id, *node));
-            self.watch_finished_machines(*id, &changed);
+            self.watch_finished_machines(*id, &watched);
             self.await_task_approvals(*id);
             self.skip_absent_machines(*id);
             self.follow_alert_watches::<OfMachines>(*id);
@@ -248,7 +263,7 @@ impl Transition<'_> {
     }
 
     /// Ends a task. Its steps past commit point B run to their end.
-    fn end_task(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
+    pub(super) fn end_task(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
         let (now, revision) = (self.now, self.revision);
         let task = self.task_mut(id);
         (task.status, task.ended, task.waiting) = (status, Some(EndedBy { at: now, why: why.clone() }), None);
@@ -321,7 +336,10 @@ fn needs_repair(state: &State, on: &WaitingOn) -> bool {
     match on {
         WaitingOn::MachineNeeded { on, .. } => needs_repair(state, on),
         WaitingOn::Alerts(wait) => !wait.is_expected(),
-        WaitingOn::CannotDrain { .. } | WaitingOn::QuorumGuard { .. } | WaitingOn::MemberNotBack { .. } => true,
+        WaitingOn::CannotDrain { .. }
+        | WaitingOn::HooksMissing { .. }
+        | WaitingOn::QuorumGuard { .. }
+        | WaitingOn::MemberNotBack { .. } => true,
         _ => {
             let is_about_nodes = on.is_about_budget() || matches!(on, WaitingOn::UncoveredTurn { .. });
             is_about_nodes && !on.nodes().iter().filter_map(|name| state.node_named(name)).any(is_explained)

@@ -30,6 +30,7 @@ impl Transition<'_> {
         match point {
             _ if !may_pass => self.end_turn(owner, node, Outcome::GivenBack),
             CommitPoint::A if self.awaits_silence(node) => {}
+            _ if self.awaits_rechecks(node) => {}
             CommitPoint::A => self.begin_drain(owner, node),
             CommitPoint::B => self.begin_work(owner, node),
         }
@@ -47,18 +48,22 @@ impl Transition<'_> {
         }
     }
 
-    /// Asks for commit point A again, after the turn has waited there for its silence.
-    pub(in crate::apply) fn repeat_commit_point_a(&mut self, node: NodeId) {
+    /// Asks for a commit point again, after the turn has waited there for its silence or for the checks of other members.
+    pub(in crate::apply) fn repeat_commit_point(&mut self, node: NodeId) {
+        let open = &self.state.disruptions[&node];
+        let point = if open.stage == Stage::Ready { CommitPoint::A } else { CommitPoint::B };
         match self.owner_of(node) {
-            Some(Owner::Rollout(_)) if self.is_widening(node) && self.state.disruptions[&node].is_stage_done => {
-                self.pass_commit_point(node, CommitPoint::A);
+            Some(Owner::Rollout(_)) if self.is_widening(node) && open.is_stage_done => {
+                self.pass_commit_point(node, point)
             }
-            Some(Owner::Rollout(id)) if self.step(id, node).phase == Phase::Preparing => {
-                self.pass_commit_point(node, CommitPoint::A);
+            Some(Owner::Rollout(id)) if matches!(self.step(id, node).phase, Phase::Preparing | Phase::Draining) => {
+                self.pass_commit_point(node, point);
                 self.go_past_hooks(id, node);
             }
             Some(Owner::Task(_)) => self.pass_task_commit_points(node),
-            Some(Owner::Lock) => self.pass_commit_point(node, CommitPoint::A),
+            // A service that has started meanwhile drains first.
+            Some(Owner::Lock) if point == CommitPoint::B && open.awaited.is_some() => {}
+            Some(Owner::Lock) => self.pass_commit_point(node, point),
             Some(Owner::Rollout(_)) | None => {}
         }
     }

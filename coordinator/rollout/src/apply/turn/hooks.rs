@@ -29,6 +29,8 @@ impl Transition<'_> {
             return Ok(());
         }
         (node.runs_sequences, node.last_sequence_report) = (true, report.number);
+        node.agent_level = report.agent_level;
+        self.compare_drain(id, report);
         let mut claim = report.claim.clone();
         let lock = self.state.locks.get(&id).filter(|lock| claim.as_ref().is_some_and(|it| it.id == lock.claim.id));
         let is_new_claim = lock.is_none();

@@ -11,7 +11,7 @@
 //! | File | Its part |
 //! | --- | --- |
 //! | `record` | The [`Disruption`](crate::Disruption), which uses the budgets |
-//! | `commit` | Both commit points |
+//! | `commit`, `rechecks` | Both commit points, and the fresh checks of other members before them |
 //! | `hooks`, `skipped_hooks` | `ready-to-update` and `drain`, and the ways past them |
 //! | `timeouts` | The deadlines of the stages |
 //! | `absence` | A node that leaves in its turn |
@@ -28,6 +28,7 @@ mod hooks;
 mod kills;
 mod neighbours;
 mod reboot;
+mod rechecks;
 mod record;
 mod skipped_hooks;
 mod timeouts;
@@ -100,6 +101,10 @@ impl Transition<'_> {
         }
         let scope = waiter.granted_scope();
         let uses_every_budget = waiter.uses_every_budget();
+        if matches!(work, Work::Step(..)) {
+            // It is the work that the node has missed. Its record keeps the other services drained.
+            self.end_drained(node);
+        }
         let fence = self.open_disruption(node, work, scope);
         if uses_every_budget {
             self.disruption_mut(node).uses_every_budget = true;

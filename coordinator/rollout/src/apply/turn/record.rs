@@ -6,10 +6,11 @@ use crate::apply::Transition;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
 use crate::model::disruption::{Disruption, Scope, Soak, Stage, Work};
 use crate::model::history::Event;
-use crate::model::state::{DeadlineKey, LockChange};
+use crate::model::state::{DeadlineKey, LockChange, Node};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
 use crate::rules::turn_rules::TurnRule;
+use crate::rules::waiter::Waiter;
 
 impl Transition<'_> {
     /// Records a grant. If the node has a record, the work takes it over with everything that is left to verify.
@@ -21,6 +22,7 @@ impl Transition<'_> {
         if !matches!(work, Work::Step(..)) && is_uncovered(self.state, &self.state.nodes[&id]) {
             self.state.uncovered.insert(id, ());
         }
+        self.cancel_rechecks(id);
         let mut open = Disruption::new(work, scope, fence, self.now);
         if let Some(Disruption { mut services, first_fence, awaits_reboot, .. }) = self.state.disruptions.remove(&id) {
             for (_, service) in services.iter_mut().filter(|(group, _)| open.works_on(group)) {
@@ -39,6 +41,10 @@ impl Transition<'_> {
         if !is_new || !self.state.all_turns_follow(TurnRule::TracksServices) {
             return;
         }
+        self.cancel_rechecks(id);
+        let has_run_hooks = stage == Stage::Act
+            && self.state.all_turns_follow(TurnRule::RecordsDrains)
+            && Waiter::in_turn(self.state, id).is_some_and(|waiter| !waiter.skips_drain());
         let (node, Some(open)) = (&self.state.nodes[&id], self.state.disruptions.get_mut(&id)) else { return };
         let left = std::mem::replace(&mut open.stage, stage);
         open.promoted.clear();
@@ -56,7 +62,10 @@ impl Transition<'_> {
             }
             let affected = open.services.entry(group.clone()).or_default();
             affected.is_drained |= left < Stage::Verify;
-            affected.was_down = !is_own && !is_command && node.is_down(group);
+            affected.was_down = !is_own && !is_command && (node.is_down(group) || node.is_returning());
+            if has_run_hooks && left == Stage::Drain && !is_own && service.instance.is_some() {
+                affected.drained_under = open.fence;
+            }
             let must_soak = is_own || (!affected.was_down && !is_planted(Planted::PassiveSoakSkipped));
             if has_acted && must_soak && (stage == Stage::Act || affected.soak == Soak::NotNeeded) {
                 (affected.soak, affected.due, affected.undrain_fails) = (Soak::NotBegun, None, false);
@@ -73,11 +82,18 @@ impl Transition<'_> {
     pub(in crate::apply) fn end_work(&mut self, id: NodeId) {
         self.begin_silence_grace(id);
         self.enter_stage(id, Stage::Ended);
-        if self.state.all_turns_follow(TurnRule::TracksServices) { self.verify(id) } else { self.close_disruption(id) }
+        // A node that was to be drained again stays drained.
+        let is_drained = self.state.nodes.get(&id).is_some_and(Node::is_drained);
+        if self.state.all_turns_follow(TurnRule::TracksServices) && !is_drained {
+            self.verify(id)
+        } else {
+            self.close_disruption(id)
+        }
     }
 
     pub(in crate::apply) fn close_disruption(&mut self, id: NodeId) {
         self.begin_silence_grace(id);
+        self.cancel_rechecks(id);
         self.state.disruptions.remove(&id);
         self.state.uncovered.put(id, None);
         self.state.deadlines.clear(&DeadlineKey::Soak(id));

@@ -62,6 +62,8 @@ impl Transition<'_> {
     pub(in crate::apply) fn time_out_turn(&mut self, node: NodeId, key: DeadlineKey) {
         let Some(owner) = self.owner_of(node) else { return };
         match (owner, self.state.disruptions[&node].stage) {
+            // The hooks have ended, and the checks have their own deadline.
+            _ if self.state.disruptions[&node].awaits_rechecks() => {}
             _ if self.awaits_passive_hook(node) => self.time_out_passive_hook(owner, node),
             (Owner::Rollout(id), _) => self.time_out_own_hook(id, node, key),
             (Owner::Task(_), Stage::Ready) => {

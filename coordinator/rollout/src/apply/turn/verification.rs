@@ -37,6 +37,7 @@ impl Transition<'_> {
             self.verify(node);
         }
         self.note_neighbour_check(node, group, report.confirmed.unwrap_or_default());
+        self.note_recheck_answer(node, group, report.confirmed.unwrap_or_default());
         self.yield_if_undrainable(node);
         Ok(())
     }

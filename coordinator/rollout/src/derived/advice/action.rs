@@ -61,6 +61,8 @@ pub enum Action {
     WaiveMajority { node: NodeName, until: Option<WallTime> },
     /// `node in`
     In { node: NodeName },
+    /// `node in --force`
+    ForceIn { node: NodeName },
     /// `node remove`
     Remove { node: NodeName, force: bool },
     /// `node set-health NODE healthy`
@@ -129,6 +131,7 @@ impl Action {
                 format!("node out {node}{until} --waive-majority --reason WHY")
             }
             Self::In { node } => format!("node in {node}"),
+            Self::ForceIn { node } => format!("node in {node} --force"),
             Self::Remove { node, force } => format!("node remove {node}{}", flag(force)),
             Self::SetHealthy { node } => format!("node set-health {node} healthy --reason WHY"),
             Self::ClearHealth { node } => format!("node set-health {node} auto"),
@@ -158,6 +161,7 @@ impl Action {
             }
             Self::WaiveMajority { .. } => Some(Guarantee::Majority),
             Self::LetGo { .. } => Some(Guarantee::Availability),
+            Self::ForceIn { .. } => Some(Guarantee::MissedWork),
             Self::PassAlert { .. } => Some(Guarantee::NoAlerts),
             Self::RemoveQuarantine { .. } => Some(Guarantee::Quarantine),
             _ => None,
@@ -215,6 +219,7 @@ impl Action {
                 Command::TakeNodeOut { node: id(node)?, until: *until, waives_majority: true }
             }
             Self::In { node } => Command::BringNodeIn { node: id(node)? },
+            Self::ForceIn { node } => Command::ForceNodeIn { node: id(node)? },
             Self::Remove { node, force } => Command::RemoveNode { node: id(node)?, force: *force },
             Self::SetHealthy { node } => Command::SetHealth { node: id(node)?, is_healthy: Some(true) },
             Self::ClearHealth { node } => Command::SetHealth { node: id(node)?, is_healthy: None },

@@ -22,6 +22,8 @@ pub enum Guarantee {
     NoDowngrade,
     /// No step begins while an alert of its groups fires.
     NoAlerts,
+    /// A drained member does a rollback or a restart that it has missed before it serves again.
+    MissedWork,
 }
 
 impl Guarantee {
@@ -43,6 +45,7 @@ impl Guarantee {
             Self::Quarantine => "lets the quarantined release start",
             Self::NoDowngrade => "is a downgrade",
             Self::NoAlerts => "takes members down although the alert fires",
+            Self::MissedWork => "lets it serve without that work",
         }
     }
 }

@@ -6,7 +6,15 @@ use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKind, Subject};
 
 pub(super) fn group_down(context: &Context<'_>, found: &mut Findings) {
-    context.concerns.iter().filter(|it| it.kind == ConcernKind::GroupDown).for_each(|it| report(context, it, found));
+    report_all(context, ConcernKind::GroupDown, found);
+}
+
+pub(super) fn drain_mismatch(context: &Context<'_>, found: &mut Findings) {
+    report_all(context, ConcernKind::DrainMismatch, found);
+}
+
+pub(super) fn missed_work(context: &Context<'_>, found: &mut Findings) {
+    report_all(context, ConcernKind::MissedWork, found);
 }
 
 pub(super) fn rollout_blocked(context: &Context<'_>, found: &mut Findings) {
@@ -36,6 +44,10 @@ pub(super) fn paused_tasks(context: &Context<'_>, found: &mut Findings) {
         .iter()
         .filter(|it| it.kind == ConcernKind::Paused && is_task(it))
         .for_each(|it| report(context, it, found));
+}
+
+fn report_all(context: &Context<'_>, kind: ConcernKind, found: &mut Findings) {
+    context.concerns.iter().filter(|it| it.kind == kind).for_each(|it| report(context, it, found));
 }
 
 fn report(context: &Context<'_>, concern: &Concern, found: &mut Findings) {

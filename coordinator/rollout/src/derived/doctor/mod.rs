@@ -68,12 +68,14 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 63] = [
+const CHECKS: [(&str, Check); 65] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
     ("not_recovered", disruptions::not_recovered),
+    ("drain_mismatch", concerns::drain_mismatch),
+    ("missed_work", concerns::missed_work),
     ("repair_cycle", disruptions::repair_cycle),
     ("rollout_paused", rollouts::rollout_paused),
     ("rollout_blocked", concerns::rollout_blocked),

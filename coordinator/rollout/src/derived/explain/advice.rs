@@ -1,11 +1,12 @@
 //! What an operator can do, or has to wait for, to get a rollout moving.
 
-use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
+use rollcall_ident::{Feature, FreezeId, GroupName, NodeName, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
 use super::alerts::alert_advice;
 use super::disruption::{lost_step_advice, recovery_advice};
+use super::drain::out_advice;
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
 use super::member::{away_advice, let_go_advice, quorum_advice};
@@ -13,7 +14,7 @@ use super::pause::pause_advice;
 use super::placement::budget_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
-use crate::model::state::{Group, PauseCause, Phase, Rollout, State, Step};
+use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
 
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
@@ -99,8 +100,21 @@ pub(super) fn freeze_advice(freeze: FreezeId, until: Option<WallTime>) -> Advice
     AdviceList::from(until.map(|_| Advice::wait("wait for its end"))).or(Advice::run(Action::LiftFreeze { freeze }))
 }
 
-pub(super) fn make_drainable() -> Advice {
-    Advice::manual("remove the cause, for example by adding a replica")
+/// What to do about a member that can't be drained, or lacks its hooks.
+pub(super) fn make_drainable(state: &State, on: &WaitingOn) -> AdviceList {
+    let WaitingOn::HooksMissing { node, .. } = on else {
+        return Advice::manual("remove the cause, for example by adding a replica").into();
+    };
+    if state.node_named(node).is_some_and(|node| node.knows(Feature::DrainFacts)) {
+        Advice::wait("wait until its agent has fetched that release")
+            .or(Advice::manual("remove the cause that its log names"))
+    } else {
+        Advice::manual("upgrade its agent, or roll a release out to it").into()
+    }
+}
+
+pub(super) fn recheck_wait() -> AdviceList {
+    Advice::wait("wait for those checks; a member that does not answer then counts as unavailable").into()
 }
 
 pub(crate) fn release(node: &NodeName) -> Advice {
@@ -165,11 +179,15 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             let first = first.filter(|node| node.services.contains_key(&group.name));
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
-        WaitingOn::CannotDrain { node, .. } => {
+        WaitingOn::Rechecks { .. } => recheck_wait(),
+        WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
-            make_drainable().or(skip(node)).or(Advice::run(skip_drain))
+            make_drainable(state, on).or(skip(node)).or(Advice::run(skip_drain))
         }
         WaitingOn::MemberKept { .. } => wait("wait until the rollout skips it"),
+        WaitingOn::NodeOut { node } if state.node_named(node).is_some_and(Node::is_returning) => {
+            out_advice(state, node).or(skip(node))
+        }
         WaitingOn::NodeOut { node } => {
             let repair = Advice::new("repair it", Action::Repair { node: node.clone(), group: group.name.clone() });
             repair.or(Advice::run(Action::In { node: node.clone() }).remark("; otherwise the rollout skips it"))

@@ -2,6 +2,7 @@
 
 use super::advice::{confirmation_advice, freeze_advice, make_drainable, release};
 use super::alerts::alert_advice;
+use super::drain::{out_advice, return_advice};
 use super::member::{any_release, away_advice, let_go_advice, repair, start_advice};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle};
@@ -17,6 +18,9 @@ use crate::rules::waiter::Waiter;
 
 /// The ways to end an open disruption.
 pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {
+    if let Some(advice) = return_advice(state, node).filter(|_| open.is_work_over()) {
+        return advice;
+    }
     let mut affected = open.services.keys().filter_map(|name| state.groups.get(name));
     let broken = affected.find(|group| open.is_work_over() && state.needs_repair(group, node));
     let advice = match broken {
@@ -62,8 +66,8 @@ fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
         WaitingOn::Alerts(wait) => alert_advice(wait, None),
         WaitingOn::NodeHeld { node, .. } => release(node).into(),
-        WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).into(),
-        WaitingOn::CannotDrain { .. } => make_drainable()
+        WaitingOn::NodeOut { node } => out_advice(state, node),
+        WaitingOn::CannotDrain { .. } | WaitingOn::HooksMissing { .. } => make_drainable(state, on)
             .or(Advice::manual("ask for the lock again with `--skip-drain`").giving_up(Guarantee::Drain)),
         _ => wait_for_turn(),
     }
@@ -91,7 +95,7 @@ impl Chain<'_> {
                 lock_waits_for(state, node, lock)
             );
             self.link(depth, subject, "locked", text, lock.phase_since, by);
-        } else if let Some(on) = open.waits_for(node) {
+        } else if let Some(on) = open.waits_for(node).filter(|_| !node.is_returning()) {
             let text = format!("it still uses the budget after its last turn, and waits for {on}");
             self.link(depth, subject, "recovering", text, open.granted_at, by);
         }

@@ -2,6 +2,7 @@
 
 use rollcall_ident::{Feature, PeerId};
 
+use super::drain::return_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
@@ -66,8 +67,9 @@ pub(super) fn let_go_advice(state: &State, group: &Group, node: &Node, on: &Wait
 }
 
 /// Ends the repair of a drained machine, which counts as down until then.
-pub(super) fn end_repair(node: &Node) -> Advice {
-    Advice::run(Action::In { node: node.name.clone() }).when("if its repair is over,")
+pub(super) fn end_repair(state: &State, node: &Node) -> AdviceList {
+    let bring_in = || Advice::run(Action::In { node: node.name.clone() }).when("if its repair is over,").into();
+    return_advice(state, node).unwrap_or_else(bring_in)
 }
 
 /// What to do about the peers that the quorum lacks.
@@ -75,7 +77,9 @@ pub(super) fn quorum_advice(state: &State, missing: &[PeerId]) -> AdviceList {
     let mut hosts = missing.iter().flat_map(|peer| nodes_of(state, *peer)).filter_map(|id| state.nodes.get(&id));
     let drained = hosts.find(|node| node.is_drained() && node.session().is_some());
     let work = if missing.is_empty() { "add peers on other machines" } else { "bring these peers back" };
-    AdviceList::from(drained.map(end_repair))
+    drained
+        .map(|node| end_repair(state, node))
+        .unwrap_or_default()
         .or(Advice::manual(work))
         .or(Advice::shown_by("rollcall cluster status", "them"))
 }
@@ -103,6 +107,11 @@ pub(super) fn health_advice(state: &State, group: &Group, node: &Node) -> Advice
             Advice::wait("wait for a report from its agent").or(repair(group, node)).or(offer_out(state, node))
         }
     }
+}
+
+/// What to do about a member that has missed the check for another node's turn.
+pub(super) fn recheck_advice(group: &Group, node: &Node) -> AdviceList {
+    Advice::wait("wait until its health check passes").or(repair(group, node))
 }
 
 /// A rollout to a release that the operator chooses.

@@ -7,6 +7,7 @@ mod alerts;
 mod concerns;
 mod cycle;
 mod disruption;
+mod drain;
 mod hooks;
 mod kept;
 mod logs;
@@ -25,10 +26,11 @@ pub(crate) use alerts::{alert_advice, connection_advice};
 pub(crate) use concerns::down_advice;
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
+pub(crate) use drain::drain_advice;
 pub(crate) use kept::kept_members;
 pub(crate) use logs::log_advice;
 pub(crate) use member::{any_release, away_advice, clear_health, repair};
-use member::{health_advice, start_advice};
+use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
 use rollcall_ident::{GroupName, NodeId, RolloutId};
@@ -360,6 +362,7 @@ impl Chain<'_> {
 
     fn node(&mut self, node: &Node, depth: u32) {
         self.presence_of(node, depth);
+        self.drain_of(node, depth + 1);
         self.disruption_of(node, depth + 1);
         self.task_steps_of(node, depth + 1);
         self.lock_request_of(node, depth + 1);
@@ -422,6 +425,13 @@ impl Chain<'_> {
         let mut text = with_detail(format!("{group} is {health}"), detail);
         if let Some(word) = &node.health_override {
             text.push_str(&format!("; {} set this, and the checks report {}", word.by.0, service.health));
+        }
+        if service.missed_recheck.is_some() {
+            self.has_trouble = true;
+            let text =
+                format!("{text}; it is unavailable, because it has not passed the check for another node's turn");
+            let by = self.state.groups.get(group).map(|group| recheck_advice(group, node)).unwrap_or_default();
+            return self.link(depth, format!("node {}", node.name), "recheck_missed", text, self.state.now, by);
         }
         let by = match self.state.groups.get(group) {
             Some(group) => {

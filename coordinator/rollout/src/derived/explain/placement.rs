@@ -5,7 +5,7 @@ use rollcall_ident::GroupName;
 use super::advice::release;
 use super::advice_on;
 use super::disruption::recovery_advice;
-use super::member::{away_advice, end_repair, health_advice, start_advice};
+use super::member::{away_advice, end_repair, health_advice, recheck_advice, start_advice};
 use super::{Chain, MAX_STEPS, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{NameList, WaitingOn};
@@ -40,7 +40,9 @@ pub(super) fn budget_advice(state: &State, group: &Group, on: &WaitingOn) -> Adv
         Some(Advice::run(Action::WaiveMajority { node: node.name.clone(), until: out.until }))
     });
     // A stopped service starts only in a step, and a node that is out gets none.
-    let is_left_stopped = |node: &&&Node| node.out.is_some() && node.session().is_some() && node.is_down(&group.name);
+    let is_left_stopped = |node: &&&Node| {
+        node.out.is_some() && !node.is_returning() && node.session().is_some() && node.is_down(&group.name)
+    };
     let bring_in = users.iter().find(is_left_stopped).filter(|_| group.active_rollout.is_some());
     let advice = advice.or(bring_in
         .map(|node| Advice::run(Action::In { node: node.name.clone() }).when("to let the rollout start its service,")));
@@ -69,7 +71,10 @@ fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
         None if state.needs_repair(group, node) => {
             health_advice(state, group, node).or(start_advice(state, group, node))
         }
-        None if node.is_drained() => end_repair(node).into(),
+        None if node.is_drained() => end_repair(state, node),
+        None if node.services.get(&group.name).is_some_and(|it| it.missed_recheck.is_some()) => {
+            recheck_advice(group, node)
+        }
         None => wait_for_turns().into(),
     }
 }
@@ -114,6 +119,9 @@ impl Chain<'_> {
     }
 
     pub(super) fn out_of(&mut self, node: &Node, group: &GroupName, depth: u32) {
+        if self.drain_of(node, depth) && node.is_returning() {
+            return;
+        }
         let (Some(out), Some(group)) = (&node.out, self.state.groups.get(group)) else { return };
         let effect = if group.discounted.contains_key(&node.id) {
             "it does not use the budget of"

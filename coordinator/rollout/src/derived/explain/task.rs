@@ -2,9 +2,10 @@
 
 use rollcall_ident::NodeName;
 
-use super::advice::{AVOID_KILLS, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, release};
+use super::advice::{AVOID_KILLS, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release};
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
+use super::drain::out_advice;
 use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
@@ -82,11 +83,14 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         }
         WaitingOn::Alerts(wait) => alert_advice(wait, Some(rollout)),
         WaitingOn::NodeHeld { node, .. } => release(node).or(skip(node)),
-        WaitingOn::NodeOut { node } => Advice::run(Action::In { node: node.clone() }).or(skip(node)),
+        WaitingOn::NodeOut { node } => out_advice(state, node).or(skip(node)),
         WaitingOn::NodeAway { node, .. } => {
             state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default().or(skip(node))
         }
-        WaitingOn::CannotDrain { node, .. } => make_drainable().or(skip(node)).or(skip_drain(node)),
+        WaitingOn::Rechecks { .. } => recheck_wait(),
+        WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
+            make_drainable(state, on).or(skip(node)).or(skip_drain(node))
+        }
         WaitingOn::RightsMissing { node, .. } | WaitingOn::AdminMissing { node } => {
             skip(node).or(Advice::run(Action::Stop { rollout }).remark(", and let an admin start it again"))
         }

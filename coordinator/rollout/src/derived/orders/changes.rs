@@ -1,6 +1,7 @@
 //! Finds the nodes whose orders may have changed, so that a peer does not recompute them for every session.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
@@ -31,7 +32,8 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
         }
     }
     for (_, was, is) in before.tasks.changes(&after.tasks) {
-        match was.zip(is).filter(|(was, is)| was.is_active() == is.is_active()) {
+        match was.zip(is).filter(|(was, is)| was.is_active() == is.is_active() && Arc::ptr_eq(&was.target, &is.target))
+        {
             Some((was, is)) => nodes.extend(was.steps.changes(&is.steps).map(|(node, ..)| *node)),
             None => nodes.extend(is.into_iter().chain(was).flat_map(|task| task.steps.keys())),
         }
@@ -67,6 +69,7 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
     was.package == is.package
         && was.policy == is.policy
         && was.active_rollout == is.active_rollout
+        && was.latest_rollout == is.latest_rollout
         && was.configs == is.configs
         && was.digests == is.digests
         && was.channel == is.channel

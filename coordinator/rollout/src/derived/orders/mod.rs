@@ -15,6 +15,7 @@ use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::rules::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
 pub use task::{TaskOrder, TaskTurn};
@@ -60,6 +61,12 @@ pub struct GroupOrders {
     pub step: Option<StepOrder>,
     /// Requests a health check after another service's step has changed system packages.
     pub check_request: Option<Revision>,
+    /// Requests a health check for the turn of another node.
+    pub recheck_request: Option<Revision>,
+    /// For a service without a release of its own: the release whose hooks it borrows.
+    pub hooks_from: Option<Box<PrefetchOrder>>,
+    /// The node is drained or returns. Only a step that finishes undrains the service.
+    pub stays_drained: bool,
     /// Whether WARNING counts as healthy.
     pub on_warning: WarningPolicy,
     /// Good samples in a row to become healthy.
@@ -155,9 +162,7 @@ pub enum Go {
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
     let groups = node.services.keys().map(|group| group_orders(state, node.id, group)).collect();
-    let order =
-        || state.disruptions.get(&node.id).map_or_else(|| SequenceOrder::at_rest(node), |open| open.order(state, node));
-    let sequence = state.has(Feature::Disruptions).then(order);
+    let sequence = state.has(Feature::Disruptions).then(|| SequenceOrder::of(state, node));
     let machine =
         state.has(Feature::Locks).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new), sequence });
     let assignments = state.has(Feature::Assignments).then(|| state.assigned_services(node));
@@ -194,7 +199,17 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
             state.has(Feature::Facts).then(|| (rollout.id, Millis((policy.progress_deadline.0 / 4).max(1))));
         Some(PrefetchOrder { release, digest, config, report_to, awaits_approval })
     });
+    let (member, service) = (&state.nodes[&node], &state.nodes[&node].services[name]);
+    let hooks_from =
+        group.filter(|_| member.knows(Feature::DrainFacts) && lacks_hooks(member, service)).and_then(|group| {
+            let release = release_with_hooks(state, group)?.clone();
+            let (digest, config) = (state.digest_to_return(group, &release), config_of(state, name, &release));
+            Some(Box::new(PrefetchOrder { release, digest, config, report_to: None, awaits_approval: false }))
+        });
     GroupOrders {
+        recheck_request: service.recheck_request(),
+        hooks_from,
+        stays_drained: member.drain.is_some(),
         group: name.clone(),
         package: group.map(|group| group.package.clone()),
         prefetch,

@@ -28,6 +28,7 @@ use crate::model::answer::WaitingOn;
 use crate::model::log::Command;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::candidate::Candidate;
+use crate::rules::drains::catch_up_target;
 use crate::rules::gate::Point;
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
@@ -46,7 +47,7 @@ pub fn plan(state: &State) -> Vec<Command> {
     let mut is_free = |command: &Command| match command {
         Command::GrantToken { node, .. } => {
             // A step that uses other groups' budgets is the only grant of this round.
-            let is_wide = step_of(command).is_some_and(|step| step.has_wide_scope());
+            let is_wide = step_of(command).is_some_and(|step| step.has_wide_scope() || step.node.is_drained());
             let is_alone = chosen.is_empty() || !(is_wide || has_wide);
             has_wide |= is_wide && is_alone;
             is_alone && chosen.insert(*node)
@@ -109,10 +110,10 @@ fn next_grant(state: &State, group: &Group) -> Option<Command> {
 
 /// The catch-up for an idle group that has members off target.
 fn catch_up(state: &State, group: &Group) -> Option<Command> {
-    let is_at_rest = group.active_rollout.is_none() && group.settled && group.policy.catch_up;
-    let target = group.target.as_ref().filter(|_| is_at_rest && !group.astray.is_empty())?;
-    let can_start = state.quarantined(&group.name, target).is_none();
-    can_start.then(|| Command::StartRollout {
+    if group.astray.is_empty() {
+        return None;
+    }
+    catch_up_target(state, group).map(|target| Command::StartRollout {
         group: group.name.clone(),
         target: target.clone(),
         digest: None,

@@ -1,6 +1,6 @@
 //! What agents are told about a disruption.
 
-use rollcall_ident::{ClusterTime, Fence, GroupName, Millis, NodeId, Revision};
+use rollcall_ident::{ClusterTime, Feature, Fence, GroupName, Millis, NodeId, Revision};
 
 use crate::model::disruption::{Disruption, Soak, Stage};
 use crate::model::state::{Node, State};
@@ -13,6 +13,8 @@ pub struct SequenceOrder {
     pub fence: Fence,
     /// One order for each.
     pub services: Box<[ServiceOrder]>,
+    /// The first revision after the cluster's latest restore. The orders may not know a drain from before that.
+    pub restored_at: Option<Revision>,
 }
 
 /// The order for one passive service.
@@ -26,11 +28,20 @@ pub struct ServiceOrder {
     pub skips_hook: bool,
     /// Requests a health check.
     pub confirm: Option<Revision>,
+    /// The grant under which the cluster has recorded its drain, until the agent has reported the `undrain`. Otherwise zero.
+    pub drained_under: Fence,
+    /// It has become a primary since its drain, so its hooks must run whatever its health is.
+    pub serves_again: bool,
 }
 
 impl SequenceOrder {
+    pub(crate) fn of(state: &State, node: &Node) -> Self {
+        let order = state.disruptions.get(&node.id).map_or_else(|| Self::at_rest(node), |open| open.order(state, node));
+        Self { restored_at: state.restored_at().filter(|_| state.has(Feature::DrainFacts)), ..order }
+    }
+
     /// The orders of a node without a disruption. Only one that `node drain` has taken out has any.
-    pub(crate) fn at_rest(node: &Node) -> Self {
+    fn at_rest(node: &Node) -> Self {
         let Some(fence) = node.drained_under else { return Self::default() };
         let provisioned = node.services.iter().filter(|(_, service)| service.release.is_some());
         let stay_drained = |group: &GroupName| ServiceOrder {
@@ -38,8 +49,10 @@ impl SequenceOrder {
             stage: Stage::Act,
             skips_hook: false,
             confirm: None,
+            drained_under: fence,
+            serves_again: false,
         };
-        Self { fence, services: provisioned.map(|(group, _)| stay_drained(group)).collect() }
+        Self { fence, services: provisioned.map(|(group, _)| stay_drained(group)).collect(), restored_at: None }
     }
 }
 
@@ -62,18 +75,23 @@ impl State {
 }
 
 impl Disruption {
-    pub(crate) fn order(&self, state: &State, node: &Node) -> SequenceOrder {
+    fn order(&self, state: &State, node: &Node) -> SequenceOrder {
         let skips_all =
             |id| state.step_in(id, node.id).is_some_and(|it| it.skips_hooks) || is_planted(Planted::VetoIgnored);
         let order_for = |group: &GroupName| {
+            let affected =
+                self.services.get(group).filter(|it| it.is_drained && !is_planted(Planted::DrainsUnrecorded));
+            let is_promoted = node.drain.as_ref().is_some_and(|drain| drain.promoted.contains(group));
             Some(ServiceOrder {
                 stage: self.stage_of(node, group)?,
                 group: group.clone(),
                 skips_hook: self.timed_out.contains(group) || state.work_of(node.id).is_some_and(skips_all),
                 confirm: self.check_request(group),
+                drained_under: node.drained_under.or(affected.map(|it| it.drained_under)).unwrap_or_default(),
+                serves_again: is_promoted && node.is_drained() && node.services[group].primary,
             })
         };
         let services: Box<[ServiceOrder]> = node.services.keys().filter_map(order_for).collect();
-        SequenceOrder { fence: if services.is_empty() { Fence(0) } else { self.fence }, services }
+        SequenceOrder { fence: if services.is_empty() { Fence(0) } else { self.fence }, services, restored_at: None }
     }
 }

@@ -8,6 +8,7 @@ use crate::model::state::{Lock, LockPhase, Node, State};
 use crate::rules::budget::is_uncovered;
 use crate::rules::gate::Point;
 use crate::rules::node_gates::is_present;
+use crate::rules::recheck::awaited_rechecks;
 use crate::rules::waiter::Waiter;
 
 const EARLIER_REQUESTS: &str = "nodes that asked for a lock earlier";
@@ -61,6 +62,9 @@ pub fn lock_waits_for(state: &State, node: &Node, lock: &Lock) -> String {
     }
     let open = state.disruptions.get(&node.id).filter(|_| lock.phase.is_held());
     if let Some(on) = open.and_then(|open| open.waits_for(node)).or_else(|| legacy::lock_waits_for(state, node, lock)) {
+        return on.to_string();
+    }
+    if let Some(on) = open.and_then(|_| awaited_rechecks(state, node)) {
         return on.to_string();
     }
     match lock.phase {

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, Fence, GroupName, Revision, RolloutId};
+use rollcall_ident::{ClusterTime, Fence, GroupName, NodeId, Revision, RolloutId};
 
 use crate::model::log::Stamp;
 use crate::model::state::{Instance, Node, PackagePlan, Token};
@@ -55,6 +55,8 @@ pub struct Disruption {
     pub(crate) plan: Option<Arc<PackagePlan>>,
     /// Until the work ends, the services outside the scope use their budgets too. Since feature level 8.
     pub(crate) uses_every_budget: bool,
+    /// At a commit point: the other members whose fresh check is still missing. Since feature level 8.
+    pub(crate) awaited_rechecks: Option<BTreeSet<(NodeId, GroupName)>>,
 }
 
 /// What a disruption is for.
@@ -105,13 +107,15 @@ pub(crate) struct Affected {
     pub confirmed: Revision,
     /// The end of `healthy_deadline`, while the work waits for this service.
     pub due: Option<ClusterTime>,
-    /// It was down before another service's step, which therefore does not wait for it.
+    /// Another service's step does not wait for it, because it was down before, or stays drained for missed work.
     pub was_down: bool,
     /// True until the agent reports the opposite.
     pub is_drained: bool,
     /// Why its `undrain` has not succeeded.
     pub undrain_says: String,
     pub undrain_fails: bool,
+    /// The grant under which it was drained for other work, or zero. Since feature level 8.
+    pub drained_under: Fence,
 }
 
 /// How far an agent is with a [`ServiceOrder`](crate::ServiceOrder).
@@ -162,6 +166,12 @@ impl Affected {
 }
 
 impl Disruption {
+    /// Whether it has reached a commit point, and waits for the fresh checks of other members.
+    #[must_use]
+    pub fn awaits_rechecks(&self) -> bool {
+        self.awaited_rechecks.is_some()
+    }
+
     pub(crate) fn new(work: Work, scope: Scope, fence: Fence, granted_at: Stamp) -> Self {
         Self {
             work,
@@ -178,6 +188,7 @@ impl Disruption {
             promoted: BTreeSet::new(),
             plan: None,
             uses_every_budget: false,
+            awaited_rechecks: None,
         }
     }
 

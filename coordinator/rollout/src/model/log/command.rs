@@ -319,6 +319,11 @@ pub enum Command {
     StartTask(Box<crate::model::task::StartTask>),
     /// Changes the connection to Alertmanager, or records its answers. Since feature level 7.
     Alerts(Box<crate::model::alerts::AlertCommand>),
+    /// Like `BringNodeIn`, without the work that a drained node has missed. Since feature level 8.
+    ForceNodeIn {
+        /// The node.
+        node: NodeId,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

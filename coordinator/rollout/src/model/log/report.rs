@@ -142,6 +142,10 @@ pub struct SequenceReport {
     pub services: Vec<ServiceProgress>,
     /// The fence of the step that has ordered a reboot in this boot, or zero.
     pub pending_reboot: Fence,
+    /// The highest feature level that the agent knows. Since level 8, and 0 before.
+    pub agent_level: u32,
+    /// The grant of a `node drain` from before a restore that the orders don't know, or zero. Since feature level 8.
+    pub unrecorded_drain: Fence,
 }
 
 /// A service's status with details of its step.

@@ -7,7 +7,7 @@ use strum::IntoEnumIterator as _;
 use crate::model::answer::{NameList, Reason, WaitingOn};
 use crate::model::concern::ConcernKind;
 use crate::model::log::Actor;
-use crate::model::state::{PauseCause, RolloutKind, RolloutStatus};
+use crate::model::state::{DrainProblem, PauseCause, RolloutKind, RolloutStatus};
 use crate::model::task::JobKind;
 
 /// One thing to tell.
@@ -58,6 +58,10 @@ pub enum NoticeKind {
     QuorumLost,
     /// A concern has ended. It goes to the receivers that were told of its start. Since feature level 7.
     Resolved,
+    /// A drained machine serves again, or differs from a restored state. Since feature level 8.
+    DrainMismatch,
+    /// A drained node stays out, because the work that it has missed can't begin. Since feature level 8.
+    MissedWork,
 }
 
 impl NoticeKind {
@@ -68,6 +72,7 @@ impl NoticeKind {
                 true
             }
             Self::GroupDown | Self::AgentDead | Self::QuorumLost => Feature::Concerns.is_in(level),
+            Self::DrainMismatch | Self::MissedWork => Feature::DrainFacts.is_in(level),
             Self::Resolved => false,
         })
     }
@@ -85,6 +90,7 @@ pub enum Topic {
     Quorum { lasted: Option<Millis> },
     Ended(Box<EndedConcern>),
     Task(Box<TaskFacts>),
+    Drain { node: NodeName, problem: Box<DrainProblem> },
 }
 
 /// A group with members that are down.
@@ -174,6 +180,7 @@ impl Notice {
             | Topic::Group(_)
             | Topic::Agent { .. }
             | Topic::Task(_)
+            | Topic::Drain { .. }
             | Topic::Quorum { .. } => None,
         }
     }
@@ -200,7 +207,7 @@ impl Notice {
         match &self.topic {
             Topic::Rollout(facts) => facts.node.as_ref(),
             Topic::Task(facts) => facts.node.as_ref(),
-            Topic::Lock { node, .. } | Topic::Agent { node } => Some(node),
+            Topic::Lock { node, .. } | Topic::Agent { node } | Topic::Drain { node, .. } => Some(node),
             Topic::Ended(ended) => ended.node.as_ref(),
             Topic::Adoption { .. } | Topic::Group(_) | Topic::Quorum { .. } => None,
         }
@@ -223,6 +230,8 @@ impl Notice {
             Topic::Lock { .. } => Some(ConcernKind::StuckLock),
             Topic::Group(_) => Some(ConcernKind::GroupDown),
             Topic::Agent { .. } => Some(ConcernKind::AgentDead),
+            Topic::Drain { .. } if self.kind == NoticeKind::MissedWork => Some(ConcernKind::MissedWork),
+            Topic::Drain { .. } => Some(ConcernKind::DrainMismatch),
             Topic::Ended(ended) => Some(ended.kind),
             Topic::Quorum { .. } => None,
         }

@@ -13,6 +13,7 @@ impl Notice {
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
             Topic::Agent { node } => return format!("the agent of {node} is dead"),
+            Topic::Drain { node, problem } => return problem.summary(node),
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
             Topic::Ended(ended) => return self.summary_of_end(ended),
         };
@@ -39,7 +40,12 @@ impl Notice {
         match (ended.kind, ended.why) {
             (ConcernKind::GroupDown, Ending::Removed) => format!("{group} was deleted"),
             (ConcernKind::GroupDown, _) => format!("{group} no longer has too many members down"),
-            (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::Removed) => format!("{node} was removed"),
+            (
+                ConcernKind::AgentDead | ConcernKind::StuckLock | ConcernKind::DrainMismatch | ConcernKind::MissedWork,
+                Ending::Removed,
+            ) => format!("{node} was removed"),
+            (ConcernKind::DrainMismatch, _) => format!("the drain of {node} no longer needs a person"),
+            (ConcernKind::MissedWork, _) => format!("the return of {node} is no longer blocked"),
             (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::TakenOut) => format!("{node} was taken out"),
             (ConcernKind::AgentDead, Ending::Recovered) => format!("the agent of {node} is back"),
             (ConcernKind::StuckLock, Ending::Recovered) => format!("the lock of {node} is no longer stuck"),

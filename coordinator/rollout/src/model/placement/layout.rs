@@ -67,6 +67,13 @@ fn recount(count: &mut u32, counted_before: bool, counts_now: bool) {
     *count = *count + u32::from(counts_now) - u32::from(counted_before);
 }
 
+impl Placed {
+    /// Its sets in order. None if they are unknown.
+    pub fn set_names(&self) -> &[String] {
+        self.sets.as_ref().map_or(&[], SetNames::as_slice)
+    }
+}
+
 impl Usage {
     /// Replaces a member's share.
     fn change(&mut self, id: NodeId, before: Option<Share>, now: Option<Share>) {

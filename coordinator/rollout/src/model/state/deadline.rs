@@ -37,6 +37,9 @@ pub enum DeadlineKey {
     Silence(NodeId, Fence),
     /// The rollout has watched the alerts for long enough. Since feature level 7.
     AlertWatch(RolloutId),
+    /// The members that the node's turn checks before a commit point have not answered. Since feature level 8.
+    #[strum(serialize = "healthy_deadline")]
+    Rechecks(NodeId),
 }
 
 impl DeadlineKey {

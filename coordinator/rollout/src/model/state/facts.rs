@@ -37,6 +37,10 @@ pub struct ServiceFacts {
     pub stale_units: Vec<String>,
     /// The last lines of its logs, from a failed check while it is verified. Since feature level 7.
     pub log_tail: String,
+    /// It is healthy, but has failed the check for another node's turn, and has passed none since. Since feature level 8.
+    pub has_failed_recheck: bool,
+    /// It has no release of its own, and runs the hooks of one of its group. Since feature level 8.
+    pub has_borrowed_hooks: bool,
 }
 
 impl ServiceFacts {
@@ -51,6 +55,7 @@ impl ServiceFacts {
             drift: String::new(),
             sole_primary_of: String::new(),
             cannot_drain: String::new(),
+            has_failed_recheck: false,
             ..self.clone()
         }
     }

@@ -71,6 +71,10 @@ pub struct Group {
     pub(crate) unprovisioned: Map<NodeId, ()>,
     /// The replica sets and failure domains of its members.
     pub(crate) layout: Layout,
+    /// The release that lent its hooks when the latest rollout began. Since feature level 8.
+    pub(crate) former_hooks: Option<ReleaseIdent>,
+    /// The members of each set in the layout. Since feature level 8.
+    pub(crate) set_members: Map<(Arc<str>, NodeId), ()>,
     /// Provisioned members of which a majority must stay up.
     pub(crate) voters: Map<NodeId, ()>,
     /// A release, and the contents of the first copy of it that a member was told to install.

@@ -5,6 +5,7 @@ mod channel;
 mod course;
 mod deadline;
 mod deletions;
+mod drain;
 mod facts;
 mod group;
 mod lock;
@@ -29,6 +30,8 @@ pub use channel::{Channel, ChannelRelease};
 pub use course::{OfGroup, RolloutOf};
 pub use deadline::{AlarmKey, DeadlineKey};
 pub(crate) use deletions::{Deletable, Deletions};
+pub use drain::{DrainProblem, Obstacle};
+pub(crate) use drain::{DrainRecord, MissedWork};
 pub(crate) use facts::Copies;
 pub use facts::{FetchFacts, ServiceFacts};
 pub(crate) use group::member_count;
@@ -102,6 +105,8 @@ pub struct State {
     pub(crate) tasks: Map<RolloutId, Task>,
     /// The tasks that are active or have a step in flight.
     pub(crate) open_tasks: Map<RolloutId, ()>,
+    /// The nodes that do missed work after a drain, or whose drain a restore has lost. Every entry looks at them.
+    pub(crate) followed_drains: Map<NodeId, ()>,
     pub(crate) disruptions: Map<NodeId, Disruption>,
     /// The nodes with an open disruption that no group's budget covers.
     pub(crate) uncovered: Map<NodeId, ()>,
@@ -409,5 +414,16 @@ impl State {
             Some(node) => node.name.clone(),
             None => node.to_string().parse().expect("an id is a well-formed name"),
         }
+    }
+}
+
+/// A recovered cluster starts at a multiple of this. It is 31 years at 1,000 entries per second, so no lost majority
+/// can be that far ahead. An id such as `r2000000000042` also shows that there were two recoveries.
+pub(crate) const RECOVERY_STEP: u64 = 1_000_000_000_000;
+
+impl State {
+    /// The first revision after the latest recovery or restore, if there was one.
+    pub(crate) fn restored_at(&self) -> Option<Revision> {
+        Some(Revision(self.revision.0 / RECOVERY_STEP * RECOVERY_STEP)).filter(|at| at.0 > 0)
     }
 }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    BootId, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames, WallTime,
+    BootId, Feature, Fence, GroupName, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch, SetNames,
+    WallTime,
 };
 
-use super::{FetchFacts, PackagePlan, ServiceFacts};
+use super::{DrainRecord, FetchFacts, PackagePlan, ServiceFacts};
 use crate::model::answer::Reason;
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
@@ -72,6 +73,12 @@ pub struct Node {
     pub(crate) drained_under: Option<Fence>,
     /// What its agent has last said about its system packages.
     pub pending: Option<Arc<PendingUpdates>>,
+    /// The highest feature level that its agent knows, or 0 if it has not said so. Since level 8, as are the fields below.
+    pub(crate) agent_level: u32,
+    /// Present from `node drain` until it is in again.
+    pub(crate) drain: Option<Box<DrainRecord>>,
+    /// Its agent keeps services drained for a `node drain` that a restore has lost.
+    pub(crate) has_unrecorded_drain: bool,
 }
 
 /// An operator's order not to update a node.
@@ -174,6 +181,11 @@ impl Node {
         self.checks_past_hooks() && !self.agent_version.starts_with("0.4.")
     }
 
+    /// Whether its agent has said that it knows a feature of level 8 or later.
+    pub(crate) fn knows(&self, feature: Feature) -> bool {
+        feature.is_in(self.agent_level)
+    }
+
     /// Whether its agent answers queries for logs. That came in the same version as those checks.
     #[must_use]
     pub fn serves_logs(&self) -> bool {
@@ -226,11 +238,13 @@ impl Node {
     /// counts as unavailable at once, whatever it last reported.
     #[must_use]
     pub fn is_unavailable(&self, group: &GroupName, on_warning: WarningPolicy) -> bool {
-        self.services.get(group).is_some_and(|service| service.release.is_some())
-            && (self.session().is_none()
+        self.services.get(group).filter(|service| service.release.is_some()).is_some_and(|service| {
+            self.session().is_none()
                 || self.hold.is_some()
                 || self.is_drained()
-                || self.is_broken(group, on_warning))
+                || service.missed_recheck.is_some()
+                || self.is_broken(group, on_warning)
+        })
     }
 
     /// Whether it has been away for longer than `lost_after`.
@@ -277,6 +291,10 @@ pub struct Service {
     pub(crate) one_way_release: Option<ReleaseIdent>,
     /// Set from a restore of the cluster until a step changes its release.
     pub(crate) restored: Option<Box<super::Restored>>,
+    /// The nodes whose turn waits for a fresh check of it, each with its request. Since feature level 8.
+    pub(crate) recheck_askers: BTreeMap<NodeId, Revision>,
+    /// The request that it has failed or not answered. It is unavailable until a good check answers that.
+    pub(crate) missed_recheck: Option<Revision>,
 }
 
 /// The result of fetching a release.
@@ -294,6 +312,11 @@ impl Service {
     /// The last known plan for installing `release`, whichever rollout has ordered it.
     pub(crate) fn plan_for(&self, release: &ReleaseIdent) -> Option<&Arc<PackagePlan>> {
         self.fetched.plan.as_ref().filter(|_| self.prefetch.as_ref().is_some_and(|it| it.release == *release))
+    }
+
+    /// The latest open request of other nodes' turns for a health check.
+    pub(crate) fn recheck_request(&self) -> Option<Revision> {
+        self.recheck_askers.values().copied().chain(self.missed_recheck).max()
     }
 
     /// A service that has never run.
@@ -316,6 +339,8 @@ impl Service {
             overruled: None,
             one_way_release: None,
             restored: None,
+            recheck_askers: BTreeMap::new(),
+            missed_recheck: None,
         }
     }
 }

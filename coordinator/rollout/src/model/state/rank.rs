@@ -37,7 +37,8 @@ pub struct Rank {
 /// FORMAT: the first two variants have the bytes of the `bool` that earlier levels store here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub(crate) enum Urgency {
-    /// It is stopped, its own turn has broken it, or an operator has let it go. Below level 7, any unhealthy member.
+    /// It is stopped, its own turn has broken it, or an operator has let it go or brought it in.
+    /// Below level 7, any unhealthy member.
     Broken,
     Healthy,
     Critical,

@@ -4,8 +4,8 @@ use bincode::record;
 
 use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
-    ChannelRelease, FetchFacts, Group, GroupPatch, Lock, Node, PackagePlan, Profile, Quarantine, Rollout, Service,
-    ServiceFacts, State, Step,
+    ChannelRelease, DrainRecord, FetchFacts, Group, GroupPatch, Lock, MissedWork, Node, PackagePlan, Profile,
+    Quarantine, Rollout, Service, ServiceFacts, State, Step,
 };
 use crate::model::alerts::{Alerting, RolloutAlerts, Watch};
 use crate::model::assignment::{Assignment, AssignmentPatch};
@@ -23,7 +23,7 @@ record! { State {
         17 sessions, 18 quarantine, 19 freezes, 20 deadlines, 21 alarms, 22 outcomes, 23 deletions, 24 access,
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
-        33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting,
+        33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
     ],
 }}
 
@@ -40,7 +40,7 @@ record! { Group {
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
-        36 down, 37 broken_by_packages,
+        36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks,
     ],
 }}
 
@@ -92,8 +92,21 @@ record! { Node {
         1 identity_locus, 2 machine_id, 3 hosts_peer, 4 former_boots, 5 agent_version, 6 is_soak_unconfirmed,
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
-        19 task_support, 20 drained_under, 21 pending,
+        19 task_support, 20 drained_under, 21 pending, 22 agent_level, 23 drain, 24 has_unrecorded_drain,
     ],
+}}
+
+record! { DrainRecord {
+    required: [],
+    optional: [
+        1 has_skipped_hooks, 2 is_unconfirmed, 3 promoted, 4 undrained, 5 processes, 6 booted_at, 7 missed,
+        8 is_returning, 9 fence,
+    ],
+}}
+
+record! { MissedWork {
+    required: [group, kind, rollout],
+    optional: [1 release, 2 limit, 3 done_by],
 }}
 
 record! { Service {
@@ -101,7 +114,7 @@ record! { Service {
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
         10 sets, 11 has_doubtful_sets, 12 formerly_labelled_sets, 13 former_domain,
-        14 one_way_release, 15 restored,
+        14 one_way_release, 15 restored, 16 recheck_askers, 17 missed_recheck,
     ],
 }}
 
@@ -109,7 +122,7 @@ record! { ServiceFacts {
     required: [],
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
-        9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail,
+        9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
     ],
 }}
 
@@ -158,13 +171,16 @@ record! { Disruption {
     required: [work, scope, fence, granted_at, first_fence],
     optional: [
         1 stage, 2 services, 3 awaited, 4 is_stage_done, 5 timed_out, 6 awaits_reboot, 7 promoted, 8 plan,
-        9 uses_every_budget,
+        9 uses_every_budget, 10 awaited_rechecks,
     ],
 }}
 
 record! { Affected {
     required: [],
-    optional: [1 soak, 2 instance, 3 confirmed, 4 due, 5 is_drained, 6 undrain_says, 7 undrain_fails, 8 was_down],
+    optional: [
+        1 soak, 2 instance, 3 confirmed, 4 due, 5 is_drained, 6 undrain_says, 7 undrain_fails, 8 was_down,
+        9 drained_under,
+    ],
 }}
 
 record! { Lock {
@@ -174,7 +190,7 @@ record! { Lock {
 
 record! { SequenceReport {
     required: [number],
-    optional: [1 claim, 2 skips_drain, 3 fence, 4 services, 5 pending_reboot],
+    optional: [1 claim, 2 skips_drain, 3 fence, 4 services, 5 pending_reboot, 6 agent_level, 7 unrecorded_drain],
 }}
 
 record! { ServiceProgress {

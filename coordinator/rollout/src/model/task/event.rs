@@ -33,6 +33,7 @@ pub enum TaskChange {
     Ended(RolloutStatus),
     Step { node: NodeId, name: NodeName, change: StepChange },
     TakenOver { from: Actor },
+    Joined,
 }
 
 /// What has happened to a task's step.
@@ -67,6 +68,7 @@ impl TaskEvent {
             TaskChange::Resumed => "rollout_resumed",
             TaskChange::Ended(_) => "rollout_ended",
             TaskChange::TakenOver { .. } => "rollout_taken_over",
+            TaskChange::Joined => "rollout_joined",
             TaskChange::Step { change, .. } => match change {
                 StepChange::Granted(_) => "token_granted",
                 StepChange::Entered(_) => "step_entered",
@@ -123,6 +125,7 @@ impl fmt::Display for TaskEvent {
             TaskChange::AwaitsApproval(groups) => write!(f, "{rollout} needs an approval for {}", listed(groups)),
             TaskChange::Approved(groups) => write!(f, "{rollout} approved for {}", listed(groups)),
             TaskChange::Paused(cause) => write!(f, "{rollout} paused: {cause}"),
+            TaskChange::Joined => write!(f, "{rollout} was asked for again"),
             TaskChange::Resumed => write!(f, "{rollout} resumed"),
             TaskChange::Ended(status) => write!(f, "{rollout} ended: {status}"),
             TaskChange::TakenOver { from } => write!(f, "{rollout} was taken over from {}", from.0),

@@ -86,6 +86,20 @@ pub enum Planted {
     NoAnswerIsNoAlert,
     /// Commit point A does not wait for the turn's silence.
     DrainBeforeSilence,
+    /// A patch or a run goes on after it has killed a service.
+    TaskKillsIgnored,
+    /// A patch or a run goes on after a finished machine has broken.
+    FinishedMachinesUnwatched,
+    /// A rollout succeeds while a lock has left an updated member down.
+    OtherWorkIgnored,
+    /// A run checks no service outside its scope.
+    RunNeighboursUnchecked,
+    /// A patch or a run uses only the budgets of the groups that it drains.
+    UndrainedBudgetsIgnored,
+    /// The commit points rely on the last reports of the other members.
+    NoRechecks,
+    /// The orders don't say that a service is drained, so only the agent's journal does.
+    DrainsUnrecorded,
 }
 
 #[cfg(debug_assertions)]

@@ -63,7 +63,9 @@ impl Rules<'_> {
             // These can fail a step, and so cause a rollback.
             Command::SetHealth { node, .. } | Command::RevokeToken { node, .. } => groups_of(node),
             // One lets a rollout go on, and the other starts a catch-up.
-            Command::TakeNodeOut { node, .. } | Command::BringNodeIn { node } => groups_of(node),
+            Command::TakeNodeOut { node, .. } | Command::BringNodeIn { node } | Command::ForceNodeIn { node } => {
+                groups_of(node)
+            }
             Command::LetNodeGo { node } => groups_of(node),
             Command::ReleaseNode { node } if foreign_hold(node).is_some() => groups_of(node),
             Command::HoldNode { node, until } if foreign_hold(node).is_some_and(|hold| hold.until != *until) => {

@@ -147,6 +147,7 @@ impl Rules<'_> {
             | Command::SetHealth { node, .. }
             | Command::TakeNodeOut { node, .. }
             | Command::LetNodeGo { node }
+            | Command::ForceNodeIn { node }
             | Command::BringNodeIn { node } => match state.nodes.get(node) {
                 Some(node) => self.may_operate_or_all(node.services.keys()),
                 None => self.may_operate([]),

@@ -62,6 +62,9 @@ impl Cost {
             legacy::cost(group, node)
         } else if node.services[&group.name].release.is_none() {
             Self::Unprovisioned
+        } else if node.returns_drained(&group.name) {
+            // The others have counted on its being switched off.
+            Self::Free
         } else if !state.needs_repair(group, node) {
             Self::Healthy
         } else if node.is_down(&group.name) || is_planted(Planted::UnhealthyIsFree) {

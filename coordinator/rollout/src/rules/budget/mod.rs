@@ -16,6 +16,7 @@ pub(crate) use votes::{unfilled_votes, voter_count};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::Cost;
+use crate::model::map::Map;
 use crate::model::placement::{SetReport, domain_of, shared_domain_of};
 use crate::model::policy::Amount;
 use crate::model::state::{Group, Node, State, member_count};
@@ -182,12 +183,16 @@ pub(crate) fn unknown_sets_are_up(member: &Member<'_>) -> Result<(), WaitingOn> 
 /// Checks `set`, or else the whole group.
 fn majority_stays_beside_out(member: &Member<'_>, set: Option<&str>) -> Result<(), WaitingOn> {
     let group = member.group;
-    if group.guarded.is_empty() || is_planted(Planted::OutMajorityIgnored) {
+    // A drained member that asks for a turn is out itself.
+    let own = |index: &Map<NodeId, ()>| usize::from(member.node.is_drained() && index.contains_key(&member.node.id));
+    if group.guarded.len() == own(&group.guarded) || is_planted(Planted::OutMajorityIgnored) {
         return Ok(());
     }
     let down_count = match set.map(|set| group.layout.set(set)) {
         None => member.others_in(&group.disrupted) + member.others_in(&group.discounted),
-        Some(Some(usage)) if usage.guarded > 0 => member.others_in(&usage.down) + usage.discounted as usize,
+        Some(Some(usage)) if usage.guarded as usize > own(&group.guarded) => {
+            member.others_in(&usage.down) + usage.discounted as usize - own(&group.discounted)
+        }
         // No member of this set is out without a waiver.
         Some(_) => return Ok(()),
     };

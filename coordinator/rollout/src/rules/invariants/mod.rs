@@ -7,6 +7,7 @@ mod concerns;
 mod package_plans;
 mod placement;
 mod receivers;
+mod rechecks;
 mod store;
 mod tasks;
 
@@ -21,6 +22,7 @@ use concerns::check_concerns;
 use package_plans::check_plans;
 use placement::{check_lanes, check_layout};
 use receivers::check_receivers;
+use rechecks::check_rechecks;
 use store::check_store;
 use tasks::check_tasks;
 
@@ -53,6 +55,7 @@ impl fmt::Display for Violation {
 pub fn check(state: &State) -> Vec<Violation> {
     let mut found = Findings(Vec::new());
     check_disruptions(state, &mut found);
+    check_rechecks(state, &mut found);
     check_rollouts(state, &mut found);
     check_tasks(state, &mut found);
     check_members(state, &mut found);
@@ -330,6 +333,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::StaleAfter(node) | DeadlineKey::LostAfter(node) => state.nodes.contains_key(&node),
             DeadlineKey::LockTimeout(node) | DeadlineKey::LongLock(node) => state.locks.contains_key(&node),
             DeadlineKey::Soak(node) => state.disruptions.contains_key(&node),
+            DeadlineKey::Rechecks(node) => state.disruptions.get(&node).is_some_and(|it| it.awaited_rechecks.is_some()),
             DeadlineKey::ProgressDeadline(rollout) | DeadlineKey::Delay(rollout) | DeadlineKey::AlertWatch(rollout) => {
                 state.status_of(rollout).is_some_and(RolloutStatus::is_active)
             }

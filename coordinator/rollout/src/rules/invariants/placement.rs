@@ -1,6 +1,8 @@
 //! The linter's checks of layouts and lanes.
 
-use rollcall_ident::{GroupName, NodeId};
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Feature, GroupName, NodeId};
 
 use super::Findings;
 use crate::model::placement::{Lanes, Layout, Placed};
@@ -18,6 +20,11 @@ pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
         built.put(id, Some(placed));
     }
     found.require("I-06", built == group.layout, || format!("the sets and domains of {} are out of date", group.name));
+    let sets = built.members().flat_map(|(id, it)| it.set_names().iter().map(move |set| (set.as_str(), *id)));
+    let expected: BTreeSet<(&str, NodeId)> = sets.filter(|_| state.has(Feature::Rechecks)).collect();
+    found.require("I-06", group.set_members.keys().map(|(set, id)| (&**set, *id)).eq(expected), || {
+        format!("the members of the sets of {} are out of date", group.name)
+    });
 }
 
 /// Compares the head of the lanes with the result of a scan.

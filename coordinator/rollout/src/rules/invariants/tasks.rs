@@ -3,7 +3,7 @@
 use super::Findings;
 use crate::model::disruption::Stage;
 use crate::model::state::{PauseCause, Phase, RolloutStatus, State, Tally};
-use crate::model::task::{Task, TaskQueue};
+use crate::model::task::{JobKind, Task, TaskQueue};
 use crate::rules::aftermath::{Aftermath, worst_service};
 use crate::rules::task_step::TaskStep;
 
@@ -23,8 +23,17 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
         check_steps(state, task, found);
     }
     for node in state.nodes.values().filter(|node| node.is_drained()) {
-        found.require("I-58", node.out.is_some() && !state.disruptions.contains_key(&node.id), || {
-            format!("{} is drained, and is not out or has a turn", node.name)
+        let drains_again = state.task_of(node.id).is_some_and(|id| state.tasks[&id].kind == JobKind::Drain);
+        found.require(
+            "I-58",
+            node.out.is_some() && (drains_again || !state.disruptions.contains_key(&node.id)),
+            || format!("{} is drained, and is not out or has a turn", node.name),
+        );
+    }
+    for node in state.nodes.values().filter(|node| node.drain.is_some() && !node.is_drained() || node.is_returning()) {
+        let is_followed = node.is_returning() && state.followed_drains.contains_key(&node.id);
+        found.require("I-64", is_followed && node.out.is_some(), || {
+            format!("{} is in before its missed work", node.name)
         });
     }
 }

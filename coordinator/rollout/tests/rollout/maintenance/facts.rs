@@ -30,6 +30,7 @@ impl Fleet {
             "unreadable" => facts.sets = SetReport::Unreadable(value),
             "cannot_drain" => facts.cannot_drain = value,
             "stale" => facts.stale_units = value.split_whitespace().map(str::to_owned).collect(),
+            "borrowed_hooks" => facts.has_borrowed_hooks = true,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),

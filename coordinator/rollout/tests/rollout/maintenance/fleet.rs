@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{Digest, GroupName, Millis};
+use rollcall_ident::{Digest, GroupName, Millis, ReleaseIdent};
 use rollcall_rollout::{
     Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, PlannedRound, Rejection, Report,
     RolloutKind, Stage, StepEvent, Subject, known_level, orders_for, preview, redundancy_without,
@@ -167,6 +167,9 @@ impl Fleet {
             ("claim", []) => {}
             ("end", []) => drop(agent::end_command(world, name)),
             ("forget", []) => agent::of(world, name).caller = None,
+            (how @ ("silent" | "answers"), []) => agent::of(world, name).is_silent = how == "silent",
+            ("loses-journal", []) => world.service(name).has_lost_drain = world.service(name).is_drained,
+            ("reinstalled", []) => drop(world.start_process(name, &ReleaseIdent::PLACEHOLDER.parse().unwrap())),
             ("reboot", []) => agent::boot(world, name),
             ("fail", []) => drop(agent::fail_step(world, name, "hook_failed")),
             (health @ ("sick" | "warns" | "well"), []) => {

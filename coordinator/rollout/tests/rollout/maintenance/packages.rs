@@ -109,6 +109,7 @@ fn decisive_events(world: &World, mut state: State) -> String {
     let is_decisive = |event: &Event| match event {
         Event::StepEntered { phase, .. } => matches!(phase, Phase::Granted | Phase::Queued | Phase::Succeeded),
         Event::Task(event) => tasks::is_decisive(event),
+        Event::RecheckMissed { .. } | Event::NodeReturning { .. } => true,
         other => ["rollout_", "rollback_", "move_", "step_failed"].iter().any(|kind| other.name().starts_with(kind)),
     };
     events.filter(is_decisive).map(|event| format!("{event}\n")).collect()

@@ -25,6 +25,7 @@ impl Service {
         let setback = self.bad_hook.filter(|(hook, _)| *hook == stage).map(|(_, setback)| setback);
         self.setback = setback.map(|setback| (fence, stage, setback));
         self.is_drained = stage == Stage::Drain || (self.is_drained && (stage == Stage::Ready || setback.is_some()));
+        self.has_lost_drain &= stage == Stage::Ready;
         if setback.is_none() && stage <= Stage::Drain {
             self.passed = Some((fence, stage));
         }
@@ -42,9 +43,10 @@ impl Service {
 
     fn is_done(&self, fence: Fence, order: &ServiceOrder) -> bool {
         if order.stage > Stage::Drain {
-            return !self.is_drained;
+            let is_reminded = order.stage >= Stage::Verify && order.drained_under > Fence(0);
+            return !self.is_drained || (self.has_lost_drain && !is_reminded);
         }
-        let is_skipped = order.skips_hook || self.instance.is_none() || self.awaits_repair();
+        let is_skipped = order.skips_hook || self.instance.is_none() || (self.awaits_repair() && !order.serves_again);
         !self.has_failed(fence) && (is_skipped || self.passed >= Some((fence, order.stage)))
     }
 }
@@ -108,6 +110,16 @@ pub(super) fn call_next(world: &mut World, name: &str) -> bool {
 /// Undrains a service that the cluster has stopped waiting for.
 pub(super) fn undrain_without_orders(world: &mut World, name: &str) -> bool {
     let is_free = !world.state.disruptions().contains_key(&world.machines[name].id) && orders(world, name).1.is_empty();
-    let mut services = world.machine(name).services.values_mut().filter(|_| is_free);
+    let is_free = is_free && unrecorded_drain(world, name) == Fence(0);
+    let mut services = world.machine(name).services.values_mut().filter(|it| is_free && !it.has_lost_drain);
     services.find(|it| it.is_drained && it.bad_hook.is_none()).map(|it| it.call(Fence(0), Stage::Undrain)).is_some()
+}
+
+/// The grant of a drain from before a restore that the orders don't know, or zero.
+pub(super) fn unrecorded_drain(world: &World, name: &str) -> Fence {
+    let sequence = machine_orders(world, name).and_then(|orders| orders.sequence).unwrap_or_default();
+    let Some(restored_at) = sequence.restored_at else { return Fence(0) };
+    let recorded = sequence.services.iter().map(|order| order.drained_under).max().unwrap_or_default();
+    let drains = world.machines[name].services.values().filter(|it| it.is_drained).filter_map(|it| it.passed);
+    drains.map(|(fence, _)| fence).find(|fence| recorded < *fence && fence.0 < restored_at.0).unwrap_or_default()
 }

@@ -1,14 +1,16 @@
-//! An agent of feature level 6. It takes every service of a disruption through its stages, and reports
+//! An agent of the present version. It takes every service of a disruption through its stages, and reports
 //! [`Report::Sequence`]. It follows the rules of `node/steps/src/sequence`.
 
 pub mod hooks;
+mod rechecks;
 mod step;
 mod turn;
 
-use rollcall_ident::{Fence, GroupName, SessionEpoch};
+use rollcall_ident::{Feature, Fence, GroupName, SessionEpoch};
 use rollcall_rollout::{GroupOrders, Health, MachineOrders, Rejection, Report, SequenceReport, orders_for};
 
 pub use self::hooks::Setback;
+pub use self::rechecks::answer_rechecks;
 pub use self::step::fail_step;
 pub use self::turn::{Caller, Effect, end_command};
 use super::{Machine, Service, World, group, release};
@@ -31,6 +33,8 @@ pub enum Suffers {
 pub struct Agent {
     /// Its version, unless it is the present one.
     pub version: Option<&'static str>,
+    /// It keeps its session, and answers no check for another node's turn.
+    pub is_silent: bool,
     pub caller: Option<Caller>,
     /// The step that has run the reboot command in this boot.
     pub pending_reboot: Option<Fence>,
@@ -86,7 +90,7 @@ pub fn act(world: &mut World, name: &str) -> bool {
         || step::act(world, name)
         || start_services(world, name)
         || hooks::undrain_without_orders(world, name);
-    has_acted | report_change(world, name)
+    has_acted | report_change(world, name) | answer_rechecks(world)
 }
 
 /// The machine boots. That ends a command that runs.
@@ -121,7 +125,10 @@ pub fn report(world: &mut World, name: &str) -> Result<(), Rejection> {
 fn current_report(world: &World, name: &str) -> SequenceReport {
     let agent = world.machines[name].agent.as_ref().unwrap();
     let (fence, services) = hooks::progress(world, name);
+    let is_read = agent.version.is_none() && world.confirms && world.state.has(Feature::DrainFacts);
     SequenceReport {
+        agent_level: if is_read { Feature::DrainFacts.level() } else { 0 },
+        unrecorded_drain: hooks::unrecorded_drain(world, name),
         number: 0,
         claim: turn::claim(world, name, &services),
         skips_drain: agent.caller.is_some_and(|caller| caller.skips_drain),
@@ -188,7 +195,7 @@ fn answer_requests(world: &mut World, name: &str) -> bool {
         has_answered |= world.within(&group, |world| {
             let on_warning = world.orders(name).unwrap().on_warning;
             let service = world.service(name);
-            let is_due = service.health.is_good(on_warning) && !service.is_flaky && service.confirmed != asked;
+            let is_due = service.health.is_good(on_warning) && !service.is_flaky && service.confirmed < asked;
             service.confirmed = if is_due { asked } else { service.confirmed };
             is_due && world.report_status(name).is_ok()
         });

@@ -16,6 +16,11 @@ fn awaits_passive_hook(world: &World, name: &str) -> bool {
     hooks::progress(world, name).1.iter().any(|it| it.stage <= Stage::Drain && !it.is_done)
 }
 
+pub(super) fn stays_drained(world: &World, name: &str) -> bool {
+    let orders = orders_for(&world.state, world.machines[name].id);
+    orders.is_some_and(|orders| orders.groups.iter().any(|group| group.stays_drained))
+}
+
 pub(super) fn next_hook(world: &World, name: &str) -> Option<(GroupName, Stage)> {
     let ((group, order), machine) = (order(world, name)?, &world.machines[name]);
     let service = &machine.services[&group];
@@ -24,7 +29,7 @@ pub(super) fn next_hook(world: &World, name: &str) -> Option<(GroupName, Stage)>
         (Go::Prepare, Phase::Preparing) if is_asked => Stage::Ready,
         (Go::Drain, _) if is_asked => Stage::Drain,
         (Go::Finish, _) if machine.finished != Some(order.fence) => Stage::Undrain,
-        (Go::TurnBack, Phase::Draining) if service.is_drained => Stage::Undrain,
+        (Go::TurnBack, Phase::Draining) if service.is_drained && !stays_drained(world, name) => Stage::Undrain,
         _ => return None,
     };
     service.instance.is_some().then_some((group, stage))

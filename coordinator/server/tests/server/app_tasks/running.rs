@@ -125,7 +125,7 @@ async fn drained_node_is_out_until_it_is_brought_in_and_verified() {
     assert!(node.drained && node.out.is_some() && !node.disruption_open, "{node:?}");
     assert_eq!(plan(peer, run(&[])).await.unwrap()["web-1"].skipped, "out");
 
-    let bring_in = v1::BringNodeInRequest { node: "web-1".to_owned(), options: None };
+    let bring_in = v1::BringNodeInRequest { node: "web-1".to_owned(), ..Default::default() };
     let node = peer.nodes().await.bring_in(bring_in).await.unwrap().into_inner().node.unwrap();
     assert!(!node.drained && node.out.is_none(), "{node:?}");
     eventually("it is verified", || async { (!peer.node("web-1").await.disruption_open).then_some(()) }).await;

@@ -9,7 +9,6 @@ use rollcall_steps::{Hook, Instance, Reason, ServiceState};
 use tokio::time::timeout;
 
 use super::Service;
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::new_token;
 use crate::duties::step::{NOT_YET, hook_backoff};
 use crate::host::process::Exit;
@@ -108,7 +107,7 @@ impl Service {
         }
         let start = async {
             self.context().hand_over(&release);
-            if !is_placeholder(&release.ident) {
+            if !release.ident.is_placeholder() {
                 self.run_hook(&release, Hook::Init, reason, fence).await?;
             }
             let started = supervisor.start(Arc::clone(&release), hook_reason, facts(&release, fence));

@@ -15,6 +15,7 @@ use crate::duties::lock::drain_of_older_agent;
 use crate::duties::step::{Engine, EngineChannels};
 use crate::host::disk::{Journal, read_sealed_text};
 use crate::service::adoption::{check_same_driver, register_unit};
+use crate::service::borrowed_hooks::borrow_ordered_hooks;
 use crate::service::driver::{Supervisor, find_running};
 use crate::service::error::ServiceError;
 use crate::service::health::{HealthSettings, HealthView, watch_health};
@@ -116,6 +117,7 @@ impl Service {
         let checks = EarlyChecks { journal: Arc::clone(&journal), status: status_seen.clone(), target_voters };
         let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), checks, prefetched);
         part("prefetch", Box::pin(prefetch));
+        part("borrowed hooks", Box::pin(borrow_ordered_hooks(Arc::clone(&context), orders_seen.clone())));
         let channels = EngineChannels {
             orders: orders_seen,
             health: health_seen,

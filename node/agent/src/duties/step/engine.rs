@@ -33,7 +33,7 @@ pub struct Engine {
     pub(super) supervisor: Arc<Supervisor>,
     pub(super) process: watch::Receiver<ProcessView>,
     pub(super) health: watch::Receiver<HealthView>,
-    settings: watch::Sender<HealthSettings>,
+    pub(super) settings: watch::Sender<HealthSettings>,
     current: watch::Sender<Option<ReleaseIdent>>,
     status_requests: watch::Sender<u64>,
     pub(super) hook_says: watch::Sender<String>,

@@ -7,12 +7,13 @@ use rollcall_steps::{
     Event, Failure, FailureReason, Go, Hook, Phase, RunToken, Setback, StepState, Wanted, skips_hooks,
 };
 
-use super::engine::{Engine, lock, until_abandoned};
+use super::engine::{Engine, failure, lock, until_abandoned};
 use super::install::installs;
 use crate::context::service::new_token;
 use crate::host::backoff::Backoff;
 use crate::host::disk::JournalError;
 use crate::host::process::{Exit, kill_by_environment};
+use crate::service::keep_up::load_or_fetch;
 use crate::service::preflight::run_preflight;
 use crate::service::status::STILL_DRAINED;
 use crate::tools::hooks::{HOOK_TOKEN, HookEnd, HookReason, StepFacts};
@@ -173,8 +174,18 @@ impl Engine {
             return Ok(polled);
         }
         // Skip the hook if the service is not running.
-        let Some(release) = self.running_release().filter(|release| release.hook(hook).is_some()) else {
+        let Some(running) = self.process.borrow().instance.clone() else {
             return Ok(Polled::Ready { hook_ran: false });
+        };
+        let release = match load_or_fetch(&self.context, &running.release).await {
+            Ok(release) if release.hook(hook).is_some() => release,
+            Ok(_) => return Ok(Polled::Ready { hook_ran: false }),
+            // INVARIANT I-63: only an operator lets a running service go down without its hooks.
+            Err(error) => {
+                let detail = format!("the hooks of the running release can't be run: {error}");
+                let failed = Polled::Failed(failure(FailureReason::HookNotExecutable, detail));
+                return Ok(self.override_by_orders(next).unwrap_or(failed));
+            }
         };
         let mut backoff = hook_backoff();
         loop {

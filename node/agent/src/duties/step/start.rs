@@ -10,7 +10,6 @@ use rollcall_steps::{
 use super::engine::{Engine, failure};
 use super::hooks::failure_of;
 use super::install::installs;
-use crate::context::placeholder::is_placeholder;
 use crate::host::disk::JournalError;
 use crate::host::process::Exit;
 use crate::service::driver::StartFailed;
@@ -41,7 +40,7 @@ impl Engine {
         self.context.hand_over(&release);
         self.context.share_private_files(&release).await;
         if with_init
-            && !is_placeholder(&release.ident)
+            && !release.ident.is_placeholder()
             && !self.is_end_ordered()
             && let Some(end) = self.run_hook(&release, Hook::Init, Phase::Starting).await?
         {

@@ -17,7 +17,7 @@ use super::engine::{Engine, failure, lock};
 use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
 use crate::host::disk::JournalError;
-use crate::service::health::HealthView;
+use crate::service::health::{HealthSettings, HealthView};
 use crate::service::keep_up::keep_up;
 
 /// How long a step past commit point B waits for the first orders. The service may be down meanwhile. A reachable peer
@@ -27,6 +27,7 @@ const FIRST_ORDERS_LIMIT: Duration = Duration::from_secs(5);
 impl Engine {
     /// Starts the service if the journal calls for it, and waits for orders if a step is past commit point B.
     pub(super) async fn start_up(&mut self) {
+        tokio::spawn(forward_rechecks(self.orders.clone(), self.settings.clone()));
         self.context.node.confirmed().await;
         let (plan, current) = {
             let journal = lock(&self.journal);
@@ -106,6 +107,20 @@ async fn publish_condition(
             Ok(()) = process.changed() => {}
             // The sampler ends when the agent gives the service up.
             changed = health.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Passes the requests of other nodes' turns to the sampler, also while the engine is busy.
+async fn forward_rechecks(mut orders: watch::Receiver<Option<GroupOrders>>, settings: watch::Sender<HealthSettings>) {
+    loop {
+        let request = orders.borrow_and_update().as_ref().map_or(0, |orders| orders.recheck_request);
+        if request > settings.borrow().soak_request {
+            settings.send_modify(|settings| settings.soak_request = request);
+        }
+        // The orders end when the agent gives the service up.
+        if orders.changed().await.is_err() {
+            return;
         }
     }
 }

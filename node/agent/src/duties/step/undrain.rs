@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use rollcall_steps::{Drain, Ending, Event, GroupOrders, Hook, Phase, Wanted};
+use rollcall_steps::{Drain, Ending, Event, GroupOrders, Hook, LostDrain, Phase, Reason, Wanted};
 use tokio::time::{sleep, timeout};
 
 use super::engine::{Engine, lock};
@@ -21,6 +21,9 @@ impl Engine {
     /// Calls the hook until it succeeds or fails. A failure fails a step that would otherwise succeed.
     pub(super) async fn undrain_in_step(&mut self, ending: Ending) -> Result<(), JournalError> {
         let (step, Some(release)) = (self.step(), self.current_release()) else { return Ok(()) };
+        if self.orders.borrow().as_ref().is_some_and(|orders| orders.leave_drained(ending)) {
+            return self.append(&[Event::LeftDrained(Drain::begun(Reason::Drain))]).await;
+        }
         // Retrying cannot help if the service stays down.
         let limit = if step.leaves_service_as_is() { Duration::ZERO } else { UNDRAIN_LIMIT };
         let (mut backoff, begun) = (Backoff::standard(), Instant::now());
@@ -46,6 +49,7 @@ impl Engine {
     /// Between steps, calls the hook until it succeeds or the orders keep the service drained. Returns whether it was due.
     pub(super) async fn undrain_if_due(&mut self) -> Result<bool, JournalError> {
         let is_allowed = |orders: &Option<GroupOrders>| orders.as_ref().is_some_and(GroupOrders::allow_undrain);
+        self.recover_lost_drain().await?;
         let Some(drain) = self.drain_left().filter(|_| is_allowed(&self.orders.borrow())) else { return Ok(false) };
         self.hook_says.send_if_modified(|line| !std::mem::take(line).is_empty());
         let token = drain.token.unwrap_or_else(new_token);
@@ -81,6 +85,18 @@ impl Engine {
         self.append(&[Event::Undrained]).await?;
         self.publish_setback(None);
         Ok(true)
+    }
+
+    /// Journals a drain that only the cluster has recorded, once its `undrain` is due.
+    async fn recover_lost_drain(&mut self) -> Result<(), JournalError> {
+        let lost = self.orders.borrow().as_ref().filter(|orders| orders.allow_undrain()).and_then(|it| it.lost_drain);
+        let Some(LostDrain { fence, reason }) = lost else { return Ok(()) };
+        if self.drain_left().is_none() {
+            tracing::warn!(group = %self.context.group, %fence, "undraining a drain that the journal lacks");
+            self.append(&[Event::LeftDrained(Drain::begun(reason))]).await?;
+        }
+        self.context.node.sequencer.change_member(&self.context.group, |member| member.recovered_drain = fence);
+        Ok(())
     }
 
     /// Waits for a hook that an earlier agent started between steps.

@@ -4,7 +4,7 @@ use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{Failure, FailureReason, Hook, Phase, Reason};
 
 use super::engine::{Engine, failure, lock};
-use crate::context::placeholder::{is_placeholder, placeholder};
+use crate::context::placeholder::placeholder;
 use crate::context::unit_record::{Installation, UnitRecord};
 use crate::host::disk::DiskError;
 use crate::host::process::Exit;
@@ -38,7 +38,7 @@ impl Engine {
     pub(super) fn is_installed(&self, release: &ReleaseIdent) -> bool {
         match self.context.unit {
             None => lock(&self.journal).state().installed.contains(&release.bare()),
-            Some(_) => is_placeholder(release) || self.installation() == Some(Installation::complete(release)),
+            Some(_) => release.is_placeholder() || self.installation() == Some(Installation::complete(release)),
         }
     }
 
@@ -64,7 +64,7 @@ impl Engine {
             return;
         }
         ServiceStartPolicy::of_machine().restore();
-        let Some(release) = installed.filter(|release| !is_placeholder(release)) else { return };
+        let Some(release) = installed.filter(|release| !release.is_placeholder()) else { return };
         let complete = Some(Installation::complete(release));
         if let Err(error) = UnitRecord::update(&self.context.layout, |record| record.installation = complete) {
             tracing::warn!(%error, "the next step to this release runs `install` again");
@@ -77,7 +77,7 @@ impl Engine {
         let Some(step) = self.open_step().filter(|step| self.is_unit_blocked() && !step.switched) else { return };
         self.take_packages_back().await;
         self.package_lock = None;
-        let Some(current) = self.current_release().filter(|current| !is_placeholder(&current.ident)) else { return };
+        let Some(current) = self.current_release().filter(|current| !current.ident.is_placeholder()) else { return };
         let Some(last) = self.installation().and_then(|last| last.release()) else { return };
         // The token follows from the step, so that the next agent finds the hook after a crash.
         let seed = format!("{}/{:?}", self.context.node.node_id, step.opened.key());

@@ -5,7 +5,6 @@ use std::fs;
 use rollcall_ident::mask_secrets;
 use rollcall_steps::ServiceFacts;
 
-use crate::context::placeholder::is_placeholder;
 use crate::tools::hooks::HookEnd;
 use crate::tools::releases::Release;
 
@@ -18,7 +17,7 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
     let text = |key| status(key).unwrap_or_default().chars().take(FACT_CHARS).collect();
     let message = |key| mask_secrets(status(key).unwrap_or_default()).chars().take(FACT_CHARS).collect();
     // Borrowed hooks describe a release that is not installed yet.
-    let is_own = !is_placeholder(&release.ident);
+    let is_own = !release.ident.is_placeholder();
     ServiceFacts {
         version: text("version"),
         drift: if is_own { message("drift") } else { String::new() },
@@ -27,6 +26,7 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         pack_revision: pack_revision(release).filter(|_| is_own),
         is_one_way: is_own && !release.manifest.rollback,
         cannot_drain: message("cannot_drain"),
+        has_borrowed_hooks: release.has_borrowed_hooks(),
         ..ServiceFacts::default()
     }
 }

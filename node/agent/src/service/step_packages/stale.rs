@@ -8,7 +8,6 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 use crate::context::package_state::StaleView;
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::ServiceContext;
 use crate::host::process::Process;
 use crate::tools::package_worker::{Question, ask, pins_of};
@@ -23,7 +22,7 @@ impl ServiceContext {
     /// Looks again, if the service runs a release that pins packages.
     pub async fn look_for_stale_units(&self) -> StaleView {
         let instance =
-            self.process.borrow().instance.clone().filter(|it| self.unit.is_some() && !is_placeholder(&it.release));
+            self.process.borrow().instance.clone().filter(|it| self.unit.is_some() && !it.release.is_placeholder());
         let release = instance.as_ref().and_then(|instance| self.store.load(&instance.release).ok());
         let packages: Vec<String> = release.iter().flat_map(pins_of).flat_map(|pin| pin.names).collect();
         if !packages.is_empty() {

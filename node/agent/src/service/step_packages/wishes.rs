@@ -6,7 +6,6 @@ use rollcall_ident::{GroupName, ReleaseIdent, RolloutId};
 use rollcall_packages::{Claim, Folders, Occasion, Plan, Wanted, Wish};
 use rollcall_steps::{Hook, Member};
 
-use crate::context::placeholder::is_placeholder;
 use crate::context::service::ServiceContext;
 use crate::tools::hooks::{HookRun, Worker};
 use crate::tools::package_worker::{Job, PROGRAM, Task, pins_of};
@@ -56,7 +55,7 @@ impl ServiceContext {
     /// of its own installation behind, or change a package that it installs for a neighbour.
     #[must_use]
     pub fn wish_of(&self, release: &Release, rollout: Option<RolloutId>) -> Option<Wish> {
-        let packages = Some(pins_of(release)).filter(|pins| !pins.is_empty() && !is_placeholder(&release.ident))?;
+        let packages = Some(pins_of(release)).filter(|pins| !pins.is_empty() && !release.ident.is_placeholder())?;
         let occasion = Self::occasion(rollout, &release.ident);
         let is_shared = || {
             let targets = self.neighbours().into_iter().filter_map(|neighbour| self.target_of(&neighbour));

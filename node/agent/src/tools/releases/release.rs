@@ -73,6 +73,12 @@ impl Release {
         self.path.join("hooks").join(hook.name())
     }
 
+    /// Whether it is the placeholder with the files of another release.
+    #[must_use]
+    pub fn has_borrowed_hooks(&self) -> bool {
+        self.ident.is_placeholder() && !self.package_ident().is_placeholder()
+    }
+
     /// The ident from the manifest, without a configuration.
     #[must_use]
     pub fn package_ident(&self) -> &ReleaseIdent {

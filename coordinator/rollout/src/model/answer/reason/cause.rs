@@ -240,6 +240,10 @@ causes! {
         "repair {group} on {node}, or run `rollcall node out {node}`";
     133 LeftWithoutResult => "the agent has left without a result, so the command may have run";
     134 CommandFailedOn { failed: u64, machines: u64 } => "the command has failed on {failed} of {machines} machines";
+
+    // Drains
+    135 NoLongerOwed => "its member no longer owes the work that it had missed";
+    136 NodeBroughtIn { node: NodeName } => "{node} was brought in";
 }
 
 fn except(skipped: u64) -> String {

@@ -367,6 +367,22 @@ pub enum WaitingOn {
         /// Its node.
         node: NodeName,
     },
+    /// A turn is at a commit point, and other members have not passed their fresh check yet. Since feature level 8.
+    Rechecks {
+        /// The node whose turn it is.
+        node: NodeName,
+        /// Those members.
+        nodes: NameList,
+    },
+    /// A service that would go down has no release of its own, and lacks the hooks of its group. Since feature level 8.
+    HooksMissing {
+        /// The node.
+        node: NodeName,
+        /// The service's group.
+        group: GroupName,
+        /// The release with those hooks.
+        release: ReleaseIdent,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -454,6 +470,8 @@ impl WaitingOn {
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
             | Self::MemberNotBack { node }
+            | Self::Rechecks { node, .. }
+            | Self::HooksMissing { node, .. }
             | Self::CannotDrain { node, .. }
             | Self::AgentTooOld { node }
             | Self::RightsMissing { node, .. }

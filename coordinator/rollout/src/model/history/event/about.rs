@@ -49,6 +49,8 @@ impl Event {
             | Self::MemberJoined { group, .. }
             | Self::MemberLeft { group, .. }
             | Self::HealthChanged { group, .. }
+            | Self::RecheckMissed { group, .. }
+            | Self::NodeReturning { group, .. }
             | Self::RoleChanged { group, .. }
             | Self::ReleaseChanged { group, .. }
             | Self::ReleasePrefetched { group, .. }
@@ -147,6 +149,8 @@ impl Event {
             | Self::NodeReleased { node, name }
             | Self::NodeTakenOut { node, name, .. }
             | Self::NodeBroughtIn { node, name }
+            | Self::NodeReturning { node, name, .. }
+            | Self::RecheckMissed { node, name, .. }
             | Self::NodeLetGo { node, name }
             | Self::HealthOverridden { node, name, .. }
             | Self::StepQueued { node, name, .. }

@@ -449,6 +449,20 @@ pub enum Event {
     Task(Box<TaskEvent>),
     /// Since feature level 7.
     Alerts(Box<AlertEvent>),
+    /// A member has failed the check for another node's turn, or has not answered. Since feature level 8.
+    RecheckMissed {
+        node: NodeId,
+        name: NodeName,
+        group: GroupName,
+        has_failed: bool,
+    },
+    /// A drained node was brought in, and first does work that it has missed. Since feature level 8.
+    NodeReturning {
+        node: NodeId,
+        name: NodeName,
+        group: GroupName,
+        kind: RolloutKind,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

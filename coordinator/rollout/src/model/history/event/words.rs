@@ -108,6 +108,11 @@ impl fmt::Display for Event {
                 until.iter().try_for_each(|until| write!(f, " until {}", Time(*until)))?;
                 if *waives_majority { f.write_str(", with the majority waived") } else { Ok(()) }
             }
+            Self::NodeReturning { name, group, kind, .. } => write!(f, "{name} first does a missed {kind} of {group}"),
+            Self::RecheckMissed { name, group, has_failed, .. } => {
+                let how = if *has_failed { "failed" } else { "not answered" };
+                write!(f, "{group} on {name} has {how} the check for another node's turn")
+            }
             Self::NodeBroughtIn { name, .. } => write!(f, "{name} brought in"),
             Self::NodeLetGo { name, .. } => write!(f, "{name} may go down although other members are worse off"),
             Self::HealthOverridden { name, is_healthy, .. } => match is_healthy {

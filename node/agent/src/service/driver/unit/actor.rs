@@ -20,7 +20,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use super::companions::CompanionKeeper;
 use super::switched_off::note_intent;
 use super::{SWITCHED_OFF, StartBlock, is_switched_off};
-use crate::context::placeholder::is_placeholder;
 use crate::context::process_view::ProcessView;
 use crate::context::service::{ServiceContext, new_token};
 use crate::context::unit_record::UnitRecord;
@@ -290,7 +289,7 @@ impl UnitActor {
         self.context.hand_over(&due.release);
         self.state = self.bus.read(self.name.as_str()).await?;
         let init = self.context.hook_run(&due.release, Hook::Init, due.reason, None, new_token());
-        if let Some(init) = init.filter(|_| self.state.is_at_rest() && !is_placeholder(&due.release.ident)) {
+        if let Some(init) = init.filter(|_| self.state.is_at_rest() && !due.release.ident.is_placeholder()) {
             let exit = init.run().await.exit;
             if exit != Exit::Code(0) {
                 return Err(UnitError::Failed(format!("hook init {exit}")));
@@ -356,7 +355,7 @@ impl UnitActor {
         let output = last_output(&self.state.id, DETAIL_LINES).await;
         let lines: Vec<String> = output.lines().map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
         let mut detail = self.describe();
-        if is_switched_off(&self.context, &self.state, !is_placeholder(&self.release)).await {
+        if is_switched_off(&self.context, &self.state, !self.release.is_placeholder()).await {
             detail = format!("{detail}: it {SWITCHED_OFF}");
         } else if !lines.is_empty() {
             detail = format!("{detail}; last journal lines: {}", lines.join(" | "));

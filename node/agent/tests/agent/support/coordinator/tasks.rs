@@ -192,7 +192,7 @@ impl Coordinator {
 impl Said {
     fn set_stage(&mut self, fence: u64, stage: Stage) {
         let service = ServiceOrder { group: GROUP.to_owned(), stage: stage.into(), ..ServiceOrder::default() };
-        let sequence = Some(SequenceOrder { fence, services: vec![service] });
+        let sequence = Some(SequenceOrder { fence, services: vec![service], restored_at: 0 });
         self.for_node.machine = Some(MachineOrders { lock: None, sequence });
         self.for_node.feature_level = Feature::Tasks.level();
         self.revision = fence.max(self.revision + 1);
