@@ -253,6 +253,7 @@ tests:
       - {series: 'rollcall_concern{job="a", instance="p1", kind="drain_mismatch", node="n2"}', values: 1 stale}
       - {series: 'rollcall_concern{job="a", instance="p1", kind="missed_work", node="n3"}', values: 1x20}
     alert_rule_test:
+      - {alertname: RollcallDrainMismatch, eval_time: 0m, exp_alerts: []}
       - alertname: RollcallDrainMismatch
         eval_time: 2m
         exp_alerts:

@@ -58,7 +58,7 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
             app.output.note(&format!("stopped watching; the node goes on\n  {advice}"));
             Ok(Exit::Interrupted)
         }
-        undrained = await_undrained(&before.node_id, response.revision, app) => {
+        undrained = await_undrained(&before.node_id, response.revision, is_returning, app) => {
             node::show_changed(undrained?, "is in again, verified and undrained", app)
         }
         () = tokio::time::sleep(limit.unwrap_or_default() + WATCH_GRACE), if limit.is_some() => {
@@ -70,7 +70,12 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
 }
 
 /// Follows the node from the revision that has brought it in, and prints each new reason for the wait.
-async fn await_undrained(node_id: &str, since: u64, app: &App) -> Result<v1::NodeVerbResponse, Failure> {
+async fn await_undrained(
+    node_id: &str,
+    since: u64,
+    has_missed_work: bool,
+    app: &App,
+) -> Result<v1::NodeVerbResponse, Failure> {
     let query = Query::Node(v1::NodeQuery { node: node_id.to_owned() });
     let request = v1::ViewRequest { query: Some(query), ..Default::default() };
     let mut told = String::new();
@@ -82,7 +87,7 @@ async fn await_undrained(node_id: &str, since: u64, app: &App) -> Result<v1::Nod
         if !node.drained && !node.returning && !node.disruption_open {
             return Ok(ControlFlow::Break(v1::NodeVerbResponse { revision: view.revision, node: Some(node) }));
         }
-        if node.drained && !node.returning {
+        if has_missed_work && node.drained && !node.returning {
             return Err(Failure::Failed(format!("{} was taken out again, and stays drained", node.name)));
         }
         let subject = format!("node {}", node.name);

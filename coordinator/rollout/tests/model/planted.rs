@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 14] = [
+const NOT_OF_THE_MODEL: [Planted; 21] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -31,6 +31,13 @@ const NOT_OF_THE_MODEL: [Planted; 14] = [
     Planted::GrownPlanGoesOn,
     Planted::NoAnswerIsNoAlert,
     Planted::DrainBeforeSilence,
+    Planted::TaskKillsIgnored,
+    Planted::FinishedMachinesUnwatched,
+    Planted::OtherWorkIgnored,
+    Planted::RunNeighboursUnchecked,
+    Planted::UndrainedBudgetsIgnored,
+    Planted::NoRechecks,
+    Planted::DrainsUnrecorded,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

@@ -8,21 +8,10 @@ use tokio::sync::watch;
 
 use crate::context::placeholder::placeholder;
 use crate::context::service::ServiceContext;
-use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
 use crate::service::prefetch::{RETRY_LIMIT, fetch};
-use crate::tools::releases::{FetchError, Release};
-
-/// BOUND: the wait for the first sample with borrowed hooks.
-const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
-
-/// Lets the placeholder run the hooks of `lender`, and waits until the first sample with them is in the outbox.
-pub(super) async fn borrow_hooks(context: &ServiceContext, lender: &Release) -> Result<(), FetchError> {
-    context.hand_over(lender);
-    UnitRecord::update(&context.layout, |record| record.hooks_from = Some(lender.ident.to_string()))?;
-    let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
-    sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))
-}
+use crate::service::preflight::borrow_hooks;
+use crate::tools::releases::FetchError;
 
 /// Borrows the hooks that the orders name, and retries failures.
 pub(crate) async fn borrow_ordered_hooks(

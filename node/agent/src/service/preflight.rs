@@ -10,15 +10,18 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::service::{ServiceContext, new_token};
+use crate::context::unit_record::UnitRecord;
 use crate::host::disk::Journal;
 use crate::host::process::Exit;
-use crate::service::borrowed_hooks::borrow_hooks;
 use crate::service::driver::prepare_unit;
 use crate::service::sample::read_voters;
 use crate::service::status::effective_voters;
 use crate::tools::hooks::{HookEnd, HookReason, StepFacts};
 use crate::tools::package_worker::{Question, Task, ask};
 use crate::tools::releases::{FetchError, Release};
+
+/// BOUND: the wait for the first sample with borrowed hooks.
+const SAMPLE_LIMIT: Duration = Duration::from_secs(60);
 
 /// BOUND: the time for a plan without a download, which may refresh the package lists.
 const PLAN_LIMIT: Duration = Duration::from_secs(300);
@@ -113,6 +116,14 @@ impl EarlyChecks {
         }
         readiness(context, context.plan_prepared_for(rollout, target), end.as_ref()).await
     }
+}
+
+/// Lets the placeholder run the hooks of `lender`, and waits until the first sample with them is in the outbox.
+pub(super) async fn borrow_hooks(context: &ServiceContext, lender: &Release) -> Result<(), FetchError> {
+    context.hand_over(lender);
+    UnitRecord::update(&context.layout, |record| record.hooks_from = Some(lender.ident.to_string()))?;
+    let sampled = tokio::time::timeout(SAMPLE_LIMIT, context.fresh_checks.take_with_new_hooks()).await;
+    sampled.map_err(|_| FetchError::Unit("the first health check has not ended yet".to_owned()))
 }
 
 async fn readiness(

@@ -51,6 +51,11 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
         let task = Task::unplanned(&args.roll);
         return task.conclude(&task, outcome, app);
     }
+    if node.drained && node.presence != "present" {
+        return Err(Failure::Failed(format!(
+            "{name} was drained, but its agent is not connected to confirm that it still is"
+        )));
+    }
     let mut task = planned?;
     task.machines.iter().try_for_each(refuse_skipped)?;
     let groups: Vec<_> = task.machines.iter().flat_map(|machine| machine.drained_groups.clone()).collect();

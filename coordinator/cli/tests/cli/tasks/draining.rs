@@ -42,9 +42,17 @@ fn drain_that_an_operator_skips_fails() {
 }
 
 #[test]
-fn drain_starts_nothing_on_a_node_that_is_offline_or_drained() {
+fn drain_starts_nothing_on_a_node_that_is_offline() {
     let fake = cluster(vec![skipped("m6", "offline")], Vec::new());
     assert!(stderr(&exits(&fake, "node drain m6 --yes", 1)).contains("`rollcall node out m6`"));
+    fake.script().node = Node { presence: "away".to_owned(), ..drained() };
+    assert!(stderr(&exits(&fake, "node drain m6 --yes", 1)).contains("is not connected to confirm"));
+    assert_eq!(fake.script().tasks.started, []);
+}
+
+#[test]
+fn cluster_below_level_8_answers_a_repeated_drain_from_its_record() {
+    let fake = cluster(vec![skipped("m6", "out")], Vec::new());
     fake.script().node = drained();
     assert_eq!(document(&exits(&fake, "node drain m6 --yes -o json", 0))["changed"], false);
     assert_eq!(fake.script().tasks.started, []);

@@ -27,7 +27,7 @@ impl Transition<'_> {
         let silence = match state.alerting.silences.get(&turn) {
             Some(known) if known.stage == SilenceStage::Ended => return false,
             Some(known) if known.scope == scope || known.scope == Scope::Machine => {
-                return known.stage == SilenceStage::Awaited;
+                return known.stage == SilenceStage::Awaited && !is_planted(Planted::DrainBeforeSilence);
             }
             Some(known) => Silence { scope, stage: SilenceStage::Awaited, ..known.clone() },
             None if !needs_silence(state, &state.nodes[&node], open) => return false,

@@ -99,6 +99,9 @@ impl Transition<'_> {
     /// Notes a drained service's new process and role.
     pub(in crate::apply) fn follow_drained_service(&mut self, id: NodeId, group: &GroupName, is_promoted: bool) {
         let revision = self.revision;
+        if self.state.nodes.get(&id).is_none_or(|node| node.drain.is_none()) {
+            return;
+        }
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         let Some((drain, service)) = node.drain.as_mut().zip(node.services.get(group)) else { return };
         if is_promoted {

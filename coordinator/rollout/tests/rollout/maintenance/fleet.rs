@@ -79,8 +79,8 @@ impl Fleet {
             ["need-neighbours"] => self.world.suffers = Suffers::FromBrokenNeighbour,
             ["delay-reboots"] => self.delays_reboots = true,
             ["announce"] => shared_machines::announce(&mut self.world),
-            // Only the fixture of the upgraded agent has hooks that fail.
-            ["hook" | "fail", ..] => {}
+            // Only the fixture of the upgraded agent has these faults.
+            ["hook" | "fail" | "silent" | "answers" | "loses-journal", ..] => {}
             ["in", name] => self.world.group = name.parse().unwrap(),
             ["as", actor] => self.world.actor = actor.to_owned(),
             ["because"] => self.world.reason = Some("a reason".to_owned()),

@@ -145,7 +145,13 @@ proptest! {
         }
         fleet.expect("job abcd quick");
         for _ in 0..8 {
-            perform(&mut fleet, "settle;node-in a;node-in b;node-in c;node-in d");
+            perform(&mut fleet, "settle;node-in a;node-in b;node-in c;node-in d;settle");
+            // A paused restart keeps a drained node out that has missed it, until an operator decides.
+            for name in NAMES {
+                if fleet.world.state.nodes().get(&fleet.world.id(name)).is_some_and(|node| node.is_returning()) {
+                    perform(&mut fleet, &format!("node-in {name} --force"));
+                }
+            }
             fleet.expect("settle; end a; end b; end c; end d; settle");
         }
         prop_assert!(fleet.world.state.open_tasks().all(|task| !task.status.is_moving()), "{}", fleet.query("task explain"));
