@@ -102,6 +102,7 @@ canaries! {
     undrained_budgets_ignored in quick under "patches,service" from 1 => "its group misses",
     no_rechecks in quick under "silence" from 1 => "its group misses",
     drains_unrecorded in quick under "drains,journals" from 1 => "R13|its group misses",
+    units_unchecked in quick under "patches" from 1 => "I-65",
     sets_ignored in wide under "sets,moves" from 1 => "its set misses",
     domains_ignored in wide under "domains" from 1 => "I-44",
     out_majority_ignored in wide under "out" from 1 => "I-45",

@@ -4,7 +4,7 @@
 
 # package NAME VERSION [DEPENDENCY…]: each dependency is needed in at least this version.
 package() {
-    name=$1 version=$2 dependencies=("${@:3}") before_install='' after_install='' before_removal='' obsoletes=''
+    name=$1 version=$2 dependencies=("${@:3}") before_install='' after_install='' before_removal='' obsoletes='' provides=''
     files=$SITE/package-files
     rm -rf "$files" && mkdir "$files"
 }
@@ -44,7 +44,7 @@ ship_for_apt() {
 # rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
 ship_for_dnf() {
     printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "AutoReqProv: no" \
-        "Provides: /bin/sh" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
+        "Provides: /bin/sh $provides" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
         %description %install "cp -a $files/. %{buildroot}" %pre "${before_install:-:} || exit 1" \
         "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" \
         %files "$(find "$files" -type f -printf '/%P\n')" >"$SITE/package.spec"

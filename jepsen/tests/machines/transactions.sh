@@ -92,10 +92,10 @@ frozen_group_keeps_its_process_and_is_drained() {
     on m1 systemctl --quiet enable --now outsider
     for name in frozen bystander second; do adopt_unit $name m1 $name $name; done
     daemon frozen 2 'systemctl restart frozen'
-    # No plan can foresee these.
     package outsider 2 && with_daemon && before_removal='systemctl stop outsider'
     after_install='/bin/systemctl start outsider' && ship
-    daemon second 2 'systemctl restart bystander; /bin/systemctl stop bystander' frozen outsider
+    # No plan can foresee this.
+    daemon second 2 'systemctl restart bystander' frozen outsider
     before=$(process_of frozen m1; process_of bystander m1)
     freeze=$(rollcall freeze create --group frozen.default --until 1h --reason test -o json | jq -r .freeze_id)
     answers 0 "frozen.default" upgrade second --yes --no-watch
@@ -109,6 +109,25 @@ frozen_group_keeps_its_process_and_is_drained() {
     expect_hooks bystander m1 ""
     expect_running m1 outsider 2
     expect "${before#*$'\n'}" process_of bystander m1
+    answers 0 "bystander.default: drained, restarted*succeeded" patch --yes
+}
+
+# The first script's stop shows only when it runs. The second's shows in the download.
+stop_of_a_neighbour_waits_for_its_drain() {
+    local before
+    start_alone stopped
+    start_alone stopper
+    before=$(process_of stopped m1)
+    daemon stopper 2 'systemctl stop stopped || true; systemctl start stopped; systemctl is-active stopped >>/mnt/stopper.script'
+    answers 1 "must stop stopped.service" upgrade stopper --yes
+    expect "$before" process_of stopped m1
+    answers 0 succeeded rollout retry stopper --watch --fail-on-pause
+    expect_hooks stopped m1 "drain 1 undrain 1"
+    expect_hooks stopper script active
+    daemon stopper 3 '/bin/systemctl stop stopped'
+    answers 0 succeeded upgrade stopper --yes
+    expect_hooks stopped m1 "drain 1 undrain 1 drain 1 undrain 1"
+    expect_running m1 stopped 1
 }
 
 instances_of_one_package_move_together() {
@@ -294,7 +313,7 @@ successor_replaces_an_obsolete_package() {
 }
 
 NEIGHBOUR_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained
-    instances_of_one_package_move_together broken_neighbour_stops_the_rollout"
+    stop_of_a_neighbour_waits_for_its_drain instances_of_one_package_move_together broken_neighbour_stops_the_rollout"
 RECOVERY_CASES="failed_dependency_is_taken_back retry_runs_the_script_again_after_a_refused_way_back
     output_in_a_file_is_read_with_the_groups_of_the_unit service_runs_while_another_program_has_the_lock
     installation_survives_the_agent_and_a_power_cut"

@@ -33,20 +33,22 @@ pub(crate) struct Entry {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
 pub(crate) struct History {
     /// Oldest first.
     pub entries: Vec<Entry>,
     /// The other services' units that an installation has stopped, and not started again yet.
+    #[serde(default)]
     pub stopped_units: Vec<String>,
     /// The versions that a failed run has handled. The package manager may call one installed although its script failed:
     /// rpm always does, and dpkg does after a refused downgrade.
+    #[serde(default)]
     pub doubtful: BTreeSet<Pin>,
 }
 
 impl History {
-    pub fn load(folder: &Path) -> Self {
-        load_json(&folder.join(FILE)).unwrap_or_default()
+    pub fn load(folder: &Path) -> Result<Self> {
+        Ok(load_json(&folder.join(FILE), "the record of an unfinished installation and of the way back")?
+            .unwrap_or_default())
     }
 
     pub fn store(&self, folder: &Path) -> Result<()> {
@@ -140,6 +142,38 @@ mod tests {
         assert_eq!(history.replacing(&[Pin::new("server", "1")]).unwrap().changes, [change("server", "1", "2")]);
         install(&mut history, "r5", "2", "4");
         assert_eq!(history.entries.len(), MAX_ENTRIES);
+    }
+
+    /// Version 0.4.0 has written it, before a power cut.
+    const RELEASED: &str = include_str!("../tests/history-0.4.0.json");
+
+    fn load_text(text: &str) -> Result<History> {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join(FILE), text).unwrap();
+        History::load(folder.path())
+    }
+
+    #[test]
+    fn released_journal_loads() {
+        let history = load_text(RELEASED).unwrap();
+        assert_eq!(history.unfinished().unwrap().changes, [change("sixth", "2", "3"), change("beside", "2", "3")]);
+        assert_eq!(history.stopped_units, ["beside.service"]);
+        assert!(history.replacing(&[Pin::new("sixth", "1")]).is_some());
+    }
+
+    #[test]
+    fn damaged_journal_names_its_repair_and_a_missing_one_is_empty() {
+        let folder = tempfile::tempdir().unwrap();
+        assert_eq!(History::load(folder.path()), Ok(History::default()));
+        load_text(RELEASED).unwrap().store(folder.path()).unwrap();
+        let stored = std::fs::read_to_string(folder.path().join(FILE)).unwrap();
+        assert_eq!(load_text(&stored), load_text(RELEASED));
+        for damaged in ["", "{}", &stored[..stored.len() / 2], &stored.replace("false", "true")] {
+            let message = load_text(damaged).unwrap_err().to_string();
+            assert!(message.contains("history.json is damaged") && message.contains("run `rm /"), "{message}");
+        }
+        std::fs::create_dir_all(folder.path().join("unreadable").join(FILE)).unwrap();
+        History::load(&folder.path().join("unreadable")).unwrap_err();
     }
 
     #[test]

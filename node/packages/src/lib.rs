@@ -8,6 +8,7 @@
 //! - A [`Plan`] is installed from its own downloaded files, and only on the machine state for which it was made.
 //! - An installation is journalled before it begins, so that it can be resumed or taken back after a power cut.
 //! - An installation never waits for a lock, and ends when the package manager exits.
+//! - An error is never an empty answer. A missing file, a vanished process and a machine without systemd are no errors.
 
 mod apt;
 mod dnf;
@@ -15,6 +16,8 @@ mod error;
 mod history;
 mod known_sources;
 mod manager;
+mod needrestart;
+mod package_log;
 mod patch;
 mod patterns;
 mod plan;
@@ -28,18 +31,21 @@ mod systemd;
 mod tool;
 mod transaction;
 mod unit_guard;
+mod units;
 mod updates;
+mod versions;
 
 pub use error::{Error, retry_while_busy};
 pub use history::Occasion;
 pub use manager::{Lock, Manager, Offer};
 pub use patch::{
-    Adopted, LeftOut, Omission, PatchCheck, PatchPlan, PatchWish, Pending, RebootCause, RestartRules, Updater, Urgency,
-    pending, pending_inputs,
+    Adopted, CheckTime, LeftOut, Matter, Omission, PatchCheck, PatchPlan, PatchWish, Pending, RebootCause,
+    RestartRules, UnitVerdict, Updater, Urgency, Warning, pending, pending_inputs,
 };
+pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Wanted, Wish};
 pub use platform::platform;
 pub use processes::StaleUnit;
 pub use survey::{FoundPackage, Staleness, Survey, SurveyRequest, find_stale, survey};
 pub use transaction::{Folders, Transactions};
-pub use unit_guard::{GuardedUnits, run_guarded_systemctl};
+pub use unit_guard::{GuardedUnits, ScriptEffects, run_guarded_systemctl};

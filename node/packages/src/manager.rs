@@ -27,7 +27,7 @@ pub struct Package {
     pub is_held: bool,
 }
 
-/// The machine's packages, by name.
+/// The machine's packages, by name. With dnf, an older version that stays beside the newest is called `NAME-VERSION`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Installed(pub BTreeMap<String, Package>);
 
@@ -94,11 +94,21 @@ pub trait Manager {
     /// The newer versions of all installed packages, in the present lists.
     fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates>;
 
+    /// For each installed package that another makes obsolete, that successor.
+    fn successors(&self, asker: Asker) -> Result<BTreeMap<String, Pin>>;
+
+    /// The platform that the machine would have after this update, if it is that of the package which decides that.
+    fn platform_after(&self, update: &Pin, shelf: &Shelf) -> Result<Option<String>>;
+
+    /// The packages of the kernels that the distribution's own tools would remove beside these changes, except those of
+    /// the `kept` releases.
+    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>>;
+
     /// When the lists were last refreshed, by anybody.
-    fn refreshed_at(&self) -> Option<SystemTime>;
+    fn refreshed_at(&self) -> Result<Option<SystemTime>>;
 
     /// The files and folders that change with the installed packages, the lists and the signal for a reboot.
-    fn state_paths(&self) -> Vec<PathBuf>;
+    fn state_paths(&self) -> Result<Vec<PathBuf>>;
 
     /// The packages for which the distribution asks for a reboot, now or foreseeably after these changes.
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>>;
@@ -113,16 +123,22 @@ pub trait Manager {
     fn files_of(&self, names: &[String]) -> Result<Vec<String>>;
 
     /// The installed package that has this file.
-    fn owner_of(&self, file: &str) -> Option<String>;
+    fn owner_of(&self, file: &str) -> Result<Option<String>>;
+
+    /// The files of the packages that were installed after this time, each with the time of its package.
+    fn files_installed_since(&self, since: SystemTime) -> Result<Vec<(SystemTime, String)>>;
+
+    /// For each of these downloaded changes, the text of the scripts of its old and new version.
+    fn scripts_of(&self, changes: &[Change], shelf: &Shelf) -> Result<Vec<String>>;
 
     /// When the package's files were written.
-    fn installed_at(&self, name: &str) -> Option<SystemTime>;
+    fn installed_at(&self, name: &str) -> Result<Option<SystemTime>>;
 
     /// Whether `left` is a lower version than `right`.
     fn is_lower(&self, left: &str, right: &str) -> bool;
 
     /// A version as somebody may have written it, in the form of [`Pin`].
-    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> String;
+    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> Result<String>;
 
     /// The names under which a shelf may have this package.
     fn file_names(&self, pin: &Pin) -> Vec<String>;
@@ -131,7 +147,7 @@ pub trait Manager {
     fn check_whole(&self, installed: &Installed, own: &[String], lock: &Lock) -> Result<()>;
 
     /// What the hooks of version 0.3 have recorded as needed with this pin.
-    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change>;
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Result<Vec<Change>>;
 
     /// Asks the solver. It prefers kept files, and removes nothing that the request does not name or replace.
     fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>>;
@@ -158,13 +174,17 @@ pub trait Manager {
 
 /// The machine's package manager.
 pub(crate) fn detect() -> Result<Box<dyn Manager>> {
-    if find_program("apt-get").is_some() {
-        Ok(Box::new(Apt::new()?))
+    detect_if_any()?.ok_or_else(|| Error::Failed("this machine has neither apt nor dnf".to_owned()))
+}
+
+pub(crate) fn detect_if_any() -> Result<Option<Box<dyn Manager>>> {
+    Ok(if find_program("apt-get").is_some() {
+        Some(Box::new(Apt::new()?))
     } else if find_program("dnf").is_some() {
-        Ok(Box::new(Dnf::new()?))
+        Some(Box::new(Dnf::new()?))
     } else {
-        Err(Error::Failed("this machine has neither apt nor dnf".to_owned()))
-    }
+        None
+    })
 }
 
 impl Installed {

@@ -5,6 +5,14 @@ use crate::error::{Error, Result};
 #[derive(Debug, Default)]
 pub(crate) struct Patterns(Vec<glob::Pattern>);
 
+/// Checks shell patterns of packages or units.
+///
+/// # Errors
+/// Names the first that is none.
+pub fn check_patterns(patterns: &[String]) -> Result<()> {
+    Patterns::new(patterns).map(drop)
+}
+
 impl Patterns {
     pub fn new(patterns: impl IntoIterator<Item = impl AsRef<str>>) -> Result<Self> {
         let compile = |pattern: &str| {

@@ -44,6 +44,9 @@ pub struct Wish {
     pub packages: Vec<Wanted>,
     /// Those of the machine's other services.
     pub claims: Vec<Claim>,
+    /// Shell patterns of the units that the operator has spared.
+    #[serde(default)]
+    pub spared: Vec<String>,
     /// The rollout and the release that ask.
     pub occasion: Occasion,
 }
@@ -70,7 +73,7 @@ pub struct Plan {
     pub changes: Vec<Change>,
     /// It takes back what the same rollout has installed, and the machine did not have the pinned versions before that.
     pub restores_other_versions: bool,
-    /// The running units that the changed packages ship.
+    /// The running units that the changed packages ship, or that their scripts are known to stop.
     pub shipped_units: Vec<String>,
     /// The running units that use files of the changed packages.
     pub using_units: Vec<String>,
@@ -80,6 +83,10 @@ pub struct Plan {
     pub no_way_back: Option<String>,
     /// The downloaded files of the pins and of the packages from the same sources.
     pub own_files: Vec<PathBuf>,
+    /// Present if a script stops a unit past the stand-in for `systemctl`: the running units that such scripts name.
+    /// Known after the download.
+    #[serde(default)]
+    pub(crate) unguarded_units: Option<Vec<String>>,
     /// The BLAKE3 of each downloaded file.
     pub(crate) downloads: BTreeMap<PathBuf, String>,
     /// Identifies the installed packages for which it was made.

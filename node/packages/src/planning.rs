@@ -32,9 +32,11 @@ impl Planner<'_> {
     }
 
     fn resolve_one(&self, wanted: &Wanted) -> Result<Pin> {
-        let pin = |name: &String| Pin::new(name, &self.manager.normal_version(name, &wanted.version, self.installed));
+        let pin =
+            |name: &String| Ok(Pin::new(name, &self.manager.normal_version(name, &wanted.version, self.installed)?));
+        let pins: Vec<Pin> = wanted.names.iter().map(pin).collect::<Result<_>>()?;
         let (present, absent): (Vec<Pin>, Vec<Pin>) =
-            wanted.names.iter().map(pin).partition(|pin| self.installed.0.contains_key(&pin.name));
+            pins.into_iter().partition(|pin| self.installed.0.contains_key(&pin.name));
         let candidates = if present.is_empty() { absent } else { present };
         if let [only] = &candidates[..] {
             return Ok(only.clone());
@@ -100,14 +102,24 @@ impl Planner<'_> {
         }
         let own = self.with_siblings(pins, source_problems)?;
         let mut histories = std::iter::once(self.history).chain(self.other_histories);
-        let mut companions = match histories.find_map(|history| history.replacing(pins)) {
+        let recorded = match histories.find_map(|history| history.replacing(pins)) {
             Some(entry) => self.undo(entry),
-            None => pins.iter().flat_map(|pin| self.manager.recorded_by_hooks(pin, self.shelf)).collect(),
+            None => {
+                let recorded = pins.iter().map(|pin| self.manager.recorded_by_hooks(pin, self.shelf));
+                recorded.collect::<Result<Vec<_>>>()?.concat()
+            }
         };
-        companions.retain(|change| {
+        // apt adds no dependency by itself while an interrupted installation has left some unmet.
+        let is_resumed =
+            |entry: &&Entry| entry.changes.iter().filter_map(Change::new_pin).any(|pin| pins.contains(&pin));
+        let resumed = self.history.unfinished().filter(is_resumed).map(|entry| entry.changes.clone());
+        let mut companions = Vec::new();
+        for change in resumed.unwrap_or(recorded) {
             let is_held = self.installed.0.get(&change.name).is_some_and(|package| package.is_held);
-            !is_held && !self.installed.is_done(change) && !claims.iter().any(|claim| self.breaks(claim, change))
-        });
+            if !is_held && !self.installed.is_done(&change) && self.claim_broken_by(claims, &change)?.is_none() {
+                companions.push(change);
+            }
+        }
         let mut solved = self.solve_with(&own, &companions)?;
         // The solver finishes such a package without listing it.
         let unfinished = own.install.iter().filter(|pin| !self.installed.has(pin));
@@ -168,20 +180,26 @@ impl Planner<'_> {
         })
     }
 
-    /// Whether the change takes another service's package below the version that it claims.
-    fn breaks(&self, claim: &Claim, change: &Change) -> bool {
-        let Some(from) = change.from.as_ref().filter(|_| claim.package.names.contains(&change.name)) else {
-            return false;
-        };
-        let floor = self.manager.normal_version(&change.name, &claim.package.version, self.installed);
-        let is_below = |to: &String| self.manager.is_lower(to, from) && self.manager.is_lower(to, &floor);
-        !claim.is_waived && change.to.as_ref().is_none_or(is_below)
+    /// The claim of another service whose package the change takes below the claimed version.
+    fn claim_broken_by<'c>(&self, claims: &'c [Claim], change: &Change) -> Result<Option<&'c Claim>> {
+        let Some(from) = &change.from else { return Ok(None) };
+        for claim in claims.iter().filter(|claim| !claim.is_waived && claim.package.names.contains(&change.name)) {
+            let floor = self.manager.normal_version(&change.name, &claim.package.version, self.installed)?;
+            if change.to.as_ref().is_none_or(|to| self.manager.is_lower(to, from) && self.manager.is_lower(to, &floor))
+            {
+                return Ok(Some(claim));
+            }
+        }
+        Ok(None)
     }
 
     /// Refuses changes that take another service back.
     pub fn check_claims(&self, group: &str, wish: &Wish, changes: &[Change]) -> Result<()> {
-        let mut pairs = wish.claims.iter().flat_map(|claim| changes.iter().map(move |change| (claim, change)));
-        let Some((claim, change)) = pairs.find(|(claim, change)| self.breaks(claim, change)) else { return Ok(()) };
+        changes.iter().try_for_each(|change| self.check_change(group, wish, change))
+    }
+
+    fn check_change(&self, group: &str, wish: &Wish, change: &Change) -> Result<()> {
+        let Some(claim) = self.claim_broken_by(&wish.claims, change)? else { return Ok(()) };
         let (name, other, floor) = (&change.name, &claim.group, &claim.package.version);
         Err(Error::Failed(match &change.to {
             Some(to) => format!(

@@ -9,8 +9,19 @@ pub fn platform() -> &'static str {
     PLATFORM.get_or_init(|| {
         let read = std::fs::read_to_string;
         let os_release = read("/etc/os-release").or_else(|_| read("/usr/lib/os-release")).unwrap_or_default();
-        name(&os_release, std::env::consts::ARCH)
+        platform_in(&os_release)
     })
+}
+
+/// The platform of this machine with that `os-release`.
+pub(crate) fn platform_in(os_release: &str) -> String {
+    name(os_release, std::env::consts::ARCH)
+}
+
+/// Whether `other` is another release of this machine's distribution. A derivative may keep its parent's `base-files`.
+pub(crate) fn is_other_release(other: &str) -> bool {
+    let [own_id, other_id] = [platform(), other].map(|platform| platform.rsplit_once('-').map(|(id, _)| id));
+    own_id == other_id && other != platform()
 }
 
 fn name(os_release: &str, architecture: &str) -> String {

@@ -9,6 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::error::{Error, Result};
+use crate::store::entries_of;
 
 /// One group's folder.
 #[derive(Debug)]
@@ -17,8 +18,10 @@ pub struct Shelf {
 }
 
 impl Shelf {
-    pub fn new(shelves: &Path, group: &str) -> Self {
-        Self { folder: shelves.join(group) }
+    /// Fails if the folder can't be read, so that no kept package counts as missing.
+    pub fn open(shelves: &Path, group: &str) -> Result<Self> {
+        let folder = shelves.join(group);
+        entries_of(shelves).and(entries_of(&folder)).map(|_| Self { folder })
     }
 
     pub fn path_of(&self, name: &str) -> PathBuf {

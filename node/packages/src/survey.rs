@@ -6,12 +6,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result, retry_while_busy};
-use crate::manager::{Installed, Manager, Offer, detect};
-use crate::processes::{StaleUnit, mapped_by, stale_units, started_at, without_usr};
+use crate::manager::{Installed, Manager, Offer, detect, detect_if_any};
+use crate::processes::{START_TIME_ERROR, StaleUnit, mapped_by, stale_units, started_at, without_usr};
 use crate::systemd;
-
-/// BOUND: the error in a process's start time. A package's script starts its service soon after the files are written.
-const START_TIME_ERROR: Duration = Duration::from_millis(500);
 
 /// What to look for.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -78,13 +75,13 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
         ..Survey::default()
     };
     match names.first().filter(|_| request.units.is_empty()) {
-        Some(first) => find_units(&shipped_units(manager, first, &installed)?, &mut survey),
-        None => find_units(&request.units, &mut survey),
+        Some(first) => find_units(&shipped_units(manager, first, &installed)?, &mut survey)?,
+        None => find_units(&request.units, &mut survey)?,
     }
     // A service that is being adopted has no unit of its own yet.
     let only_unit = if let [(unit, _)] = &survey.units[..] { Some(unit) } else { None };
     let unit = request.own_unit.as_ref().or(only_unit);
-    let mut holders = names.first().map(|first| unit_holders(manager, first, unit)).unwrap_or_default();
+    let mut holders = names.first().map(|first| unit_holders(manager, first, unit)).transpose()?.unwrap_or_default();
     holders.retain(|name| !names.iter().any(|own| own == name || installed.siblings_of(own).any(|it| it == name)));
     let all = [&names[..], &holders].concat();
     let mut offers = retry_while_busy(request.refresh.unwrap_or_default(), || manager.offers(&all, &problems))?;
@@ -119,17 +116,17 @@ fn matching(patterns: &[String], installed: &Installed) -> Vec<String> {
 }
 
 /// If `package` has only documentation: the packages that have the service's unit file and its program.
-fn unit_holders(manager: &dyn Manager, package: &String, unit: Option<&String>) -> Vec<String> {
+fn unit_holders(manager: &dyn Manager, package: &String, unit: Option<&String>) -> Result<Vec<String>> {
     let is_content = |file: &String| !file.starts_with("/usr/share/") && std::path::Path::new(file).is_file();
-    if manager.files_of(std::slice::from_ref(package)).is_ok_and(|files| files.iter().any(is_content)) {
-        return Vec::new();
+    if manager.files_of(std::slice::from_ref(package))?.iter().any(is_content) {
+        return Ok(Vec::new());
     }
     let units: Vec<String> = unit.into_iter().cloned().collect();
-    let unit = systemd::show("FragmentPath,ExecStart", &units).unwrap_or_default().pop().unwrap_or_default();
+    let unit = systemd::show("FragmentPath,ExecStart", &units)?.pop().unwrap_or_default();
     let program = unit.get("ExecStart").and_then(|command| command.split_once("path=")?.1.split(" ;").next());
     // A shell or an interpreter in a packaged unit is not the service.
     let files = unit.get("FragmentPath").map(String::as_str).into_iter().chain(program);
-    files.filter_map(|file| manager.owner_of(file)).take(1).collect()
+    files.filter(|file| !file.is_empty()).filter_map(|file| manager.owner_of(file).transpose()).take(1).collect()
 }
 
 /// Another package from the same source may hold the unit, as Debian's nginx-common does.
@@ -142,7 +139,7 @@ fn shipped_units(manager: &dyn Manager, package: &String, installed: &Installed)
 }
 
 /// Leaves out units without a server, such as Debian's postgresql.service.
-fn find_units(patterns: &[String], survey: &mut Survey) {
+fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
     let mut names = Vec::new();
     for pattern in patterns {
         let stem = pattern.strip_suffix(".service").unwrap_or(pattern);
@@ -152,12 +149,15 @@ fn find_units(patterns: &[String], survey: &mut Survey) {
             continue;
         }
         // A stopped unit may have left systemd's memory.
-        names.extend(systemd::loaded_among(std::slice::from_ref(&pattern)));
-        names.extend(systemd::unit_files(&pattern));
+        names.extend(systemd::loaded_among(std::slice::from_ref(&pattern))?);
+        names.extend(systemd::unit_files(&pattern)?);
     }
     let units = match systemd::show("Id,Type,LoadState,ActiveState", &names) {
-        Ok(units) => units,
-        Err(error) => return survey.warnings.push(format!("systemd can't list the units: {error}")),
+        Err(error) if !systemd::is_running() => {
+            survey.warnings.push(format!("systemd can't list the units: {error}"));
+            return Ok(());
+        }
+        units => units?,
     };
     let mut oneshot = None;
     for mut unit in units {
@@ -172,6 +172,7 @@ fn find_units(patterns: &[String], survey: &mut Survey) {
     if let Some(id) = oneshot.filter(|_| survey.units.is_empty()) {
         survey.warnings.push(format!("{id} has Type=oneshot: name the unit that runs the server"));
     }
+    Ok(())
 }
 
 /// Looks for replaced files in the machine's services. `packages` are the names that those of process `pid` may have.
@@ -183,7 +184,7 @@ pub fn find_stale(packages: &[String], pid: Option<u32>) -> Result<Staleness> {
         Some(pid) => why_outdated(detect()?.as_ref(), packages, pid)?,
         None => None,
     };
-    Ok(Staleness { outdated_process, units: stale_units() })
+    Ok(Staleness { outdated_process, units: stale_units(detect_if_any()?.as_deref())? })
 }
 
 fn why_outdated(manager: &dyn Manager, packages: &[String], pid: u32) -> Result<Option<String>> {
@@ -192,17 +193,17 @@ fn why_outdated(manager: &dyn Manager, packages: &[String], pid: u32) -> Result<
     let with_siblings = own.iter().flat_map(|name| installed.siblings_of(name).chain([*name]));
     let files = manager.files_of(&with_siblings.cloned().collect::<Vec<_>>())?;
     let files: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
-    let mut mapped = mapped_by(pid);
+    let mut mapped = mapped_by(pid)?;
     mapped.retain(|file| file.is_detached() || files.contains(without_usr(&file.path)));
     let outdated = match mapped.iter().find(|file| file.is_replaced) {
         Some(file) if file.is_detached() => Some("its program was replaced".to_owned()),
         Some(file) => Some(format!("{} was replaced", file.path)),
         // An interpreter runs the service, so only the times can tell.
         None if mapped.is_empty() => {
-            let is_newer = |name: &&&String| {
-                manager.installed_at(name).zip(started_at(pid)).is_some_and(|(at, start)| at > start + START_TIME_ERROR)
-            };
-            own.iter().find(is_newer).map(|name| format!("{name} was installed"))
+            let times = own.iter().map(|name| Ok((manager.installed_at(name)?, name))).collect::<Result<Vec<_>>>()?;
+            let is_newer =
+                |at: &Option<_>| at.zip(started_at(pid)).is_some_and(|(at, start)| at > start + START_TIME_ERROR);
+            times.iter().find(|(at, _)| is_newer(at)).map(|(_, name)| format!("{name} was installed"))
         }
         None => None,
     };

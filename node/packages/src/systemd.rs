@@ -10,6 +10,8 @@ use crate::tool::{read, run, tool};
 
 const HOLD_EXPLANATION: &str = "# Written by rollcall-node, which is changing this unit's packages. The unit does not start while this file exists.";
 
+const TABLE_OPTIONS: [&str; 3] = ["--no-legend", "--full", "--"];
+
 /// A unit's properties, by name.
 pub(crate) type Properties = BTreeMap<String, String>;
 
@@ -21,33 +23,42 @@ pub(crate) fn units_in(files: &[String]) -> Vec<String> {
 }
 
 /// The units with these names or patterns that are up or starting.
-pub(crate) fn running_among(patterns: &[String]) -> Vec<String> {
+pub(crate) fn running_among(patterns: &[String]) -> Result<Vec<String>> {
     list_units(patterns, "--state=active,activating,reloading")
 }
 
 /// The units with these names or patterns that systemd has in memory.
-pub(crate) fn loaded_among(patterns: &[String]) -> Vec<String> {
+pub(crate) fn loaded_among(patterns: &[String]) -> Result<Vec<String>> {
     list_units(patterns, "--all")
 }
 
-fn list_units(patterns: &[String], selection: &str) -> Vec<String> {
+/// The services that have started, and have a process.
+pub(crate) fn serving_services() -> Result<Vec<String>> {
+    if is_running() { list_units(&["*.service".to_owned()], "--state=running") } else { Ok(Vec::new()) }
+}
+
+fn list_units(patterns: &[String], selection: &str) -> Result<Vec<String>> {
     if patterns.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    first_column(&["list-units", "--plain", selection], patterns)
+    first_column(read(tool("systemctl", ["list-units", "--plain", selection]).args(TABLE_OPTIONS).args(patterns)))
 }
 
 /// The installed units with this name or pattern, without templates.
-pub(crate) fn unit_files(pattern: &str) -> Vec<String> {
-    let mut names = first_column(&["list-unit-files"], &[pattern.to_owned()]);
+pub(crate) fn unit_files(pattern: &str) -> Result<Vec<String>> {
+    // Without a match, it exits with 1 and says nothing.
+    let table = run(tool("systemctl", ["list-unit-files"]).args(TABLE_OPTIONS).arg(pattern)).and_then(|ended| {
+        let failure = Error::Failed(format!("systemctl failed: {}", ended.quote(&[])));
+        if ended.is_ok() || (ended.code == Some(1) && ended.text.is_empty()) { Ok(ended.text) } else { Err(failure) }
+    });
+    let mut names = first_column(table)?;
     names.retain(|name| !name.ends_with("@.service"));
-    names
+    Ok(names)
 }
 
-fn first_column(arguments: &[&str], patterns: &[String]) -> Vec<String> {
-    let table = read(tool("systemctl", arguments).args(["--no-legend", "--full", "--"]).args(patterns));
-    let rows = table.unwrap_or_default();
-    rows.lines().filter_map(|row| row.split_whitespace().next()).map(str::to_owned).collect()
+fn first_column(table: Result<String>) -> Result<Vec<String>> {
+    let rows = if is_running() { table? } else { table.unwrap_or_default() };
+    Ok(rows.lines().filter_map(|row| row.split_whitespace().next()).map(str::to_owned).collect())
 }
 
 /// These properties, separated by commas, of each unit.
@@ -93,25 +104,38 @@ pub(crate) fn hold_down(units: &[String]) -> Result<()> {
     }
 }
 
-/// Starts the units that [`hold_down`] has stopped.
-pub(crate) fn release(units: &[String]) -> Result<()> {
-    for file in units.iter().map(|unit| hold_file(unit)).filter(|file| file.exists()) {
-        fs::remove_file(&file).map_err(Error::at(&file))?;
+/// Lets the units start that [`hold_down`] has stopped.
+pub(crate) fn lift_holds(units: &[String]) -> Result<()> {
+    let files: Vec<PathBuf> = units.iter().map(|unit| hold_file(unit)).filter(|file| file.exists()).collect();
+    for file in &files {
+        fs::remove_file(file).map_err(Error::at(file))?;
         // The folder stays if it has other drop-ins.
         let _ = fs::remove_dir(file.with_file_name(""));
     }
-    rustix::fs::sync();
-    start(units);
     Ok(())
 }
 
-/// Queues the starts. A unit that fails then shows in its own health check.
-pub(crate) fn start(units: &[String]) {
-    let _ = run(&mut tool("systemctl", ["daemon-reload"]));
+/// Queues the starts of the units that [`hold_down`] has stopped. A unit that fails then shows in its own health check.
+pub(crate) fn release(units: &[String]) -> Result<()> {
+    lift_holds(units)?;
+    rustix::fs::sync();
+    let _ = order("daemon-reload", &[]);
+    start(units, Some("--no-block"));
+    Ok(())
+}
+
+/// Returns when systemd has done the jobs. The units' states tell the result.
+pub(crate) fn start_and_wait(units: &[String]) {
+    if !units.is_empty() {
+        start(units, None);
+    }
+}
+
+fn start(units: &[String], option: Option<&str>) {
     let _ = run(tool("systemctl", ["reset-failed", "--"]).args(units));
     // A socket does not start beside its service.
     let (services, triggers): (Vec<&String>, Vec<&String>) = units.iter().partition(|unit| unit.ends_with(".service"));
-    let _ = run(tool("systemctl", ["start", "--no-block", "--"]).args(triggers).args(services));
+    let _ = run(tool("systemctl", ["start"]).args(option).arg("--").args(triggers).args(services));
 }
 
 #[cfg(test)]

@@ -3,12 +3,14 @@
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
+
+use rustix::fs::{MemfdFlags, memfd_create};
 
 use crate::error::{Error, Result};
 
-/// BOUND: the end of a tool's output that is read. A package's script can print without limit.
+/// BOUND: the end of a tool's output that is read.
 const MAX_OUTPUT_BYTES: u64 = 16 << 20;
 
 /// BOUND: the lines of a tool's output in a message.
@@ -37,27 +39,28 @@ pub(crate) fn tool<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<
 }
 
 /// Runs the command, and returns when it exits.
+///
+/// The output goes to a file, because a pipe would stay open while a background process has it.
 pub(crate) fn run(command: &mut Command) -> Result<Ended> {
-    run_into(command, tempfile::tempfile().map_err(Error::at(&std::env::temp_dir()))?)
-}
-
-/// Like [`run`], and appends the output to `log`.
-pub(crate) fn run_logged(command: &mut Command, log: &Path) -> Result<Ended> {
-    run_into(command, File::options().create(true).read(true).append(true).open(log).map_err(Error::at(log))?)
-}
-
-/// The output goes to a file, because a pipe would stay open while a background process of a package's script runs.
-fn run_into(command: &mut Command, mut file: File) -> Result<Ended> {
     let mut attempt = || -> std::io::Result<Ended> {
-        let begin = file.metadata()?.len();
+        let mut file = File::from(memfd_create("output", MemfdFlags::CLOEXEC)?);
         let code = command.stdout(file.try_clone()?).stderr(file.try_clone()?).status()?.code();
-        let end = file.metadata()?.len();
         let mut bytes = Vec::new();
-        file.seek(SeekFrom::Start(begin.max(end.saturating_sub(MAX_OUTPUT_BYTES))))?;
-        (&file).take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_OUTPUT_BYTES)))?;
+        file.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
         Ok(Ended { code, text: String::from_utf8_lossy(&bytes).into_owned() })
     };
     attempt().map_err(|error| cannot_run(command, &error))
+}
+
+/// The output of a query whose exit code 1 means that nothing matches.
+pub(crate) fn read_match(command: &mut Command) -> Result<Option<String>> {
+    let ended = run(command)?;
+    match ended.code {
+        Some(0) => Ok(Some(ended.text)),
+        Some(1) if !ended.says("error: ") || ended.says("No such file") => Ok(None),
+        _ => Err(Error::Failed(format!("{} failed: {}", command.get_program().display(), ended.quote(&[])))),
+    }
 }
 
 /// The output of a query that must succeed.
@@ -70,7 +73,7 @@ pub(crate) fn read(command: &mut Command) -> Result<String> {
     Err(Error::Failed(format!("{} failed: {}", command.get_program().display(), last_line(&errors))))
 }
 
-fn cannot_run(command: &Command, error: &std::io::Error) -> Error {
+pub(crate) fn cannot_run(command: &Command, error: &std::io::Error) -> Error {
     Error::Failed(format!("can't run {}: {error}", command.get_program().display()))
 }
 

@@ -11,13 +11,15 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::{History, Occasion};
 use crate::manager::{Installed, Lock, Manager, Scripts, detect};
+use crate::patch::Owed;
 use crate::plan::{Change, Pin, Plan, Request, Wanted, Wish, listed};
 use crate::planning::{Planner, Solved, moved_groups};
-use crate::processes::Users;
+use crate::processes::Processes;
 use crate::shelf::Shelf;
 use crate::store::{digest_of, load_json, store_json};
 use crate::systemd;
-use crate::unit_guard::GuardedUnits;
+use crate::unit_guard::{Bypass, GuardedUnits, Notes};
+use crate::units::Units;
 
 pub(crate) const PLAN_FILE: &str = "plan.json";
 
@@ -27,7 +29,8 @@ const LOG_END_BYTES: usize = 3000;
 /// BOUND: the wait for the lock after an interrupted installation. The service can't start on half of its files.
 const REPAIR_PATIENCE: Duration = Duration::from_secs(60);
 
-/// BOUND: how long a plan without a download waits for another program. Its caller waits a minute for the answer.
+/// BOUND: how long a plan without a download waits for another program. Its caller waits a minute for the answer, and
+/// may ask again.
 pub(crate) const PLAN_PATIENCE: Duration = Duration::from_secs(45);
 
 /// Where a service keeps the records of its transactions.
@@ -56,17 +59,21 @@ impl Folders {
     }
 
     /// The plan that [`Transactions::prepare`] has stored.
-    #[must_use]
-    pub fn prepared_plan(&self) -> Option<Plan> {
-        load_json(&self.records.join(PLAN_FILE))
+    ///
+    /// # Errors
+    /// It can't be read. The next plan replaces it.
+    pub fn prepared_plan(&self) -> Result<Option<Plan>> {
+        load_json(&self.records.join(PLAN_FILE), "the prepared plan")
     }
 
     /// Whether an installation has replaced one of these versions, or the same rollout takes it back now.
-    #[must_use]
-    pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Occasion) -> bool {
-        let history = History::load(&self.records);
+    ///
+    /// # Errors
+    /// The journal can't be read.
+    pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Occasion) -> Result<bool> {
+        let history = History::load(&self.records)?;
         let pins = packages.iter().flat_map(|it| it.names.iter().map(|name| Pin::new(name, &it.version)));
-        history.left_by(occasion).is_some() || history.replacing(&pins.collect::<Vec<_>>()).is_some()
+        Ok(history.left_by(occasion).is_some() || history.replacing(&pins.collect::<Vec<_>>()).is_some())
     }
 
     /// The output of the package manager in the last installation and its way back.
@@ -84,7 +91,11 @@ impl Folders {
             end.truncate(count);
             Ok(end)
         };
-        String::from_utf8_lossy(&read().unwrap_or_default()).lines().map(|line| format!("{line}\n")).collect()
+        match read() {
+            Ok(end) => String::from_utf8_lossy(&end).lines().map(|line| format!("{line}\n")).collect(),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => String::new(),
+            Err(error) => format!("{}: {error}\n", self.log().display()),
+        }
     }
 }
 
@@ -92,10 +103,10 @@ impl Transactions {
     /// Uses the machine's package manager.
     ///
     /// # Errors
-    /// There is none.
+    /// There is none, or the kept packages can't be read.
     pub fn open(folders: Folders) -> Result<Self> {
         let manager = detect()?;
-        Ok(Self { shelf: Shelf::new(&manager.shelves(), &folders.group), manager, folders })
+        Ok(Self { shelf: Shelf::open(&manager.shelves(), &folders.group)?, manager, folders })
     }
 
     /// The package manager.
@@ -105,12 +116,13 @@ impl Transactions {
     }
 
     fn with_planner<T>(&self, work: impl FnOnce(&Planner<'_>) -> Result<T>) -> Result<T> {
-        let other_histories: Vec<History> = self.folders.other_records.iter().map(|it| History::load(it)).collect();
+        let other_histories: Vec<History> =
+            self.folders.other_records.iter().map(|it| History::load(it)).collect::<Result<_>>()?;
         work(&Planner {
             manager: self.manager(),
             shelf: &self.shelf,
             installed: &self.manager.installed()?,
-            history: &History::load(&self.folders.records),
+            history: &History::load(&self.folders.records)?,
             other_histories: &other_histories,
         })
     }
@@ -120,7 +132,7 @@ impl Transactions {
     /// # Errors
     /// Another program has it.
     pub fn lock(&self, held: Option<File>) -> Result<Lock> {
-        let is_interrupted = History::load(&self.folders.records).unfinished().is_some();
+        let is_interrupted = History::load(&self.folders.records)?.unfinished().is_some();
         let patience = if is_interrupted { REPAIR_PATIENCE } else { Duration::ZERO };
         retry_while_busy(patience, || self.manager.lock(held.as_ref().and_then(|held| held.try_clone().ok())))
     }
@@ -154,6 +166,7 @@ impl Transactions {
             self.with_planner(|planner| {
                 let (mut plan, solved) = self.make_plan(planner, wish, source_problems)?;
                 self.download(&mut plan, &solved, planner.installed)?;
+                self.read_scripts(&mut plan, &wish.spared)?;
                 Ok(plan)
             })
         })?;
@@ -206,13 +219,28 @@ impl Transactions {
             occasion: wish.occasion.clone(),
             pins,
             changes: solved.changes.clone(),
-            shipped_units: systemd::running_among(&systemd::units_in(&files)),
-            using_units: Users::of(&files).by_unit.into_keys().collect(),
+            shipped_units: self.units_that_scripts_stop(&files)?,
+            using_units: Processes::scan()?.users_of(&files, self.manager())?.by_unit.into_keys().collect(),
             moved_groups: moved_groups(&wish.claims, &solved.changes),
             fingerprint: planner.installed.fingerprint(),
             ..Plan::default()
         };
         Ok((plan, solved))
+    }
+
+    /// The running units among these files, and those whose stop has ended an earlier try.
+    pub(crate) fn units_that_scripts_stop(&self, files: &[String]) -> Result<Vec<String>> {
+        let mut patterns = systemd::units_in(files);
+        patterns.extend(Notes::in_records(&self.folders.records).needed()?.into_iter().filter(|_| !files.is_empty()));
+        systemd::running_among(&patterns)
+    }
+
+    /// Adds what only the downloaded packages tell.
+    pub(crate) fn read_scripts(&self, plan: &mut Plan, spared: &[String]) -> Result<()> {
+        Bypass::mark(plan, spared, self.manager(), &self.shelf)?;
+        let named = plan.unguarded_units.iter().flatten().filter(|unit| !plan.shipped_units.contains(unit));
+        plan.shipped_units.extend(named.cloned().collect::<Vec<String>>());
+        Ok(())
     }
 
     fn download(&self, plan: &mut Plan, solved: &Solved, installed: &Installed) -> Result<()> {
@@ -239,7 +267,8 @@ impl Transactions {
 
     /// The pins that no shelf has whole. It copies the others to the own shelf, because another group may remove its copy.
     fn without_own_copy(&self, pins: &[Pin]) -> Result<Vec<Pin>> {
-        let known = self.folders.prepared_plan().unwrap_or_default().downloads;
+        // Without the earlier plan, each file is checked anew.
+        let known = self.folders.prepared_plan().unwrap_or_default().unwrap_or_default().downloads;
         let is_known = |file: &Path| known.get(file).is_some_and(|digest| digest_of(file).as_ref() == Ok(digest));
         let mut missing = Vec::new();
         for pin in pins {
@@ -291,7 +320,7 @@ impl Transactions {
     /// The cause. Nothing was changed if the plan is outdated.
     pub fn install(&self, plan: &Plan, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
         let installed = self.manager.installed()?;
-        let mut history = History::load(&self.folders.records);
+        let mut history = History::load(&self.folders.records)?;
         let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == plan.occasion);
         if !has_begun && installed.fingerprint() != plan.fingerprint {
             return Err(Error::Failed("the installed packages have changed since the plan was made".to_owned()));
@@ -301,7 +330,8 @@ impl Transactions {
             let _ = File::options().write(true).truncate(true).open(self.folders.log());
         }
         history.begin(&plan.occasion, &plan.changes);
-        self.change(history, &plan.changes, &plan.pins, units)
+        self.change(history, plan, units)?;
+        Notes::in_records(&self.folders.records).forget_needed()
     }
 
     /// Records a plan without changes, so that its rollback changes nothing either.
@@ -309,9 +339,9 @@ impl Transactions {
     /// # Errors
     /// The history can't be written.
     pub fn note_unchanged(&self, plan: &Plan) -> Result<()> {
-        let mut history = History::load(&self.folders.records);
+        let mut history = History::load(&self.folders.records)?;
         history.begin(&plan.occasion, &[]);
-        self.change(history, &[], &[], &GuardedUnits::default())
+        self.change(history, &Plan::default(), &GuardedUnits::default())
     }
 
     /// Takes back all that was installed for `occasion`, without a repository. Call [`Self::start_owed_units`] afterwards.
@@ -319,7 +349,7 @@ impl Transactions {
     /// # Errors
     /// The cause.
     pub fn go_back(&self, occasion: &Occasion, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
-        let mut history = History::load(&self.folders.records);
+        let mut history = History::load(&self.folders.records)?;
         let Some(entry) = history.entries.last().filter(|entry| entry.occasion == *occasion) else { return Ok(()) };
         let undo = self.with_planner(|planner| Ok(planner.undo(entry)))?;
         let is_possible = |change: &Change| {
@@ -332,15 +362,17 @@ impl Transactions {
         let origins: Vec<Change> = entry.changes.iter().map(Change::reversed).collect();
         let pins: Vec<Pin> = origins.iter().filter_map(Change::new_pin).collect();
         history.begin(occasion, &origins);
-        self.change(history, &undo, &pins, units)
+        // The way back runs the same scripts.
+        let unguarded_units = self.folders.prepared_plan()?.and_then(|plan| plan.unguarded_units);
+        self.change(history, &Plan { changes: undo, pins, unguarded_units, ..Plan::default() }, units)
     }
 
     /// Runs the installation that `history` has begun.
-    fn change(&self, mut history: History, changes: &[Change], pins: &[Pin], units: &GuardedUnits) -> Result<()> {
-        let records = &self.folders.records;
+    fn change(&self, mut history: History, plan: &Plan, units: &GuardedUnits) -> Result<()> {
+        let (records, changes) = (&self.folders.records, &plan.changes);
         // An interrupted run may have left only marks or triggers.
-        if !changes.is_empty() || History::load(records).unfinished().is_some() {
-            let running = systemd::running_among(&units.restarted);
+        if !changes.is_empty() || History::load(records)?.unfinished().is_some() {
+            let running = systemd::running_among(&units.restarted)?;
             history.stopped_units.extend(running.iter().cloned());
             history.stopped_units.sort();
             history.stopped_units.dedup();
@@ -349,7 +381,7 @@ impl Transactions {
             let before = self.manager.installed()?;
             let is_repeated = |pin: &Pin| history.doubtful.contains(pin) && before.has(pin);
             let repeated: Vec<Pin> = changes.iter().filter_map(Change::new_pin).filter(is_repeated).collect();
-            let outcome = systemd::hold_down(&running).and_then(|()| self.run_manager(changes, pins, &repeated, units));
+            let outcome = systemd::hold_down(&running).and_then(|()| self.run_manager(plan, &repeated, units));
             rustix::fs::sync();
             if outcome.is_err() {
                 let unfinished = changes.iter().filter_map(Change::old_pin).filter(|pin| !before.has(pin));
@@ -360,7 +392,7 @@ impl Transactions {
         history.complete();
         history.store(records)?;
         self.start_stopped_units(&mut history)?;
-        let planned = self.folders.prepared_plan().unwrap_or_default().changes;
+        let planned = self.folders.prepared_plan()?.unwrap_or_default().changes;
         let needed = history.pins().chain(planned.iter().filter_map(Change::new_pin));
         // The hooks of version 0.3 keep their way back on the same shelf, without a history.
         if !changes.is_empty() {
@@ -369,22 +401,39 @@ impl Transactions {
         Ok(())
     }
 
-    fn run_manager(&self, changes: &[Change], pins: &[Pin], repeated: &[Pin], units: &GuardedUnits) -> Result<()> {
-        let guard = units.install(&self.folders.records)?;
+    fn run_manager(&self, plan: &Plan, repeated: &[Pin], units: &GuardedUnits) -> Result<()> {
+        let Plan { changes, pins, unguarded_units, .. } = plan;
+        let notes = Notes::in_records(&self.folders.records);
+        notes.take_forbidden()?;
+        let unguarded = systemd::running_among(unguarded_units.as_deref().unwrap_or_default())?;
+        notes.add_stops(unguarded.iter().map(String::as_str), &Units::load_alone(&unguarded)?)?;
+        let stand_in = units.install(&self.folders.records)?;
         let scripts = Scripts {
-            first_in_path: guard.path(),
-            is_systemd_offline: !units.kept_running.is_empty() || units.deferred_in.is_some(),
-            suspends_needrestart: units.deferred_in.is_some(),
+            first_in_path: stand_in.path(),
+            is_systemd_offline: units.keep_anything_running() && unguarded_units.is_none(),
+            suspends_needrestart: units.defers_restarts,
             log: &self.folders.log(),
         };
         let mut outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
         if !repeated.is_empty() {
             outcome = outcome.and_then(|()| self.manager.reinstall(repeated, &self.shelf, &scripts));
         }
-        if scripts.is_systemd_offline {
-            guard.start_units_left_stopped();
+        // A script may have started a drained service, before its other packages were complete.
+        let held_again = systemd::running_among(&units.restarted).and_then(|running| systemd::hold_down(&running));
+        let forbidden = listed(notes.take_forbidden()?);
+        if !forbidden.is_empty() {
+            return Err(Error::Failed(format!(
+                "a package's script must stop {forbidden}, which this turn has not drained, so the installation ended \
+                 there. A retry drains it too, and finishes the installation"
+            )));
         }
-        outcome?;
+        // After a failure, a stopped server's data may be half moved. It stays down until an installation succeeds.
+        outcome.and(held_again)?;
+        let started = notes.start_what_is_left_down(&[&units.held_down[..], &units.restarted].concat())?;
+        if let Some(records) = &units.owed_in {
+            Owed::note_started(records, &started)?;
+            Owed::close_notes(records)?;
+        }
         let installed = self.manager.installed()?;
         let undone: Vec<&Change> = changes.iter().filter(|change| !installed.is_done(change)).collect();
         if undone.is_empty() {
@@ -398,7 +447,7 @@ impl Transactions {
     /// # Errors
     /// The history can't be written.
     pub fn start_owed_units(&self) -> Result<()> {
-        self.start_stopped_units(&mut History::load(&self.folders.records))
+        self.start_stopped_units(&mut History::load(&self.folders.records)?)
     }
 
     fn start_stopped_units(&self, history: &mut History) -> Result<()> {

@@ -66,5 +66,5 @@ pub use step::{HookMark, StepState, lost_step_events};
 pub use task::{
     Job, JobKind, LeftOutPackage, OwedRestart, PatchChange, PatchJob, PatchPlan, PatchRules, Progress, RebootRule,
     RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskKills, TaskLane, TaskNews,
-    TaskOrder, TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, VersionSet,
+    TaskOrder, TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, UnitCheck, VersionSet, Warnings,
 };

@@ -1,6 +1,6 @@
 //! Converts the messages about tasks.
 
-use rollcall_ident::{Fence, Millis, mask_secrets};
+use rollcall_ident::{Fence, Millis, Revision, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_steps::{
@@ -23,7 +23,7 @@ const RUN_TIMEOUT: Millis = Millis(3_600_000);
 pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
     let job = match wire.job.as_ref().and_then(|job| job.kind.as_ref()).ok_or(OrderError::Job)? {
         v1::job::Kind::Patch(patch) => Job::Patch(PatchJob {
-            rules: patch_rules(patch.rules.as_ref())?,
+            rules: patch_rules(patch.rules.as_ref(), wire.leaves_out_phased)?,
             sets: version_sets(&patch.sets),
             timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
         }),
@@ -38,6 +38,8 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
         job,
         wants_plan: wire.wants_plan,
         turn: (wire.fence != 0).then(|| task_turn(wire)).transpose()?,
+        checks_units: wire.checks_units,
+        unit_request: (wire.unit_request != 0).then_some(Revision(wire.unit_request)),
     })
 }
 
@@ -72,8 +74,8 @@ fn timeout_or(timeout_ms: u64, default: Millis) -> Millis {
 ///
 /// # Errors
 /// [`OrderError::Reboot`]
-pub fn patch_rules(wire: Option<&v1::PatchRules>) -> Result<PatchRules, OrderError> {
-    let Some(wire) = wire else { return Ok(PatchRules::default()) };
+pub fn patch_rules(wire: Option<&v1::PatchRules>, leaves_out_phased: bool) -> Result<PatchRules, OrderError> {
+    let Some(wire) = wire else { return Ok(PatchRules { leaves_out_phased, ..PatchRules::default() }) };
     let reboot = match wire.reboot.as_str() {
         "" | "if-needed" => RebootRule::IfNeeded,
         "never" => RebootRule::Never,
@@ -85,6 +87,8 @@ pub fn patch_rules(wire: Option<&v1::PatchRules>) -> Result<PatchRules, OrderErr
         exclude: wire.exclude.clone(),
         reboot,
         no_restart: wire.no_restart.clone(),
+        removes_old_kernels: wire.remove_old_kernels,
+        leaves_out_phased,
     })
 }
 
@@ -107,6 +111,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         to: change.to,
         class: change.class,
     });
+    let (removed, changes) = changes.partition(|change| change.to.is_empty());
     let left_out = plan.left_out.into_iter().map(|package| v1::LeftOutPackage {
         name: package.name,
         version: package.version,
@@ -115,7 +120,9 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
     });
     v1::PatchPlan {
         platform: plan.platform,
-        changes: changes.collect(),
+        changes,
+        removed,
+        warnings: plan.warnings.0,
         more_changes: plan.more_changes,
         left_out: left_out.collect(),
         more_left_out: plan.more_left_out,
@@ -136,6 +143,10 @@ pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
         TaskNews::Ended(TaskOutcome::Done(plan)) => Event::Done(v1::TaskDone { plan: plan.map(cut) }),
         TaskNews::Ended(TaskOutcome::Failed(failure)) => Event::Failed(task_failure(&failure)),
         TaskNews::Ended(TaskOutcome::NeedsTurn(plan)) => Event::NeedsTurn(cut(plan)),
+        TaskNews::UnitsChecked(request, result) => Event::UnitsChecked(v1::UnitsChecked {
+            request: request.0,
+            failure: result.as_ref().err().map(task_failure),
+        }),
     };
     v1::TaskReport {
         rollout_id: report.id.rollout.to_string(),

@@ -1,6 +1,7 @@
 //! Asks the agents about their packages and units.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use rollcall_ident::natural_key;
@@ -17,6 +18,37 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// BOUND: the wait for the next answer. A peer answers for a silent agent before that.
 const SILENCE_LIMIT: Duration = Duration::from_secs(330);
+
+/// BOUND: the wait for another program that uses a machine's package manager. A step waits as long.
+const LOCK_PATIENCE: Duration = Duration::from_secs(600);
+
+/// An agent waits up to a minute itself before it answers that its package manager is locked.
+const LOCK_RETRY: Duration = Duration::from_secs(1);
+
+/// An answer that may say that its machine's package manager is in use.
+pub trait NodeAnswer {
+    /// The node's name, and why it has no complete answer.
+    fn problems(&self) -> (&str, Vec<&str>);
+
+    /// Agents of every version say it in these words.
+    fn lock_holder(&self) -> Option<(&str, String)> {
+        let (name, problems) = self.problems();
+        let start_in = |problem: &str| problem.find("apt is locked").or_else(|| problem.find("dnf is locked"));
+        problems.into_iter().find_map(|problem| Some((name, problem[start_in(problem)?..].to_owned())))
+    }
+}
+
+impl NodeAnswer for v1::InspectResponse {
+    fn problems(&self) -> (&str, Vec<&str>) {
+        (&self.node_name, self.inventory.iter().flat_map(|it| [&*it.problem, &*it.plan_problem]).collect())
+    }
+}
+
+impl NodeAnswer for v1::MachinePlan {
+    fn problems(&self) -> (&str, Vec<&str>) {
+        (&self.node_name, vec![&self.problem])
+    }
+}
 
 /// One node's answer.
 #[derive(Debug, Clone)]
@@ -82,18 +114,30 @@ pub fn warn_of<'a>(warnings: impl Iterator<Item = (&'a str, String)>, app: &App)
     NodeTexts::from_iter(warnings).lines().for_each(|line| app.output.note(&format!("warning: {line}")));
 }
 
-/// Reads a stream with one answer for each node. A terminal shows `doing` meanwhile.
-pub async fn gather<Answer>(
+/// Reads a stream with one answer for each node, and asks again while a package manager is locked. A terminal shows
+/// `doing` meanwhile.
+pub async fn gather<Answer: NodeAnswer>(
     doing: &'static str,
     open: impl AsyncFn() -> Result<Streaming<Answer>, Failure>,
     app: &App,
 ) -> Result<Vec<Answer>, Failure> {
-    let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
-    let progress = ProgressBar::no_length().with_style(style).with_message(doing);
-    progress.enable_steady_tick(Duration::from_millis(100));
-    let answers = collect(open, &progress, app).await;
-    progress.finish_and_clear();
-    answers
+    let (begun, mut said) = (Instant::now(), BTreeSet::new());
+    loop {
+        let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
+        let progress = ProgressBar::no_length().with_style(style).with_message(doing);
+        progress.enable_steady_tick(Duration::from_millis(100));
+        let answers = collect(&open, &progress, app).await;
+        progress.finish_and_clear();
+        let answers = answers?;
+        let holders = NodeTexts::from_iter(answers.iter().filter_map(NodeAnswer::lock_holder));
+        if holders.is_empty() || begun.elapsed() >= LOCK_PATIENCE {
+            return Ok(answers);
+        }
+        for line in holders.lines().filter(|line| said.insert(line.clone())) {
+            app.output.note(&format!("waiting for up to {} minutes: {line}", LOCK_PATIENCE.as_secs() / 60));
+        }
+        tokio::time::sleep(LOCK_RETRY).await;
+    }
 }
 
 async fn collect<Answer>(

@@ -200,6 +200,7 @@ impl Watch<'_> {
         let retry = match blocker.reason.as_str() {
             "prefetch_failed" if Instant::now() < self.patient_until => return Ok(()),
             "prefetch_failed" => "\n  the nodes try again at least once a minute",
+            _ if rollout.task.is_some() => "\n  it stays queued, and goes on by itself once that ends",
             _ => "",
         };
         let id = &rollout.rollout_id;

@@ -9,9 +9,19 @@ use crate::view::{RolloutView, StepView, is_missed};
 /// What the task has done on each machine. A drained machine gets what to do next.
 pub fn summary(page: &Page, rollout: &RolloutView) -> String {
     match &rollout.steps[..] {
-        [StepView { node_name: name, phase, .. }] if rollout.kind == "drain" && phase == "succeeded" => format!(
-            "{name} is drained and out; you can switch it off\n`rollcall node in {name}` verifies and undrains it afterwards"
-        ),
+        [StepView { node_name: name, phase, machine, .. }] if rollout.kind == "drain" && phase == "succeeded" => {
+            let state = match machine {
+                Some(machine) if machine.skips_hooks => {
+                    "is out, but its drain was skipped, so it may still serve".to_owned()
+                }
+                Some(machine) if !machine.primary_of.is_empty() => format!(
+                    "is drained and out, but is still a primary of {}; switching it off interrupts that",
+                    machine.primary_of.join(", ")
+                ),
+                _ => "is drained and out; you can switch it off".to_owned(),
+            };
+            format!("{name} {state}\n`rollcall node in {name}` verifies and undrains it afterwards")
+        }
         _ => task_summary(page, rollout),
     }
 }

@@ -20,7 +20,7 @@ pub fn plan_blocks<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a Pa
     folded(plans).into_iter().map(block).collect()
 }
 
-fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 6] {
+fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 8] {
     let list = |names: &[String]| escape_controls(&some_of(page, names, ", ")).into_owned();
     let with = |names: &[String], remark: &str| {
         if names.is_empty() { String::new() } else { format!("{}: {remark}", list(names)) }
@@ -31,13 +31,16 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 6] {
         (None, None) if plan.has_work() => "no".to_owned(),
         (None, None) => String::new(),
     };
+    let warnings = plan.warnings.iter().filter(|_| plan.has_work()).map(|text| escape_controls(text));
     [
         ("installs", change_lines(page, plan)),
+        ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),
         ("left out", left_out_lines(page, plan)),
         ("services", with(&plan.groups, "drained, restarted and verified")),
         ("restarts", list(&plan.restarted_units)),
         ("only listed", with(&plan.listed_units, "left running on replaced files")),
         ("reboot", escape_controls(&reboot).into_owned()),
+        ("warning", warnings.collect::<Vec<_>>().join("\n")),
     ]
 }
 
@@ -103,6 +106,7 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
     let restarts = [&plan.groups[..], &plan.restarted_units[..]].concat();
     let parts = [
         (plan.change_count() > 0).then(|| counted(plan.change_count(), "update")),
+        (!plan.removed.is_empty()).then(|| format!("{} removed", counted(plan.removed.len(), "package"))),
         (!restarts.is_empty()).then(|| format!("restart of {}", some_of(page, &restarts, ", "))),
         plan.reboot.as_ref().map(|_| "reboot".to_owned()),
         (plan.left_out_count() > 0).then(|| format!("{} left out", counted(plan.left_out_count(), "update"))),

@@ -34,7 +34,8 @@ fn patch_options(patch: &PatchJobView) -> Vec<String> {
     let excluded = patch.exclude.iter().map(|pattern| format!("--exclude {}", quoted(pattern)));
     let spared = patch.no_restart.iter().map(|pattern| format!("--no-restart {}", quoted(pattern)));
     let reboot = (patch.reboot != "if-needed").then(|| format!("--reboot {}", patch.reboot));
-    security.into_iter().chain(excluded).chain(spared).chain(reboot).collect()
+    let kernels = patch.remove_old_kernels.then(|| "--remove-old-kernels".to_owned());
+    security.into_iter().chain(excluded).chain(spared).chain(reboot).chain(kernels).collect()
 }
 
 /// What an approver must see beside the steps: the script of a run, or the packages of a patch.
@@ -129,7 +130,9 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
         _ => ("done", "not run"),
     };
     let exit = step.exit_code().map(|code| format!("exit code {code}"));
+    let unit_problem = step.machine.as_ref().and_then(|machine| machine.unit_problem.clone());
     let (result, detail) = match step.phase.as_str() {
+        "succeeded" if unit_problem.is_some() => ("patched, but not well", unit_problem),
         "succeeded" if step.is_unchanged() => ("nothing to do", step.plan().map(|plan| plan_text(page, plan))),
         "succeeded" => (done, step.plan().map(|plan| plan_text(page, plan)).or(exit)),
         "failed" => {

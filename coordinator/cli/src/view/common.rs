@@ -117,7 +117,10 @@ impl WaitingOnView {
 
     /// Whether it adds information to the phase or status.
     pub fn is_informative(&self) -> bool {
-        !matches!(self.reason.as_str(), "not_ready" | "step_runs" | "rechecks" | "soak" | "nothing" | "ended")
+        !matches!(
+            self.reason.as_str(),
+            "not_ready" | "step_runs" | "rechecks" | "unit_checks" | "soak" | "nothing" | "ended"
+        )
     }
 }
 

@@ -23,6 +23,16 @@ pub struct PatchPlanView {
     pub reboot: Option<String>,
     /// Why the machine needs a reboot that the rules forbid.
     pub reboot_left_out: Option<String>,
+    /// The obsolete packages and old kernels that it removes.
+    pub removed: Vec<RemovedView>,
+    pub warnings: Vec<String>,
+}
+
+/// A package that a patch removes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct RemovedView {
+    pub name: String,
+    pub version: String,
 }
 
 /// A package that a patch installs.
@@ -84,14 +94,20 @@ impl From<v1::PatchPlan> for PatchPlanView {
             listed_units: plan.listed_units,
             reboot: empty_as_none(plan.reboot),
             reboot_left_out: empty_as_none(plan.reboot_left_out),
+            removed: plan.removed.into_iter().map(|it| RemovedView { name: it.name, version: it.from }).collect(),
+            warnings: plan.warnings,
         }
     }
 }
 
 impl PatchPlanView {
-    /// Whether it installs, restarts or reboots anything.
+    /// Whether it installs, removes, restarts or reboots anything.
     pub fn has_work(&self) -> bool {
-        self.change_count() > 0 || !self.groups.is_empty() || !self.restarted_units.is_empty() || self.reboot.is_some()
+        self.change_count() > 0
+            || !self.removed.is_empty()
+            || !self.groups.is_empty()
+            || !self.restarted_units.is_empty()
+            || self.reboot.is_some()
     }
 
     pub fn change_count(&self) -> usize {

@@ -30,6 +30,7 @@ pub struct PatchJobView {
     pub exclude: Vec<String>,
     pub reboot: String,
     pub no_restart: Vec<String>,
+    pub remove_old_kernels: bool,
     pub timeout_ms: Option<u64>,
 }
 
@@ -64,6 +65,12 @@ pub struct MachineStepView {
     pub unchanged: bool,
     /// That of a run's command.
     pub exit_code: Option<i32>,
+    /// An operator has let it go on without the drain's hooks.
+    pub skips_hooks: bool,
+    /// After a drain: the groups of which the machine is still a primary.
+    pub primary_of: Vec<String>,
+    /// What has broken there after its turn.
+    pub unit_problem: Option<String>,
 }
 
 /// What a task would do on one machine.
@@ -104,9 +111,10 @@ impl From<v1::TaskDetails> for TaskView {
 
 impl From<v1::PatchJob> for PatchJobView {
     fn from(job: v1::PatchJob) -> Self {
-        let v1::PatchRules { security, exclude, reboot, no_restart } = job.rules.unwrap_or_default();
+        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels } =
+            job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
-        Self { security, exclude, reboot, no_restart, timeout_ms: zero_as_none(job.timeout_ms) }
+        Self { security, exclude, reboot, no_restart, remove_old_kernels, timeout_ms: zero_as_none(job.timeout_ms) }
     }
 }
 
@@ -133,7 +141,15 @@ impl From<v1::DrainJob> for DrainJobView {
 
 impl From<v1::MachineStep> for MachineStepView {
     fn from(step: v1::MachineStep) -> Self {
-        Self { plan: step.plan.map(Into::into), unchanged: step.unchanged, exit_code: step.exit_code }
+        let v1::MachineStep { plan, unchanged, exit_code, skips_hooks, primary_of, unit_problem } = step;
+        Self {
+            plan: plan.map(Into::into),
+            unchanged,
+            exit_code,
+            skips_hooks,
+            primary_of,
+            unit_problem: empty_as_none(unit_problem),
+        }
     }
 }
 

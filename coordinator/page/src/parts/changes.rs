@@ -34,6 +34,8 @@ fn label(kind: &str) -> String {
         "packages" => "Installs",
         "restarted_units" => "Also restarts",
         "restarted_groups" => "Drains and restarts",
+        "removed_packages" => "Removes",
+        "patch_warnings" => "Warnings",
         "reboot" => "Reboots for",
         "affected_groups" => "Also drains",
         "moved_groups" => "Also moves",

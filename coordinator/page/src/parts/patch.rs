@@ -113,12 +113,14 @@ pub fn plan(plan: &v1::PatchPlan) -> Markup {
     let line = |text: String| Vec::from_iter((!text.is_empty()).then_some(text));
     let rows = [
         ("Installs", plan.changes.iter().map(change).collect(), plan.more_changes),
+        ("Removes", plan.removed.iter().map(|package| format!("{} {}", package.name, package.from)).collect(), 0),
         ("Leaves out", plan.left_out.iter().map(left_out).collect(), plan.more_left_out),
         ("Drains and restarts", line(plan.groups.join(", ")), 0),
         ("Also restarts", line(plan.restarted_units.join(", ")), 0),
         ("Leaves on old files", line(plan.listed_units.join(", ")), 0),
         ("Reboots for", line(plan.reboot.clone()), 0),
         ("Does not reboot for", line(plan.reboot_left_out.clone()), 0),
+        ("Warnings", plan.warnings.clone(), 0),
     ];
     html! {
         dl.changes {

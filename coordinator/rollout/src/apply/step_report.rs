@@ -51,6 +51,10 @@ impl Transition<'_> {
             }
             Report::Task(task) => self.apply_task_report(report.node, task, &[]),
             Report::TaskAfterKill(task, killed) => self.apply_task_report(report.node, task, killed),
+            Report::Units(units) => {
+                self.apply_unit_report(report.node, units);
+                Ok(())
+            }
             Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);

@@ -86,6 +86,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,
+        Command::StartTask(request) if request.job.removes_old_kernels() => Feature::PatchRemovals,
         Command::StartTask(_) => Feature::Tasks,
         Command::Alerts(_) => Feature::Alerts,
         _ => return None,
@@ -106,6 +107,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::Described(..) | Report::Fetched(_) | Report::Downloading(_) => Some(Feature::Facts),
         Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
+        Report::Units(_) => Some(Feature::UnitChecks),
         Report::Pending(_) => Some(Feature::PendingUpdates),
     }
 }

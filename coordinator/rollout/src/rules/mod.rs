@@ -43,5 +43,6 @@ pub(crate) mod task_step;
 pub(crate) mod task_turns;
 pub(crate) mod turn_queue;
 pub(crate) mod turn_rules;
+pub(crate) mod units;
 pub(crate) mod waiter;
 pub(crate) mod waiting;

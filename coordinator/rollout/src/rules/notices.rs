@@ -10,6 +10,7 @@ use crate::model::task::Task;
 use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::drains::{blocked_return, drain_mismatch};
 use crate::rules::task_turns::task_wait_after_resume;
+use crate::rules::units::machine_with_broken_units;
 use crate::rules::waiting::{away_members, bad_members};
 
 /// The notice that tells of an open concern.
@@ -78,6 +79,8 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
             if let Some((node, group)) = machine_gone_bad(state, task) {
                 facts.node = Some(node.name.clone());
                 facts.detail = service_detail(state, group, node.id);
+            } else if let Some((node, problem)) = machine_with_broken_units(state, task) {
+                (facts.node, facts.detail) = (Some(node.name.clone()), problem.clone());
             }
         }
         (Some(PauseCause::ServiceKilled), _) => {

@@ -1,12 +1,13 @@
 //! Which machine of a task goes next, and what the task and its steps wait on.
 
-use crate::model::answer::{Cause, WaitingOn};
+use crate::model::answer::{Cause, NameList, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{MachineKind, Task, TaskPlace};
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
 use crate::rules::recheck::awaited_rechecks;
 use crate::rules::task_step::{TaskStep, task_has_room, task_moves};
+use crate::rules::units::{awaited_round, open_unit_request};
 use crate::rules::waiter::Waiter;
 
 /// BOUND: the machines of one kind that are asked while turns run, and how many more for each of those turns. Without a
@@ -66,7 +67,10 @@ pub(crate) fn task_waiting_on(state: &State, task: &Task) -> WaitingOn {
         (Ok(()), Some(step)) => step.waiting_on(),
         (Ok(()), None) if task.is_complete() => match task.machines.unwell.first() {
             Some((node, ())) => WaitingOn::MemberNotBack { node: state.name_of(*node) },
-            None => last_watch(state, task).map_or(WaitingOn::Nothing, WaitingOn::Alerts),
+            None => last_watch(state, task)
+                .map(WaitingOn::Alerts)
+                .or_else(|| awaited_round(state, task))
+                .unwrap_or(WaitingOn::Nothing),
         },
         (Ok(()), None) => next_turn(state, task).err().unwrap_or(WaitingOn::Nothing),
     }
@@ -92,6 +96,7 @@ impl TaskStep<'_> {
                 WaitingOn::NodeAway { node, departed: self.node.is_departed() }
             }
             Phase::Installing if self.task.kind.is_run() => WaitingOn::CommandRuns { node },
+            _ if open_unit_request(step).is_some() => WaitingOn::UnitChecks { nodes: NameList::of([&node], 1) },
             phase if !self.task.kind.takes_turns() => WaitingOn::StepRuns { node, phase },
             phase => {
                 let neighbour = || {
@@ -107,7 +112,13 @@ impl TaskStep<'_> {
                 };
                 match self.state.disruptions[&step.node].waits_for(self.node).or_else(neighbour) {
                     Some(on) => WaitingOn::OtherService { node, on },
-                    None => awaited_rechecks(self.state, self.node).unwrap_or(WaitingOn::StepRuns { node, phase }),
+                    None => {
+                        let is_at_a = phase == Phase::Preparing && step.machine().is_accepted;
+                        let round = || awaited_round(self.state, self.task).filter(|_| is_at_a);
+                        awaited_rechecks(self.state, self.node)
+                            .or_else(round)
+                            .unwrap_or(WaitingOn::StepRuns { node, phase })
+                    }
                 }
             }
         }

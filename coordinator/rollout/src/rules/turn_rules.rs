@@ -64,6 +64,8 @@ pub enum TurnRule {
     NeedsHooks,
     /// The orders name the drain of a passive service, so that an agent which has lost its journal still undrains it.
     RecordsDrains,
+    /// The units that no group covers must still run afterwards. Only a patch disturbs them all without being told to.
+    ChecksUnits,
 }
 
 /// A cell of the table.
@@ -99,6 +101,7 @@ impl TurnRule {
             Self::AwaitsOtherWork => [Since(F::OneTurn), Never, Since(F::OneTurn), Since(F::OneTurn), Never],
             Self::RechecksOthers => [Since(F::Rechecks); 5],
             Self::NeedsHooks | Self::RecordsDrains => [Since(F::DrainFacts); 5],
+            Self::ChecksUnits => [Never, Never, Since(F::UnitChecks), Never, Never],
         }
     }
 

@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 21] = [
+const NOT_OF_THE_MODEL: [Planted; 22] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -38,6 +38,7 @@ const NOT_OF_THE_MODEL: [Planted; 21] = [
     Planted::UndrainedBudgetsIgnored,
     Planted::NoRechecks,
     Planted::DrainsUnrecorded,
+    Planted::UnitsUnchecked,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

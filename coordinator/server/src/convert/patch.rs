@@ -22,11 +22,11 @@ const MAX_VERSIONS: usize = 5_000;
 /// BOUND: the bytes of one set. An agent must accept orders with one for each active task.
 const MAX_SET_BYTES: usize = 512 << 10;
 
-/// BOUND: the units and the updaters that the state keeps for each node.
+/// BOUND: the units, the updaters and the warnings that the state keeps for each node.
 const MAX_PENDING_ITEMS: usize = 20;
 
 pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
-    let Some(v1::PatchRules { security, exclude, reboot, no_restart }) = rules else {
+    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels }) = rules else {
         return Ok(PatchRules::default());
     };
     let reboot = match reboot.as_str() {
@@ -42,16 +42,18 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
         excluded: patterns("exclude", exclude)?,
         reboot,
         not_restarted: patterns("no_restart", no_restart)?,
+        removes_old_kernels: *remove_old_kernels,
     })
 }
 
 pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
-    let PatchRules { is_security_only, excluded, reboot, not_restarted } = rules;
+    let PatchRules { is_security_only, excluded, reboot, not_restarted, removes_old_kernels } = rules;
     v1::PatchRules {
         security: *is_security_only,
         exclude: excluded.clone(),
         reboot: reboot.to_string(),
         no_restart: not_restarted.clone(),
+        remove_old_kernels: *removes_old_kernels,
     }
 }
 
@@ -83,9 +85,9 @@ pub fn version_set(platform: &str, versions: &BTreeMap<String, String>) -> v1::V
 }
 
 /// The question how a machine would be patched.
-pub fn patch_query(given: &PatchRules, sets: &VersionSets) -> v1::PatchQuery {
+pub fn patch_query(given: &PatchRules, sets: &VersionSets, leaves_out_phased: bool) -> v1::PatchQuery {
     let sets = sets.iter().map(|(platform, versions)| version_set(platform, versions));
-    v1::PatchQuery { rules: Some(rules(given)), sets: sets.collect() }
+    v1::PatchQuery { rules: Some(rules(given)), sets: sets.collect(), leaves_out_phased }
 }
 
 /// Approvers read these texts, so none may hide a part of itself or look like two.
@@ -110,6 +112,8 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         listed_units,
         reboot,
         reboot_left_out,
+        removed,
+        warnings,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -124,6 +128,12 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         listed_units: first_units(listed_units),
         reboot: cut(reboot),
         reboot_left_out: cut(reboot_left_out),
+        removed: removed.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
+        warnings: warnings
+            .into_iter()
+            .take(MAX_PENDING_ITEMS)
+            .map(|text| clipped(text, MAX_DETAIL_BYTES, Keep::Begin))
+            .collect(),
     })
 }
 
@@ -156,6 +166,8 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         listed_units: plan.listed_units,
         reboot: plan.reboot,
         reboot_left_out: plan.reboot_left_out,
+        removed: plan.removed.into_iter().map(change).collect(),
+        warnings: plan.warnings,
     }
 }
 

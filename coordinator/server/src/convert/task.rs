@@ -2,7 +2,7 @@
 
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
-use rollcall_rollout::{Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
+use rollcall_rollout::{JobKind, Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
 
 use super::job::{job_for, job_outline};
 use super::patch::plan;
@@ -45,10 +45,15 @@ pub fn task_head(state: &State, task: &Task) -> v1::Rollout {
 /// Converts a task's step. `now` is used for soak progress.
 pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v1::Step {
     let machine = step.machine();
+    let drained = state.nodes().get(&step.node).filter(|node| task.kind == JobKind::Drain && node.is_drained());
+    let primaries = drained.into_iter().flat_map(|node| node.services.iter()).filter(|(_, service)| service.primary);
     let machine = v1::MachineStep {
         plan: machine.plan.as_deref().map(plan),
         unchanged: machine.is_unchanged,
         exit_code: machine.exit_code,
+        unit_problem: task.machines.unit_problem_of(step.node).map(ToString::to_string).unwrap_or_default(),
+        skips_hooks: step.skips_hooks,
+        primary_of: primaries.map(|(group, _)| group.to_string()).collect(),
     };
     let soak = (step.phase == Phase::Verifying).then(|| state.longest_soak(step.node, now)).flatten();
     let (soaked, needed) = soak.unwrap_or_default();

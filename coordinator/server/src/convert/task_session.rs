@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, Fence, GroupName};
+use rollcall_ident::{Feature, Fence, GroupName, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
-use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport};
+use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport, UnitReport};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, MAX_SERVICES, at_most, missing, short};
 use super::field::{Keep, masked};
@@ -16,13 +16,19 @@ use super::patch::parse_plan;
 use super::{FieldError, required};
 
 pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
-    let TaskOrder { rollout, job, platform, retries, wants_plan, turn } = order;
+    let TaskOrder { rollout, job, platform, retries, wants_plan, turn, leaves_out_phased, checks_units, unit_request } =
+        order;
+    // A machine that has had its turn needs no versions.
+    let is_finished = turn.is_none() && unit_request.is_some();
     let without_turn = v1::TaskOrder {
         rollout_id: rollout.to_string(),
-        job: Some(job_for(job, platform.as_deref())),
+        job: Some(job_for(job, platform.as_deref().filter(|_| !is_finished))),
         retries: *retries,
         // A plan needs the versions of the platform.
         wants_plan: *wants_plan && platform.is_some(),
+        leaves_out_phased: *leaves_out_phased,
+        checks_units: *checks_units,
+        unit_request: unit_request.unwrap_or_default().0,
         ..v1::TaskOrder::default()
     };
     let Some(turn) = turn else { return without_turn };
@@ -45,10 +51,16 @@ pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, Fiel
     Ok(TaskSupport { is_managed: managed, platform: short("platform", &platform)? })
 }
 
-/// Below feature level 8, the log can't hold the kills.
+/// Below feature level 8, the log can't hold the kills, or a plan's removals and warnings.
 pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<Report, FieldError> {
     let v1::TaskReport { rollout_id, retries, fence, event, killed_groups } = report;
-    let shared = |plan| parse_plan(plan).map(Arc::new);
+    let rollout = required("rollout_id", &rollout_id)?;
+    let shared = |mut plan: v1::PatchPlan| {
+        if !Feature::PatchRemovals.is_in(feature_level) {
+            (plan.removed, plan.warnings) = Default::default();
+        }
+        parse_plan(plan).map(Arc::new)
+    };
     let progress = match event.ok_or_else(|| missing("event"))? {
         Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
         Event::Failed(failure) => TaskProgress::Failed(task_failure(failure)?),
@@ -56,8 +68,15 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
         Event::Rebooting(v1::TaskRebooting {}) => TaskProgress::Rebooting,
         Event::Done(v1::TaskDone { plan }) => TaskProgress::Done(plan.map(shared).transpose()?),
         Event::NeedsTurn(plan) => TaskProgress::NeedsTurn(shared(plan)?),
+        Event::UnitsChecked(checked) if Feature::UnitChecks.is_in(feature_level) => {
+            let failure = checked.failure.map(task_failure).transpose()?;
+            let (problem, output) = failure.map(|it| (it.detail, it.output)).unwrap_or_default();
+            let request = Revision(checked.request);
+            return Ok(Report::Units(Box::new(UnitReport { rollout, request, problem, output })));
+        }
+        Event::UnitsChecked(_) => return Err(FieldError::new("units_checked", "needs feature level 8")),
     };
-    let report = TaskReport { rollout: required("rollout_id", &rollout_id)?, retries, fence: Fence(fence), progress };
+    let report = TaskReport { rollout, retries, fence: Fence(fence), progress };
     if killed_groups.is_empty() || !Feature::OneTurn.is_in(feature_level) {
         return Ok(Report::Task(Box::new(report)));
     }

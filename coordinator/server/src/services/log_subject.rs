@@ -123,8 +123,10 @@ fn is_before_job(step: &Step) -> bool {
     matches!(step.phase, Phase::Queued | Phase::Granted | Phase::Preparing | Phase::Draining)
 }
 
-/// A patch's download can fail before any turn.
+/// A patch's download can fail before any turn, and its reboot can wait for an inhibitor lock before the drain.
 fn has_output(step: &Step) -> bool {
     let has_failed_download = step.failure.as_ref().is_some_and(|failure| failure.reason == "not_prepared");
-    has_failed_download || step.history.iter().any(|(phase, ..)| phase.is_past_b())
+    let may_be_inhibited =
+        step.phase == Phase::Preparing && step.machine().plan.as_ref().is_some_and(|it| !it.reboot.is_empty());
+    has_failed_download || may_be_inhibited || step.history.iter().any(|(phase, ..)| phase.is_past_b())
 }

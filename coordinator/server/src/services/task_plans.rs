@@ -32,7 +32,7 @@ pub(super) fn machine_plans(
     }
     let known = stream::iter(known).map(Ok);
     let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
-    let patch = Some(convert::patch_query(&patch.rules, &patch.sets));
+    let patch = Some(convert::patch_query(&patch.rules, &patch.sets, start.like.is_none()));
     let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
     let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
     let answers = inspection::ask(api, sessions, state, request, None, to_ask)?;

@@ -31,6 +31,10 @@ pub(super) struct Harms {
     finished_kills: BTreeMap<RolloutId, String>,
     /// The machines that have had a turn in each task.
     begun: BTreeSet<(RolloutId, String)>,
+    /// For each machine with such a unit: the patch that makes it fail, and when.
+    failing_units: BTreeMap<String, (RolloutId, u64)>,
+    /// When each task last granted a turn.
+    granted_at_ms: BTreeMap<RolloutId, u64>,
 }
 
 impl Harms {
@@ -46,10 +50,31 @@ impl Harms {
         self.kills.insert((task, node.to_owned()));
     }
 
+    pub fn unit_fails(&mut self, node: &str, failure: Option<(RolloutId, u64)>) {
+        self.failing_units.remove(node);
+        self.failing_units.extend(failure.map(|failure| (node.to_owned(), failure)));
+    }
+
+    /// Checks that no patch has just succeeded past a unit that was down before its last turn began.
+    fn unit_left_down(&self, before: &State, state: &State) -> Option<Violation> {
+        self.failing_units.iter().find_map(|(name, (id, failed_at_ms))| {
+            let node = state.nodes().values().find(|node| node.name.as_str() == name)?;
+            let (earlier, task) = before.tasks().get(id).zip(state.tasks().get(id))?;
+            let has_succeeded = earlier.is_active() && task.status == RolloutStatus::Succeeded;
+            let is_finished = task.steps.get(&node.id)?.phase == Phase::Succeeded;
+            let is_left_alone = node.out.is_none() && !state.disruptions().contains_key(&node.id);
+            (has_succeeded && is_finished && is_left_alone && failed_at_ms < self.granted_at_ms.get(id)?)
+                .then(|| Violation::new("I-65", format_args!("{id} succeeds, and has left a unit on {name} down")))
+        })
+    }
+
     /// Checks that a task which has killed a service begins on another machine only after an operator has resumed it.
-    pub fn follow(&mut self, event: &Event) -> Option<Violation> {
+    pub fn follow(&mut self, event: &Event, now_ms: u64) -> Option<Violation> {
         let Event::Task(event) = event else { return None };
         let id = event.rollout;
+        if matches!(event.step(), Some((.., StepChange::Granted(_)))) {
+            self.granted_at_ms.insert(id, now_ms);
+        }
         match (&event.change, event.step()) {
             (TaskChange::Resumed, _) => {
                 self.kills.retain(|(task, _)| *task != id);
@@ -76,6 +101,9 @@ impl Harms {
             return None;
         }
         let before = self.latest.replace(state.clone()).filter(|it| it.revision().0 + 1 == state.revision().0)?;
+        if let Some(violation) = self.unit_left_down(&before, state) {
+            return Some(violation);
+        }
         self.broken.iter().find_map(|((name, group), culprit)| {
             let node = state.nodes().values().find(|node| node.name.as_str() == name)?.id;
             let group: GroupName = GROUPS[*group].name.parse().expect("the name is well-formed");

@@ -99,6 +99,11 @@ impl Judge {
         self.lock().harms.broken(node, self.group, culprit);
     }
 
+    /// Records the patch for which a unit of the machine fails, and when. `None` stands for its repair.
+    pub fn unit_fails(&self, node: &str, failure: Option<(RolloutId, u64)>) {
+        self.lock().harms.unit_fails(node, failure);
+    }
+
     /// Records that a task has killed a service that was slow to stop.
     pub fn killed(&self, node: &str, task: RolloutId) {
         self.count("services killed by tasks");

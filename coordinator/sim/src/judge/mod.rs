@@ -418,7 +418,7 @@ impl Inner {
             // A restore may lose the commit point at which the log recorded the neighbours.
             if self.restored_at.is_none() {
                 found.extend(self.neighbours.iter_mut().filter_map(|neighbours| neighbours.follow(event)));
-                found.extend(self.harms.follow(event));
+                found.extend(self.harms.follow(event, self.at_ms));
             }
         }
         found

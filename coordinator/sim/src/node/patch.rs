@@ -1,5 +1,6 @@
 //! Plans, installs and finishes a patch on the modelled system.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use rollcall_ident::Fence;
@@ -112,6 +113,7 @@ impl Agent {
         self.record(id, TaskEvent::Begun(boot_id, plan)).await;
         let fence = self.record_of(id).fence;
         let ends_at_ms = self.start_process(id);
+        self.draw_unit_failure(id);
         let breaks_service = self.system(|system| system.has_fault(0.05));
         let machine = &mut *self.machine.borrow_mut();
         if machine.services.is_empty() {
@@ -122,6 +124,33 @@ impl Agent {
             if machine.services[group].borrow_mut().break_running() {
                 self.judge.for_group(group).broken_by_packages(&self.name, id.rollout, fence);
             }
+        }
+    }
+
+    /// As a fault, a unit that no group covers fails at once or after a while.
+    fn draw_unit_failure(&self, id: TaskId) {
+        let is_checked = self.sequence.borrow().tasks.orders().iter().any(|order| order.id == id && order.checks_units);
+        if is_checked && self.system(|system| system.has_fault(0.1)) {
+            let is_late = self.system(|system| system.has_fault(0.7));
+            let fails_at_ms = if is_late { self.judge.now_ms() + self.system(|system| system.draw(8_000)) } else { 0 };
+            self.system(|system| system.unit_fails_at_ms = Some(fails_at_ms));
+            self.judge.unit_fails(&self.name, Some((id.rollout, fails_at_ms)));
+        }
+    }
+
+    pub(super) async fn answer_unit_checks(self: Rc<Self>) {
+        loop {
+            let check = self.until(|sequence| sequence.tasks.due_unit_check()).await;
+            sleep(Duration::from_millis(20 + self.system(|system| system.draw(300)))).await;
+            let now_ms = self.judge.now_ms();
+            let has_failed = self.system(|system| system.unit_fails_at_ms.take_if(|at_ms| *at_ms <= now_ms)).is_some();
+            self.judge.count("checks of units");
+            if has_failed {
+                self.judge.count("units found broken");
+                self.judge.unit_fails(&self.name, None);
+            }
+            let result = if has_failed { Err(failure(TaskFault::UnitFailed)) } else { Ok(()) };
+            self.change(|sequence| sequence.tasks.note_unit_check(check, result));
         }
     }
 

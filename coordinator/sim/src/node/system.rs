@@ -114,6 +114,8 @@ pub struct System {
     pub restarts: Option<usize>,
     /// The latest job's process.
     pub process: Option<JobProcess>,
+    /// When a unit that no group covers fails because of a patch. An operator repairs it once it is reported.
+    pub unit_fails_at_ms: Option<u64>,
     booted: PackageVersions,
     services: [Libraries; GROUPS.len()],
     has_faults: bool,
@@ -141,6 +143,7 @@ impl System {
             transaction: PackageVersions::default(),
             restarts: None,
             process: None,
+            unit_fails_at_ms: None,
             booted: installed,
             services: [Package::LibApp, Package::LibDb].map(uses),
             has_faults,

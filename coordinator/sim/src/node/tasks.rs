@@ -35,6 +35,7 @@ pub(super) fn start(agent: &Rc<Agent>) {
     agent.fences.borrow_mut().raise(journal.fence);
     let kills = agent.system(|system| system.kills.clone());
     agent.change(|sequence| (sequence.tasks.journal, sequence.tasks.kills) = (journal, kills));
+    spawn_local(agent.clone().answer_unit_checks());
     let agent = agent.clone();
     spawn_local(async move {
         loop {

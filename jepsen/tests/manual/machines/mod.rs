@@ -8,6 +8,7 @@ mod shares;
 mod systemd_machines;
 mod tasks;
 mod transactions;
+mod twins;
 mod week;
 
 use self::observer::Observer;

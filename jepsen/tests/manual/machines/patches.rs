@@ -1,4 +1,4 @@
-//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`.
+//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh` and `whole-machine.sh`.
 
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
@@ -20,7 +20,7 @@ fn apt_patches_reboot_choose_versions_and_survive_faults() {
 /// Each call of dnf takes seconds, so its cases are in several tests.
 fn run_with_dnf(cases: &str) {
     machines_offering(&["dnf", "dnf-plugins-core", "rpm", "createrepo-c"])
-        .run(&format!(". patches.sh; run_cases dnf 'm1 m2' {cases}"));
+        .run(&format!(". whole-machine.sh; run_cases dnf 'm1 m2' {cases}"));
 }
 
 #[test]
@@ -39,4 +39,22 @@ fn dnf_patches_reboot_and_choose_versions() {
 #[ignore = "needs root and machines with systemd"]
 fn dnf_patches_survive_faults_and_upgrade_rollcall() {
     run_with_dnf("$FAULT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn patch_checks_and_spares_the_units_of_no_group() {
+    SystemdMachines::start().run(". whole-machine.sh; run_cases apt 'm1 m2' $UNIT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn apt_patch_gets_right_what_plain_apt_does() {
+    SystemdMachines::start().run(". whole-machine.sh; run_cases apt 'm1 m2' $SCRIPT_CASES $APT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf_patch_gets_right_what_plain_dnf_does() {
+    run_with_dnf("$SCRIPT_CASES obsolete_package_is_replaced_unless_it_is_protected");
 }

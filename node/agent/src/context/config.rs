@@ -42,6 +42,10 @@ pub struct Config {
     reboot_command: Vec<String>,
     /// How long to wait for the reboot before the command runs again.
     reboot_patience: Millis,
+    /// How long a reboot waits for a lock of `systemd-inhibit`.
+    inhibitor_timeout: Millis,
+    /// Shell patterns of the units that no package and no patch restarts or stops.
+    pub no_restart: Vec<String>,
     /// The HTTP listen address. `None` disables HTTP.
     pub http: Option<SocketAddr>,
     /// Further host names by which browsers may reach the HTTP port.
@@ -163,6 +167,10 @@ struct File {
     reboot_command: Vec<String>,
     #[serde(default = "default_reboot_patience", deserialize_with = "parsed")]
     reboot_patience: Millis,
+    #[serde(default = "default_inhibitor_timeout", deserialize_with = "parsed")]
+    inhibitor_timeout: Millis,
+    #[serde(default)]
+    no_restart: Vec<String>,
     http: Option<SocketAddr>,
     #[serde(default)]
     http_names: Vec<String>,
@@ -183,6 +191,11 @@ fn default_reboot_command() -> Vec<String> {
 /// Longer than the 90 s that systemd gives a service to shut down.
 fn default_reboot_patience() -> Millis {
     Millis::from_secs(120)
+}
+
+/// Shorter than the default of `ready_timeout`, so that a failure names the lock.
+fn default_inhibitor_timeout() -> Millis {
+    Millis::from_secs(1800)
 }
 
 pub(crate) fn default_interval() -> Millis {
@@ -213,7 +226,7 @@ impl Config {
     /// The only way to run `reboot_command`.
     #[must_use]
     pub fn rebooter(&self) -> Rebooter {
-        Rebooter::new(self.reboot_command.clone(), self.reboot_patience)
+        Rebooter::new(self.reboot_command.clone(), self.reboot_patience, self.inhibitor_timeout)
     }
 
     /// Reads and checks a config file.
@@ -257,6 +270,8 @@ impl Config {
             labels: file.labels,
             reboot_command: file.reboot_command,
             reboot_patience: file.reboot_patience,
+            inhibitor_timeout: file.inhibitor_timeout,
+            no_restart: file.no_restart,
             http: overrides.http.or(file.http),
             http_names: file.http_names.iter().map(|name| name.trim_end_matches('.').to_owned()).collect(),
             machine_id: overrides.machine_id.or(file.machine_id),
@@ -277,6 +292,7 @@ impl Config {
         if let Some(name) = self.http_names.iter().find(|name| !is_name(name)) {
             return Err(("http_names", format!("{name:?} is not a DNS name; leave out any scheme and port")));
         }
+        rollcall_packages::check_patterns(&self.no_restart).map_err(|error| ("no_restart", error.to_string()))?;
         if let Some(program) = self.reboot_command.first() {
             absolute_path(Path::new(program)).map_err(|problem| ("reboot_command", problem))?;
         }

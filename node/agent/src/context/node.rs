@@ -33,6 +33,8 @@ pub struct NodeContext {
     pub labels: BTreeMap<String, String>,
     /// The units of the services that have one.
     pub units: Mutex<Vec<(UnitName, GroupName)>>,
+    /// The config's `no_restart`.
+    pub spared_units: Vec<String>,
     /// Reboots the machine.
     pub rebooter: Rebooter,
     /// Reports waiting for the coordinator's reply.

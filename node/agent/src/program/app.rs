@@ -152,6 +152,7 @@ pub(crate) fn node_context(
         boot_id,
         labels: config.labels.clone(),
         units: Mutex::new(config.services.iter().filter_map(|it| Some((it.unit.clone()?, it.group.clone()))).collect()),
+        spared_units: config.no_restart.clone(),
         rebooter: config.rebooter(),
         outbox: Outbox::default(),
         fence: FenceFloor::new(journalled, memory.fence()),

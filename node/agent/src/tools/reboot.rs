@@ -3,23 +3,28 @@
 //! The command is private to this module, so nothing else can run it.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rollcall_ident::Millis;
 
 use crate::host::backoff::Backoff;
 use crate::host::process::{Exit, Process};
+use crate::host::systemd::shutdown_inhibitor;
 use crate::tools::peers::JOIN_VARIABLE;
 
 /// BOUND: runs of the reboot command. After the last one the caller fails, which brings its services back.
 const TRIES: u32 = 3;
 
-/// The config's `reboot_command` and `reboot_patience`.
+/// The agent has no connection on which logind would announce the end of an inhibitor lock, so it asks again.
+const INHIBITOR_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The config's `reboot_command`, `reboot_patience` and `inhibitor_timeout`.
 #[derive(Debug, Clone)]
 pub struct Rebooter {
     command: Vec<String>,
     /// How long to wait for the reboot before the command runs again.
     patience: Duration,
+    inhibitor_timeout: Millis,
 }
 
 /// Why the machine is still up.
@@ -29,6 +34,8 @@ pub(crate) enum StillUp {
     Cancelled,
     #[error("the reboot is not wanted any more")]
     Unwanted,
+    #[error("the machine must reboot, and {lock} has blocked that for {waited}, the agent's inhibitor_timeout")]
+    Inhibited { lock: String, waited: Millis },
     #[error("reboot_command {command:?} was run {TRIES} times and the machine wasn't rebooted: {last}")]
     NoEffect { command: Vec<String>, last: String },
 }
@@ -40,6 +47,9 @@ pub(crate) trait RebootCaller {
 
     /// Waits while systemd has scheduled the caller's own reboot. Returns whether somebody cancelled it.
     async fn await_scheduled_reboot(&mut self) -> Result<bool, Self::Error>;
+
+    /// Shows what the reboot waits for. The text is empty when that wait is over.
+    fn show_wait(&mut self, text: &str);
 
     /// Whether the command may run now.
     fn wants_reboot(&mut self) -> bool {
@@ -64,8 +74,29 @@ pub(crate) trait RebootCaller {
 impl Rebooter {
     /// Runs nothing yet.
     #[must_use]
-    pub fn new(command: Vec<String>, patience: Millis) -> Self {
-        Self { command, patience: Duration::from_millis(patience.0) }
+    pub fn new(command: Vec<String>, patience: Millis, inhibitor_timeout: Millis) -> Self {
+        Self { command, patience: Duration::from_millis(patience.0), inhibitor_timeout }
+    }
+
+    /// Waits while a lock of `systemd-inhibit` blocks shutdowns. Returns why the machine must not reboot, if it must not.
+    /// Call it before a drain for a reboot too, so that no service waits drained for a backup.
+    pub(crate) async fn await_inhibitors<C: RebootCaller>(&self, caller: &mut C) -> Result<Option<StillUp>, C::Error> {
+        let (begun, mut shown) = (Instant::now(), None);
+        let obstacle = loop {
+            let Some(lock) = shutdown_inhibitor().await else { break None };
+            if !caller.wants_reboot() {
+                break Some(StillUp::Unwanted);
+            } else if begun.elapsed() >= Duration::from_millis(self.inhibitor_timeout.0) {
+                break Some(StillUp::Inhibited { lock, waited: self.inhibitor_timeout });
+            } else if shown.as_ref() != Some(&lock) {
+                caller.show_wait(&format!("the reboot waits for {}", shown.insert(lock)));
+            }
+            caller.pause(INHIBITOR_INTERVAL).await?;
+        };
+        if shown.is_some() {
+            caller.show_wait("");
+        }
+        Ok(obstacle)
     }
 
     /// Runs the command, and again if the machine stays up. Returns only if it does so in the end.
@@ -76,6 +107,9 @@ impl Rebooter {
         for _ in 0..TRIES {
             if caller.await_scheduled_reboot().await? {
                 return Ok(StillUp::Cancelled);
+            }
+            if let Some(obstacle) = self.await_inhibitors(caller).await? {
+                return Ok(obstacle);
             }
             if !caller.wants_reboot() {
                 return Ok(StillUp::Unwanted);

@@ -51,11 +51,11 @@ pub(super) fn offers(
     let sources = sources()?;
     let offer = |(name, package): (String, Listed)| {
         let upgrade = upgrades.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
-        let known = known_sources::remember(shelves, &name, sources_of(&package, &sources).cloned());
+        let known = known_sources::remember(shelves, &name, sources_of(&package, &sources).cloned())?;
         let source_problem = problem_for(&package, &sources, &known, problems).cloned();
-        (name, Offer { source_problem, ..sort_versions(&package, upgrade) })
+        Ok((name, Offer { source_problem, ..sort_versions(&package, upgrade) }))
     };
-    Ok(packages.into_iter().map(offer).collect())
+    packages.into_iter().map(offer).collect()
 }
 
 /// What apt's own upgrade would do, if a version is phased. Only an upgrade asks whether this machine is in the phase.
@@ -64,6 +64,10 @@ pub(super) fn upgrades_in_phase(packages: &BTreeMap<String, Listed>, architectur
         return Ok(Vec::new());
     }
     let simulation = run(&mut tool("apt-get", ["--simulate", "--ignore-hold", "dist-upgrade"]))?;
+    // With unmet dependencies, a plan has only the rest of an interrupted installation, or is refused.
+    if !simulation.is_ok() && !simulation.says("Unmet dependencies") && !simulation.says("E: Conf Broken") {
+        return Err(Error::Failed(format!("apt can't tell which updates are phased: {}", simulation.quote(&["E: "]))));
+    }
     Ok(parse::simulation(&simulation.text, architecture))
 }
 

@@ -5,14 +5,14 @@
 //! installation of any group sets them again.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::{Apt, WITHOUT_SOURCES, locked};
 use crate::error::{Error, Result};
 use crate::manager::{Installed, Manager as _};
 use crate::plan::{Pin, Request};
-use crate::store::store_text;
+use crate::store::{remove_file, store_text, text_of};
 use crate::tool::{read, tool};
 
 /// Lines for `dpkg --set-selections`. Group names have no leading dot.
@@ -46,7 +46,7 @@ fn add_lines(file: &Path, lines: Vec<String>) -> Result<()> {
     if lines.is_empty() {
         return Ok(());
     }
-    let earlier = fs::read_to_string(file).unwrap_or_default();
+    let earlier = text_of(file)?;
     let all: BTreeSet<String> = earlier.lines().map(str::to_owned).chain(lines).map(|line| line + "\n").collect();
     store_text(file, &String::from_iter(all))
 }
@@ -58,16 +58,16 @@ pub(super) fn restore(apt: &Apt) -> Result<()> {
         return Ok(());
     }
     let failed = |error| Error::Failed(format!("can't set the marks of apt-mark again: {error}"));
-    if let Ok(holds) = File::open(&files[0]) {
+    if files[0].exists() {
+        let holds = File::open(&files[0]).map_err(Error::at(&files[0]))?;
         read(locked(tool("dpkg", ["--set-selections"])).stdin(holds)).map_err(failed)?;
     }
     // After a failed installation, a new dependency may be absent.
-    let (saved, installed) = (fs::read_to_string(&files[1]).unwrap_or_default(), apt.installed()?);
+    let (saved, installed) = (text_of(&files[1])?, apt.installed()?);
     let automatic: Vec<&str> = saved.lines().filter(|name| installed.0.contains_key(*name)).collect();
     if !automatic.is_empty() {
         read(tool("apt-mark", WITHOUT_SOURCES).arg("auto").args(automatic)).map_err(failed)?;
     }
     rustix::fs::sync();
-    files.iter().for_each(|file| drop(fs::remove_file(file)));
-    Ok(())
+    files.iter().try_for_each(|file| remove_file(file))
 }

@@ -1,25 +1,30 @@
 //! apt and dpkg.
 
+mod contents;
+mod kernels;
 mod lists;
 mod lock;
 mod marks;
 mod parse;
+mod reboots;
 mod rebuild;
 mod updates;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
+use crate::package_log::run_logged;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
-use crate::store::store_text;
-use crate::tool::{Ended, read, run, run_logged, tool};
+use crate::store::{entries_of, store_text, text_of};
+use crate::tool::{Ended, read, read_match, run, tool};
 use crate::updates::{Asker, Updates};
+use crate::versions::compare_deb;
 
 /// With these options apt knows only the installed packages and the files on its command line. It also starts faster.
 const WITHOUT_SOURCES: [&str; 4] = [
@@ -31,6 +36,14 @@ const WITHOUT_SOURCES: [&str; 4] = [
 
 /// Makes apt read dpkg's database. Its cache misses a change that keeps the file's size within one second.
 const FRESH_STATUS: &str = "-oDir::Cache::pkgcache=";
+
+/// A pattern that matches no package. With only files on its command line, apt refuses a machine with unmet dependencies
+/// before it looks whether those files would meet them.
+const NO_PACKAGE: &str = "?false";
+
+/// The commands that finish somebody else's installation. They ask nothing, so they work under `rollcall run`.
+const FINISH_CONFIGURING: &str = "dpkg --configure -a --force-confdef --force-confold";
+const FINISH_INSTALLING: &str = "apt-get --fix-broken install -y -o Dpkg::Options::=--force-confold";
 
 const INSTALLED_FORMAT: &str =
     "${db:Status-Status} ${db:Status-Want} ${Package} ${Architecture} ${Version} ${source:Package}\n";
@@ -88,6 +101,7 @@ impl Apt {
             command.arg(shelf.find(&self.file_names(pin)).unwrap_or_else(|| pin.to_string().into()));
         }
         command.args(request.remove.iter().map(|name| format!("{name}-")));
+        command.args((!request.install.is_empty()).then_some(NO_PACKAGE));
         command
     }
 
@@ -124,14 +138,15 @@ impl Apt {
         Ok(ended)
     }
 
-    fn is_interrupted(&self) -> bool {
-        let entries = fs::read_dir(self.admin.join("updates")).into_iter().flatten().flatten();
-        entries.into_iter().any(|entry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit))
+    fn is_interrupted(&self) -> Result<bool> {
+        let is_entry =
+            |file: &PathBuf| file.file_name().is_some_and(|it| it.as_encoded_bytes().iter().all(u8::is_ascii_digit));
+        Ok(entries_of(self.admin.join("updates"))?.iter().any(is_entry))
     }
 
     /// Makes dpkg write the journal of an interrupted run into its database, which apt reads. It runs no script.
     fn settle_journal(&self) -> Result<()> {
-        if self.is_interrupted() { read(&mut locked(tool("dpkg", ["--set-selections"]))).map(drop) } else { Ok(()) }
+        if self.is_interrupted()? { read(&mut locked(tool("dpkg", ["--set-selections"]))).map(drop) } else { Ok(()) }
     }
 }
 
@@ -192,22 +207,34 @@ impl Manager for Apt {
         updates::updates(installed, &self.architecture)
     }
 
-    fn refreshed_at(&self) -> Option<SystemTime> {
+    /// A successor in Debian comes as the dependency of a transitional package.
+    fn successors(&self, _: Asker) -> Result<BTreeMap<String, Pin>> {
+        Ok(BTreeMap::new())
+    }
+
+    fn platform_after(&self, update: &Pin, shelf: &Shelf) -> Result<Option<String>> {
+        if update.name == "base-files" { self.platform_of(update, shelf) } else { Ok(None) }
+    }
+
+    fn old_kernels(&self, _: &Installed, _: &[Change], kept: &[String]) -> Result<Vec<String>> {
+        kernels::old_kernels(self, kept)
+    }
+
+    fn refreshed_at(&self) -> Result<Option<SystemTime>> {
         self.last_refresh()
     }
 
-    fn state_paths(&self) -> Vec<PathBuf> {
-        let others = [updates::REBOOT_FILE, "/etc/apt/preferences", "/etc/apt/preferences.d"].map(PathBuf::from);
-        [self.admin.join("status"), self.lists.clone()].into_iter().chain(others).collect()
+    fn state_paths(&self) -> Result<Vec<PathBuf>> {
+        let others = [reboots::REBOOT_FILE, "/etc/apt/preferences", "/etc/apt/preferences.d"].map(PathBuf::from);
+        Ok([self.admin.join("status"), self.lists.clone()].into_iter().chain(others).collect())
     }
 
-    /// Only a package's script knows whether it will ask.
-    fn reboot_signal(&self, _: &[Change]) -> Result<Option<Vec<String>>> {
-        Ok(updates::reboot_signal())
+    fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {
+        reboots::reboot_signal(self, changes)
     }
 
     fn kernel_in(&self, pin: &Pin) -> Option<String> {
-        updates::kernel_in(&pin.name).map(str::to_owned)
+        kernels::kernel_in(&pin.name).map(str::to_owned)
     }
 
     fn hides_failed_scripts(&self) -> bool {
@@ -223,25 +250,36 @@ impl Manager for Apt {
         Ok(text.lines().filter(|line| line.starts_with('/')).map(str::to_owned).collect())
     }
 
-    fn owner_of(&self, file: &str) -> Option<String> {
+    fn owner_of(&self, file: &str) -> Result<Option<String>> {
         let short = crate::processes::without_usr(file);
-        [format!("/usr{short}"), short.to_owned()].into_iter().find_map(|file| {
-            let owners = read(&mut tool("dpkg-query", ["--search", "--", &file])).ok()?;
-            let line = owners.lines().find(|line| !line.starts_with("diversion"))?;
-            Some(parse::short_name(line.split([',', ' ']).next()?.trim_end_matches(':'), &self.architecture).to_owned())
-        })
+        for path in [format!("/usr{short}"), short.to_owned()] {
+            let owners = read_match(&mut tool("dpkg-query", ["--search", "--", &path]))?.unwrap_or_default();
+            let line = owners.lines().find(|line| !line.starts_with("diversion") && !line.starts_with("dpkg-query:"));
+            if let Some(owner) = line.and_then(|line| line.split([',', ' ']).next()) {
+                return Ok(Some(parse::short_name(owner.trim_end_matches(':'), &self.architecture).to_owned()));
+            }
+        }
+        Ok(None)
     }
 
-    fn installed_at(&self, name: &str) -> Option<SystemTime> {
-        self.admin.join(format!("info/{}.list", self.qualified(name))).metadata().ok()?.modified().ok()
+    fn files_installed_since(&self, since: SystemTime) -> Result<Vec<(SystemTime, String)>> {
+        self.files_written_after(since)
+    }
+
+    fn scripts_of(&self, changes: &[Change], shelf: &Shelf) -> Result<Vec<String>> {
+        changes.iter().map(|change| self.scripts_for(change, shelf)).collect()
+    }
+
+    fn installed_at(&self, name: &str) -> Result<Option<SystemTime>> {
+        contents::modified_at(&self.info_file(name, "list"))
     }
 
     fn is_lower(&self, left: &str, right: &str) -> bool {
-        read(&mut tool("dpkg", ["--compare-versions", left, "lt", right])).is_ok()
+        compare_deb(left, right).is_lt()
     }
 
-    fn normal_version(&self, _: &str, version: &str, _: &Installed) -> String {
-        version.strip_prefix("0:").unwrap_or(version).to_owned()
+    fn normal_version(&self, _: &str, version: &str, _: &Installed) -> Result<String> {
+        Ok(version.strip_prefix("0:").unwrap_or(version).to_owned())
     }
 
     fn file_names(&self, pin: &Pin) -> Vec<String> {
@@ -252,27 +290,25 @@ impl Manager for Apt {
     fn check_whole(&self, installed: &Installed, own: &[String], _: &Lock) -> Result<()> {
         let (ours, others): (Vec<&String>, Vec<&String>) =
             installed.0.iter().filter(|(_, it)| !it.is_complete).map(|(name, _)| name).partition(|it| own.contains(it));
-        if self.is_interrupted() && (ours.is_empty() || !others.is_empty()) {
-            return Err(Error::Failed("dpkg was interrupted: run dpkg --configure -a".to_owned()));
+        if self.is_interrupted()? && (ours.is_empty() || !others.is_empty()) {
+            return Err(Error::Failed(format!("dpkg was interrupted: run {FINISH_CONFIGURING}")));
         }
         if !others.is_empty() {
             let names = listed(others);
-            return Err(Error::Failed(format!(
-                "dpkg has not finished installing {names}: run apt-get --fix-broken install"
-            )));
+            return Err(Error::Failed(format!("dpkg has not finished installing {names}: run {FINISH_INSTALLING}")));
         }
         self.settle_journal()?;
         marks::restore(self)
     }
 
-    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change> {
-        let record = shelf.find(&[format!("{}.with", file_stem(pin))]).and_then(|file| fs::read_to_string(file).ok());
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Result<Vec<Change>> {
+        let record = shelf.find(&[format!("{}.with", file_stem(pin))]).map(text_of).transpose()?;
         let change = |line: &str| {
             let (name, to) =
                 line.split_once('=').map_or((line.trim_end_matches('-'), None), |(name, to)| (name, Some(to)));
             Change { name: name.to_owned(), from: None, to: to.map(str::to_owned) }
         };
-        record.unwrap_or_default().split_whitespace().map(change).collect()
+        Ok(record.unwrap_or_default().split_whitespace().map(change).collect())
     }
 
     fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
@@ -372,7 +408,7 @@ impl Apt {
         command.args(request.remove.is_empty().then_some("--no-remove"));
         command.envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
         command.envs(scripts.suspends_needrestart.then_some(("NEEDRESTART_SUSPEND", "1")));
-        let ended = run_logged(&mut command, scripts.log)?;
+        let ended = run_logged(command, scripts.log)?;
         let restored = self.settle_journal().and_then(|()| marks::restore(self));
         if ended.is_ok() {
             return restored;
@@ -380,11 +416,5 @@ impl Apt {
         let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:"]);
         let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };
         Err(Error::Failed(format!("apt can't install {}: {what}{cause}", listed(&request.install))))
-    }
-
-    /// The name under which dpkg knows a package that is installed for several architectures.
-    fn qualified(&self, name: &str) -> String {
-        let native = format!("{name}:{}", self.architecture);
-        if self.admin.join(format!("info/{native}.list")).exists() { native } else { name.to_owned() }
     }
 }

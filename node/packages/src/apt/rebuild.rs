@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::manager::Package;
 use crate::plan::Pin;
 use crate::shelf::Shelf;
+use crate::store::{entries_of, text_of};
 use crate::tool::{read, run, tool};
 
 const SCRIPTS: [&str; 5] = ["preinst", "postinst", "prerm", "postrm", "config"];
@@ -61,7 +62,7 @@ pub(super) fn rebuild(pin: &Pin, package: &Package, shelf: &Shelf) -> Result<()>
     }
     copy_control_files(&name, &tree.join("DEBIAN"))?;
     let root = std::env::var("DPKG_ROOT").unwrap_or_default();
-    let mut contents = Contents { root, tree, filters: path_filters(), ..Contents::default() };
+    let mut contents = Contents { root, tree, filters: path_filters()?, ..Contents::default() };
     for (path, place, kind) in list_paths(&name, &contents.tree)? {
         contents.add(&path, &place, kind)?;
     }
@@ -98,7 +99,7 @@ fn copy_control_files(name: &str, folder: &Path) -> Result<()> {
 /// Each path of the package, where it is after diversions, and its kind.
 fn list_paths(name: &str, tree: &Path) -> Result<Vec<(String, String, Kind)>> {
     let mut kinds = BTreeMap::new();
-    for line in fs::read_to_string(tree.join("DEBIAN/md5sums")).unwrap_or_default().lines() {
+    for line in text_of(tree.join("DEBIAN/md5sums"))?.lines() {
         let Some((checksum, path)) = line.split_once("  ") else { continue };
         kinds
             .insert(format!("/{}", path.trim_start_matches("./").trim_start_matches('/')), Kind::File(checksum.into()));
@@ -128,19 +129,18 @@ fn list_paths(name: &str, tree: &Path) -> Result<Vec<(String, String, Kind)>> {
     Ok(paths.into_iter().map(with_kind).collect())
 }
 
-fn path_filters() -> Vec<(bool, glob::Pattern)> {
-    let mut files: Vec<PathBuf> =
-        fs::read_dir("/etc/dpkg/dpkg.cfg.d").into_iter().flatten().flatten().map(|it| it.path()).collect();
-    files.sort();
+fn path_filters() -> Result<Vec<(bool, glob::Pattern)>> {
+    let mut files = entries_of("/etc/dpkg/dpkg.cfg.d")?;
+    files.retain(|file| !file.is_dir());
     files.push("/etc/dpkg/dpkg.cfg".into());
-    let mut options: Vec<String> = files.iter().filter_map(|file| fs::read_to_string(file).ok()).collect();
-    options.extend(read(&mut tool("apt-config", ["dump", "--format", "%v%n", "DPkg::Options"])));
+    let mut options: Vec<String> = files.iter().map(text_of).collect::<Result<_>>()?;
+    options.push(read(&mut tool("apt-config", ["dump", "--format", "%v%n", "DPkg::Options"]))?);
     let filter = |line: &str| {
         let line = line.replace(['"', '\''], "");
         let (option, pattern) = line.trim_start_matches("--").strip_prefix("path-")?.split_once(['=', ' '])?;
         Some((option == "include", glob::Pattern::new(pattern.trim()).ok()?))
     };
-    options.iter().flat_map(|text| text.lines()).filter_map(filter).collect()
+    Ok(options.iter().flat_map(|text| text.lines()).filter_map(filter).collect())
 }
 
 impl Contents {

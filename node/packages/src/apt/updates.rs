@@ -1,6 +1,5 @@
 //! The updates in apt's package lists.
 
-use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
@@ -10,11 +9,9 @@ use super::{Apt, FRESH_STATUS};
 use crate::error::{Error, Result};
 use crate::manager::{Installed, Manager as _};
 use crate::patch::Urgency;
+use crate::store::entries_of;
 use crate::tool::{read, tool};
 use crate::updates::{Newer, Standing, Updates, inherit_security};
-
-/// Debian's and Ubuntu's packages create it when they need a reboot.
-pub(super) const REBOOT_FILE: &str = "/run/reboot-required";
 
 pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updates> {
     let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(installed.0.keys()))
@@ -58,23 +55,6 @@ fn is_security_archive(source: &str) -> bool {
     source.split(' ').nth(1).is_some_and(|suite| suite.split('/').any(|part| part.ends_with("-security")))
 }
 
-/// The packages that have asked for a reboot, if any has.
-pub(super) fn reboot_signal() -> Option<Vec<String>> {
-    fs::metadata(REBOOT_FILE).ok()?;
-    let names = fs::read_to_string(format!("{REBOOT_FILE}.pkgs")).unwrap_or_default();
-    let mut names: Vec<String> = names.split_whitespace().map(str::to_owned).collect();
-    names.sort();
-    names.dedup();
-    Some(names)
-}
-
-/// The release of the kernel in a package such as `linux-image-6.1.0-28-amd64`.
-pub(super) fn kernel_in(name: &str) -> Option<&str> {
-    let release = name.strip_prefix("linux-image-")?.trim_start_matches("unsigned-").trim_end_matches("-unsigned");
-    let is_image = release.starts_with(|first: char| first.is_ascii_digit()) && !release.contains("-dbg");
-    is_image.then_some(release)
-}
-
 impl Apt {
     /// A refresh that finds nothing new may leave no other trace.
     pub(super) fn refresh_stamp(&self) -> PathBuf {
@@ -82,15 +62,15 @@ impl Apt {
     }
 
     /// A list's time of modification is that on its server, so its last change of status counts.
-    pub(super) fn last_refresh(&self) -> Option<SystemTime> {
+    pub(super) fn last_refresh(&self) -> Result<Option<SystemTime>> {
         use std::os::unix::fs::MetadataExt as _;
-        let lists = fs::read_dir(&self.lists).into_iter().flatten().flatten().map(|entry| entry.path());
+        let lists = entries_of(&self.lists)?.into_iter();
         let mut files: Vec<PathBuf> = lists.filter(|file| file.to_string_lossy().contains('_')).collect();
         if !files.is_empty() {
             files.extend([self.refresh_stamp(), self.lists.with_file_name("periodic/update-success-stamp")]);
         }
-        let seconds = files.iter().filter_map(|file| file.symlink_metadata().ok()?.ctime().try_into().ok()).max()?;
-        Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds))
+        let seconds = files.iter().filter_map(|file| file.symlink_metadata().ok()?.ctime().try_into().ok()).max();
+        Ok(seconds.map(|seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)))
     }
 }
 
@@ -133,18 +113,5 @@ server:
             "1.1 Offered Other",
         ];
         assert_eq!(lines.collect::<Vec<_>>(), expected);
-    }
-
-    #[test]
-    fn only_an_image_is_a_kernel() {
-        for (name, expected) in [
-            ("linux-image-6.1.0-28-amd64", Some("6.1.0-28-amd64")),
-            ("linux-image-6.1.0-28-amd64-unsigned", Some("6.1.0-28-amd64")),
-            ("linux-image-unsigned-6.8.0-51-generic", Some("6.8.0-51-generic")),
-            ("linux-image-6.1.0-28-amd64-dbg", None),
-            ("linux-image-amd64", None),
-        ] {
-            assert_eq!(kernel_in(name), expected);
-        }
     }
 }

@@ -86,7 +86,7 @@ pub(super) fn offers(
         if found.is_empty() && installed.is_empty() {
             continue;
         }
-        let known = known_sources::remember(shelves, name, found.iter().map(|build| build.repository.clone()));
+        let known = known_sources::remember(shelves, name, found.iter().map(|build| build.repository.clone()))?;
         let repositories = || known.iter().chain(installed.iter().map(|build| &build.repository));
         let is_own = |problem: &&String| repositories().any(|it| problem.contains(&format!("'{it}'")));
         let offer = Offer {

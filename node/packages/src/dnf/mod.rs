@@ -1,5 +1,6 @@
 //! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
 
+mod contents;
 mod lists;
 mod parse;
 mod side_by_side;
@@ -11,14 +12,17 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
+use crate::package_log::run_logged;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
-use crate::tool::{Ended, SYSTEM_PATH, read, run, run_logged, tool};
+use crate::store::{entries_of, text_of};
+use crate::tool::{Ended, SYSTEM_PATH, read, run, tool};
 use crate::updates::{Asker, Updates};
+use crate::versions::compare_rpm;
 
 /// The files in which dnf 4 names the process that uses it.
 const LOCK_FILES: [&str; 3] = ["/var/lib/dnf/rpmdb_lock.pid", QUERY_LOCK_FILE, "/var/cache/dnf/download_lock.pid"];
@@ -49,6 +53,10 @@ fn run_dnf(command: &mut Command) -> Result<Ended> {
         return Err(Error::Busy(format!("dnf is locked: {}", ended.quote(&["already locked"]))));
     }
     Ok(ended)
+}
+
+fn lacks_plugin(ended: &Ended) -> bool {
+    ended.says("No such command") || ended.says("Unknown argument")
 }
 
 /// The name and any foreign architecture.
@@ -100,10 +108,9 @@ impl Dnf {
     fn fetch(&self, mut command: Command, shelf: &Shelf) -> Result<Ended> {
         let scratch = shelf.scratch()?;
         let ended = run_dnf(command.args(["-y", "--downloadonly", "--destdir"]).arg(&scratch))?;
-        for entry in fs::read_dir(&scratch).into_iter().flatten().flatten().filter(|_| ended.is_ok()) {
-            if let Ok(name) = read(tool("rpm", ["-qp", "--nosignature", "--qf", FILE_NAME_FORMAT]).arg(entry.path())) {
-                shelf.keep(&entry.path(), &name)?;
-            }
+        let is_package = |file: &&PathBuf| ended.is_ok() && file.extension().is_some_and(|it| it == "rpm");
+        for file in entries_of(&scratch)?.iter().filter(is_package) {
+            shelf.keep(file, &read(tool("rpm", ["-qp", "--nosignature", "--qf", FILE_NAME_FORMAT]).arg(file))?)?;
         }
         shelf.scratch()?;
         Ok(ended)
@@ -112,6 +119,9 @@ impl Dnf {
     /// dnf ignores its version locks for a file. Without the plugin, the command fails.
     fn check_version_locks(&self, changes: &[Change]) -> Result<()> {
         let locks = run_dnf(&mut dnf(["-q", "--cacheonly", "--disablerepo=*", "versionlock", "list"]))?;
+        if !locks.is_ok() && !lacks_plugin(&locks) {
+            return Err(Error::Failed(format!("dnf can't list its version locks: {}", locks.quote(&[]))));
+        }
         let is_locked = |pin: &Pin| {
             // A lock reads NAME-EPOCH:VERSION-RELEASE.*
             let versions =
@@ -129,6 +139,9 @@ impl Dnf {
     /// Whether only packages among `changes` need these.
     fn can_remove(names: &[&String], changes: &[Change]) -> Result<bool> {
         let test = run(tool("rpm", ["--erase", "--test", "--"]).args(names))?;
+        if !test.is_ok() && !test.says("is needed by") {
+            return Err(Error::Failed(format!("rpm can't tell what needs {}: {}", listed(names), test.quote(&[]))));
+        }
         let mut users = test.text.lines().filter_map(|line| line.split("is needed by (installed) ").nth(1));
         // rpm writes NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE.
         Ok(users.all(|user| changes.iter().any(|it| user.rsplitn(3, '-').nth(2) == Some(split_name(&it.name).0))))
@@ -146,12 +159,14 @@ impl Manager for Dnf {
 
     fn lock(&self, _: Option<File>) -> Result<Lock> {
         // An installation takes its turn after the agent's own query.
-        let mut files = LOCK_FILES.iter().filter(|file| **file != QUERY_LOCK_FILE || !turn::is_taken());
-        let holder = files.find_map(|file| {
-            let pid: u32 = fs::read_to_string(file).ok()?.trim().parse().ok()?;
-            Some(format!("process {pid} ({})", fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim()))
-        });
-        holder.map_or(Ok(Lock::default()), |holder| Err(Error::Busy(format!("dnf is locked by {holder}"))))
+        for file in LOCK_FILES.iter().filter(|file| **file != QUERY_LOCK_FILE || !turn::is_taken()) {
+            let Ok(pid) = text_of(file)?.trim().parse::<u32>() else { continue };
+            // A process that has died leaves its file.
+            if let Ok(name) = fs::read_to_string(format!("/proc/{pid}/comm")) {
+                return Err(Error::Busy(format!("dnf is locked by process {pid} ({})", name.trim())));
+            }
+        }
+        Ok(Lock::default())
     }
 
     fn unlock(&self, _: Lock) {}
@@ -176,16 +191,31 @@ impl Manager for Dnf {
         updates::updates(&self.architecture, asker)
     }
 
-    fn refreshed_at(&self) -> Option<SystemTime> {
+    fn successors(&self, asker: Asker) -> Result<BTreeMap<String, Pin>> {
+        updates::successors(&self.architecture, asker)
+    }
+
+    /// dnf takes its release from the machine, and not from its sources.
+    fn platform_after(&self, _: &Pin, _: &Shelf) -> Result<Option<String>> {
+        Ok(None)
+    }
+
+    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>> {
+        let old = side_by_side::beyond_limit(installed, changes, kept, side_by_side::limit()?);
+        let is_unneeded = old.is_empty() || Self::can_remove(&Vec::from_iter(&old), &[])?;
+        Ok(if is_unneeded { old } else { Vec::new() })
+    }
+
+    fn refreshed_at(&self) -> Result<Option<SystemTime>> {
         updates::last_refresh()
     }
 
     /// A query changes the other files in the folder of rpm's database.
-    fn state_paths(&self) -> Vec<PathBuf> {
-        let database = PathBuf::from(read(&mut tool("rpm", ["--eval", "%{_dbpath}"])).unwrap_or_default().trim());
+    fn state_paths(&self) -> Result<Vec<PathBuf>> {
+        let database = PathBuf::from(read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?.trim());
         let files = ["rpmdb.sqlite", "Packages"].map(|file| database.join(file));
         let others = CACHES.into_iter().chain(["/etc/dnf/dnf.conf", "/etc/dnf/plugins"]).map(PathBuf::from);
-        files.into_iter().filter(|file| file.is_absolute()).chain(others).collect()
+        Ok(files.into_iter().filter(|file| file.is_absolute()).chain(others).collect())
     }
 
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {
@@ -193,7 +223,7 @@ impl Manager for Dnf {
     }
 
     fn kernel_in(&self, pin: &Pin) -> Option<String> {
-        updates::kernel_in(&pin.name, &pin.version, &self.architecture)
+        updates::kernel_in(side_by_side::plain_name(&pin.name, &pin.version), &pin.version, &self.architecture)
     }
 
     fn hides_failed_scripts(&self) -> bool {
@@ -208,28 +238,36 @@ impl Manager for Dnf {
         Ok(text.lines().filter(|line| line.starts_with('/')).map(str::to_owned).collect())
     }
 
-    fn owner_of(&self, file: &str) -> Option<String> {
-        read(&mut tool("rpm", ["-qf", "--qf", "%{NAME}\n", "--", file])).ok()?.lines().next().map(str::to_owned)
+    fn owner_of(&self, file: &str) -> Result<Option<String>> {
+        contents::owner_of(file)
     }
 
-    fn installed_at(&self, name: &str) -> Option<SystemTime> {
-        let seconds = read(&mut tool("rpm", ["-q", "--qf", "%{INSTALLTIME}\n", "--", name])).ok()?;
-        Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds.lines().next()?.parse().ok()?))
+    fn files_installed_since(&self, since: SystemTime) -> Result<Vec<(SystemTime, String)>> {
+        contents::files_installed_since(since)
+    }
+
+    fn scripts_of(&self, changes: &[Change], shelf: &Shelf) -> Result<Vec<String>> {
+        let new_file = |change: &Change| shelf.find(&self.file_names(&change.new_pin()?));
+        changes.iter().map(|change| contents::scripts_of(change, new_file(change))).collect()
+    }
+
+    fn installed_at(&self, name: &str) -> Result<Option<SystemTime>> {
+        contents::installed_at(name)
     }
 
     fn is_lower(&self, left: &str, right: &str) -> bool {
-        lists::ranks(&[format!("0:{left}"), format!("0:{right}")]).is_ok_and(|ranks| ranks[0] < ranks[1])
+        compare_rpm(left, right).is_lt()
     }
 
     /// A version may have an epoch, or lack its release.
-    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> String {
+    fn normal_version(&self, name: &str, version: &str, installed: &Installed) -> Result<String> {
         let version = version.split_once(':').map_or(version, |(_, rest)| rest);
         if version.contains('-') {
-            return version.to_owned();
+            return Ok(version.to_owned());
         }
-        let offer = self.offers(&[name.to_owned()], &[]).unwrap_or_default().remove(name).unwrap_or_default();
+        let offer = self.offers(&[name.to_owned()], &[])?.remove(name).unwrap_or_default();
         let mut known = installed.version_of(name).into_iter().chain(offer.versions());
-        known.find(|full| full.split('-').next() == Some(version)).map_or(version, String::as_str).to_owned()
+        Ok(known.find(|full| full.split('-').next() == Some(version)).map_or(version, String::as_str).to_owned())
     }
 
     fn file_names(&self, pin: &Pin) -> Vec<String> {
@@ -242,9 +280,9 @@ impl Manager for Dnf {
         Ok(())
     }
 
-    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Vec<Change> {
+    fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Result<Vec<Change>> {
         let names: Vec<String> = self.file_names(pin).iter().map(|name| name.replace(".rpm", ".with")).collect();
-        let record = shelf.find(&names).and_then(|file| fs::read_to_string(file).ok()).unwrap_or_default();
+        let record = shelf.find(&names).map(text_of).transpose()?.unwrap_or_default();
         // Each line is NAME-VERSION-RELEASE.ARCHITECTURE.
         let change = |line: &str| {
             let (build, architecture) = line.rsplit_once('.')?;
@@ -252,7 +290,7 @@ impl Manager for Dnf {
             let name = parse::short_name(name, architecture, &self.architecture);
             Some(Change { name, from: None, to: Some(version[1..].to_owned()) })
         };
-        record.lines().filter_map(change).collect()
+        Ok(record.lines().filter_map(change).collect())
     }
 
     fn solve(&self, request: &Request, installed: &Installed, shelf: &Shelf) -> Result<Vec<Change>> {
@@ -334,8 +372,14 @@ impl Manager for Dnf {
 
     fn install(&self, changes: &[Change], pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {
         let before = self.installed()?;
-        let request = Request::default().with(changes.iter().filter(|change| !before.is_done(change)));
+        let open = changes.iter().filter(|change| !before.is_done(change));
+        let (old_kernels, others): (Vec<&Change>, Vec<&Change>) = open.partition(|it| side_by_side::is_removal(it));
+        let request = Request::default().with(others);
         let change = |command: Command| run_with_scripts(command, &listed(changes), scripts);
+        // ORDER: the new kernel may need their room.
+        if !old_kernels.is_empty() {
+            change(tool("rpm", ["--erase", "--"].into_iter().chain(old_kernels.iter().map(|it| it.name.as_str()))))?;
+        }
         let is_interrupted =
             changes.iter().any(|it| before.0.get(&it.name).is_some_and(|package| !package.is_complete));
         if is_interrupted {
@@ -384,11 +428,11 @@ fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>)
     // Debian's rpm has its database in the home folder.
     let database = read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?;
     let path = format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
-    let own = std::env::home_dir().and_then(|home| fs::read_to_string(home.join(".rpmmacros")).ok());
+    let own = std::env::home_dir().map(|home| text_of(home.join(".rpmmacros"))).transpose()?;
     fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
     command.env("HOME", scripts.first_in_path).envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
     let _turn = turn::take();
-    let ended = run_logged(&mut command, scripts.log)?;
+    let ended = run_logged(command, scripts.log)?;
     // rpm counts a package as installed although its last script has failed.
     if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") && !ended.says("warning: %post(") {
         return Ok(());

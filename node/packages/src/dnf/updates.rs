@@ -1,17 +1,17 @@
 //! The updates in dnf's package lists, and its signal for a reboot.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
 use super::lists::{HAS_UPDATES, ranks};
 use super::parse::{self, Build};
 use super::turn::OwnCache;
-use super::{CACHES, dnf, run_dnf};
+use super::{CACHES, dnf, lacks_plugin, run_dnf};
 use crate::error::{Error, Result};
 use crate::patch::Urgency;
-use crate::plan::Change;
+use crate::plan::{Change, Pin};
+use crate::store::{entries_of, metadata_of, text_of};
 use crate::tool::{Ended, run};
 use crate::updates::{Asker, Newer, Standing, Updates};
 
@@ -27,14 +27,23 @@ fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     }
 }
 
+fn list_upgrades(arguments: &[&str], asker: Asker) -> Result<String> {
+    let ended = query(arguments, asker)?;
+    if ended.is_ok() || ended.code == Some(HAS_UPDATES) {
+        return Ok(ended.text);
+    }
+    Err(Error::Failed(format!("dnf can't list upgrades: {}", ended.quote(&[]))))
+}
+
+/// dnf lists none for a package that its versionlock or its `exclude` protects.
+pub(super) fn successors(native: &str, asker: Asker) -> Result<BTreeMap<String, Pin>> {
+    let mut successors = parse::updates(&list_upgrades(&["check-update"], asker)?, native).successors;
+    successors.retain(|obsolete, successor| successor.name != *obsolete);
+    Ok(successors)
+}
+
 pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
-    let output = |arguments: &[&str]| {
-        let ended = query(arguments, asker)?;
-        if ended.is_ok() || ended.code == Some(HAS_UPDATES) {
-            return Ok(ended.text);
-        }
-        Err(Error::Failed(format!("dnf can't list upgrades: {}", ended.quote(&[]))))
-    };
+    let output = |arguments: &[&str]| list_upgrades(arguments, asker);
     let format = "found %{name} %{arch} %{epoch}:%{version}-%{release} %{repoid}\n";
     let found = output(&["--setopt=disable_excludes=all", "repoquery", "--upgrades", "--qf", format])?;
     let found = parse::builds(&found, native);
@@ -43,7 +52,7 @@ pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
     }
     // Unlike repoquery, this obeys versionlock and the repositories' priorities. A successor would hide an upgrade.
     let candidates = parse::updates(&output(&["--setopt=obsoletes=False", "check-update"])?, native).candidates;
-    let classified = repositories_with_advisories();
+    let classified = repositories_with_advisories()?;
     let advisories = if classified.is_empty() { String::new() } else { output(&["updateinfo", "list"])? };
     let fixes = parse::security_fixes(&advisories, native);
     let names: BTreeSet<&String> = found.iter().map(|build| &build.pin.name).collect();
@@ -93,24 +102,31 @@ fn newer_versions(
 }
 
 /// Each repository with its folder of lists. dnf calls the folder above that `REPOSITORY-HASH`.
-fn cached_repositories() -> impl Iterator<Item = (String, PathBuf)> {
-    CACHES.iter().flat_map(fs::read_dir).flatten().flatten().filter_map(|entry| {
-        let repository = entry.file_name().to_str()?.rsplit_once('-')?.0.to_owned();
-        Some((repository, entry.path().join("repodata")))
-    })
+fn cached_repositories() -> Result<Vec<(String, PathBuf)>> {
+    let folders = CACHES.iter().map(entries_of).collect::<Result<Vec<_>>>()?.concat();
+    let named = |folder: &PathBuf| {
+        Some((folder.file_name()?.to_str()?.rsplit_once('-')?.0.to_owned(), folder.join("repodata")))
+    };
+    Ok(folders.iter().filter_map(named).collect())
 }
 
-fn repositories_with_advisories() -> BTreeSet<String> {
-    let has_advisories = |lists: &PathBuf| {
-        fs::read_to_string(lists.join("repomd.xml")).is_ok_and(|index| index.contains("type=\"updateinfo\""))
-    };
-    cached_repositories().filter(|(_, lists)| has_advisories(lists)).map(|(repository, _)| repository).collect()
+fn repositories_with_advisories() -> Result<BTreeSet<String>> {
+    let mut repositories = BTreeSet::new();
+    for (repository, lists) in cached_repositories()? {
+        repositories.extend(text_of(lists.join("repomd.xml"))?.contains("type=\"updateinfo\"").then_some(repository));
+    }
+    Ok(repositories)
 }
 
 /// dnf touches a list that it finds unchanged.
-pub(super) fn last_refresh() -> Option<SystemTime> {
-    let files = cached_repositories().flat_map(|(_, lists)| fs::read_dir(lists)).flatten().flatten();
-    files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()
+pub(super) fn last_refresh() -> Result<Option<SystemTime>> {
+    let mut last = None;
+    for (_, lists) in cached_repositories()? {
+        for file in entries_of(lists)? {
+            last = last.max(metadata_of(&file)?.and_then(|metadata| metadata.modified().ok()));
+        }
+    }
+    Ok(last)
 }
 
 /// The packages for which dnf asks for a reboot, now or after these changes. Without its plugin, there is no signal.
@@ -119,9 +135,8 @@ pub(super) fn reboot_signal(changes: &[Change]) -> Result<Option<Vec<String>>> {
     // It exits with 1 for a reboot and for a failure.
     let is_due = ended.says("Reboot is required");
     if !is_due && !ended.is_ok() {
-        let is_absent = ended.says("No such command") || ended.says("Unknown argument");
         let failure = || Error::Failed(format!("dnf can't tell whether a reboot is due: {}", ended.quote(&[])));
-        return if is_absent { Ok(None) } else { Err(failure()) };
+        return if lacks_plugin(&ended) { Ok(None) } else { Err(failure()) };
     }
     let named = ended.text.lines().filter_map(|line| line.trim().strip_prefix("* "));
     let coming = changes.iter().map(|change| change.name.as_str()).filter(|name| CORE_PACKAGES.contains(name));
@@ -143,7 +158,6 @@ pub(super) fn kernel_in(name: &str, version: &str, architecture: &str) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::Pin;
 
     #[test]
     fn a_repository_without_advisories_leaves_its_updates_unclassified() {

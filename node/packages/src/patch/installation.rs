@@ -1,17 +1,21 @@
-//! Installs a prepared patch, while every running unit keeps running.
+//! Installs a prepared patch. Every running unit keeps running, unless a script stops it.
 
 use std::collections::BTreeSet;
 
 use super::outcome::PatchPlan;
 use super::owed::Owed;
-use super::units::Units;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::history::History;
 use crate::manager::Lock;
 use crate::plan::{Change, Plan};
+use crate::store::text_of;
 use crate::systemd;
 use crate::transaction::Transactions;
-use crate::unit_guard::GuardedUnits;
+use crate::unit_guard::{GuardedUnits, Notes};
+use crate::units::Units;
+
+/// What `systemctl stop` prints while systemd counts as offline, in its newer and older words.
+const IGNORED_STOP: [&str; 2] = ["ignoring command 'stop'", "ignoring request: stop"];
 
 impl Transactions {
     /// Installs a prepared patch, or finishes it after a failure or an interruption. The restarts that the scripts ask for
@@ -21,45 +25,65 @@ impl Transactions {
     /// The cause. Nothing was changed if the plan is outdated.
     pub fn install_patch(&self, patch: &PatchPlan, units: &GuardedUnits, lock: &Lock) -> Result<()> {
         let records = &self.folders.records;
-        let history = History::load(records);
+        let history = History::load(records)?;
+        self.folders.note_running_units(&patch.plan.occasion.rollout)?;
         let installed = self.manager.installed()?;
         let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == patch.plan.occasion);
         // Somebody may have upgraded or removed a package since an interruption.
         let is_overtaken = |change: &Change| match (installed.version_of(&change.name), &change.to) {
             (Some(now), Some(to)) => Some(now) != change.from.as_ref() && now != to && self.manager.is_lower(to, now),
-            (None, _) | (_, None) => change.from.is_some(),
+            (None, _) => change.from.is_some(),
+            (now, None) => now != change.from.as_ref(),
         };
         let changes = patch.plan.changes.iter().filter(|change| !has_begun || !is_overtaken(change)).cloned().collect();
         let plan = Plan { changes, ..patch.plan.clone() };
         if history.unfinished().is_some() || !plan.changes.iter().all(|change| installed.is_done(change)) {
             self.owe_restarts_to(&[&plan.shipped_units[..], &patch.restarted_units].concat())?;
-            let units = GuardedUnits { deferred_in: Some(Owed::notes_file(records)), ..units.clone() };
-            let outcome = self.install(&plan, &units, lock);
+            let outcome = self.install(&plan, &self.guard_for_patch(units)?, lock);
             self.forget_doubts()?;
             outcome?;
         }
         self.start_owed_units()?;
-        let mut owed = Owed::load(records);
-        owed.fix_invocations(&Units::load(owed.units.keys(), &[])?);
-        owed.store(records)?;
+        Owed::close_notes(records)?;
         self.shelf.keep_only(&BTreeSet::new());
-        Ok(())
+        self.expect_no_ignored_stop()
+    }
+
+    /// Of the units that no script may start, only those remain that were down before the patch.
+    fn guard_for_patch(&self, units: &GuardedUnits) -> Result<GuardedUnits> {
+        let records = &self.folders.records;
+        let stopped: Vec<String> = Notes::in_records(records).stops()?.into_keys().collect();
+        let held = Units::load_alone(&units.held_down)?;
+        let was_down = |name: &&String| !held.is_up(held.id_of(name)) && !held.is_among(held.id_of(name), &stopped);
+        let held_down = units.held_down.iter().filter(was_down).cloned().collect();
+        Ok(GuardedUnits { held_down, owed_in: Some(records.clone()), defers_restarts: true, ..units.clone() })
+    }
+
+    /// A program that a script calls can stop a unit past the stand-in, and no reading of the scripts shows that.
+    fn expect_no_ignored_stop(&self) -> Result<()> {
+        let log = text_of(self.folders.log())?;
+        if !IGNORED_STOP.iter().any(|words| log.contains(words)) {
+            return Ok(());
+        }
+        let message = "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't \
+                       follow, and the unit kept running. Find the package in the log, check its data, and retry";
+        Err(Error::Failed(message.to_owned()))
     }
 
     /// A script that calls `systemctl` by its full path leaves no note, so each changed service is owed a restart. So is
     /// each user of a changed library, which shows if it fails after a reboot.
     fn owe_restarts_to(&self, units: &[String]) -> Result<()> {
         let records = &self.folders.records;
-        let running = systemd::running_among(units);
-        let units = Units::load(&running, &[])?;
-        let mut owed = Owed::load(records);
+        let running = systemd::running_among(units)?;
+        let units = Units::load_alone(&running)?;
+        let mut owed = Owed::load(records)?;
         owed.add(running.iter().map(String::as_str).filter(|unit| units.get(unit, "SubState") == "running"));
         owed.store(records)
     }
 
     /// Without a downgrade, dpkg knows which scripts have failed. The others need not run again.
     fn forget_doubts(&self) -> Result<()> {
-        let mut history = History::load(&self.folders.records);
+        let mut history = History::load(&self.folders.records)?;
         if self.manager.hides_failed_scripts() || history.doubtful.is_empty() {
             return Ok(());
         }

@@ -1,18 +1,20 @@
 //! Which kernel runs, which one the next boot takes, and whether `/boot` has room for another.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use crate::error::{Error, Result};
-use crate::store::{load_json, store_json};
+use crate::store::{entries_of, load_json, metadata_of, store_json, text_of};
 use crate::transaction::Folders;
 
 pub(super) const BOOT: &str = "/boot";
 
 /// Has the release that a patch's reboot has failed to start.
 const FAILED_FILE: &str = "failed-kernel.json";
+
+/// Has the last two releases that a patch has seen running, the earlier one first.
+const BOOTED_FILE: &str = "booted-kernels.json";
 
 /// systemd, Podman and Docker leave these in a container.
 const CONTAINER_SIGNS: [&str; 3] = ["/run/systemd/container", "/run/.containerenv", "/.dockerenv"];
@@ -61,21 +63,34 @@ impl Folders {
 }
 
 impl Kernels {
-    pub fn load(records: &Path) -> Self {
-        let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
-        let booted_at = read("/proc/stat").lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
-        let mut parts: Vec<_> = fs::read_dir("/etc/default/grub.d").into_iter().flatten().flatten().collect();
-        parts.sort_by_key(fs::DirEntry::file_name);
-        let parts = parts.iter().filter_map(|part| part.path().to_str().filter(|it| it.ends_with(".cfg")).map(read));
-        let state = ["/boot/grub/grubenv", "/boot/grub2/grubenv", "/etc/sysconfig/kernel"].map(read);
-        let settings: Vec<String> = [read("/etc/default/grub")].into_iter().chain(parts).chain(state).collect();
-        Self {
+    pub fn load(records: &Path) -> Result<Self> {
+        let booted_at = text_of("/proc/stat")?.lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
+        let parts =
+            entries_of("/etc/default/grub.d")?.into_iter().filter(|it| it.extension().is_some_and(|it| it == "cfg"));
+        let state = ["/boot/grub/grubenv", "/boot/grub2/grubenv", "/etc/sysconfig/kernel"].map(Into::into);
+        let files = ["/etc/default/grub".into()].into_iter().chain(parts).chain(state);
+        let settings: Vec<String> = files.map(text_of).collect::<Result<_>>()?;
+        Ok(Self {
             running: rustix::system::uname().release().to_string_lossy().into_owned(),
-            images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX)),
+            images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX))?,
             choice: choice_in(&settings.join("\n")),
             is_container: CONTAINER_SIGNS.iter().any(|sign| Path::new(sign).exists()),
-            failed: load_json(&records.join(FAILED_FILE)),
+            failed: load_json(&records.join(FAILED_FILE), "the name of the kernel that has failed to boot")?,
+        })
+    }
+
+    /// Notes the running release. Returns those that must stay: that one, the last other that has booted, and the one
+    /// that the boot loader takes.
+    pub fn note_running(&self, records: &Path) -> Result<Vec<String>> {
+        let file = records.join(BOOTED_FILE);
+        let mut booted: Vec<String> =
+            load_json(&file, "the name of the last kernel that has booted")?.unwrap_or_default();
+        if booted.last() != Some(&self.running) {
+            booted = booted.pop().into_iter().chain([self.running.clone()]).collect();
+            store_json(&file, &booted)?;
         }
+        booted.extend(self.expected().cloned());
+        Ok(booted)
     }
 
     /// The state after the installation of these releases.
@@ -114,40 +129,45 @@ impl Kernels {
         })
     }
 
-    /// Refuses `count` new kernels that do not fit.
-    pub fn check_room(&self, count: usize) -> Result<()> {
-        let Some(space) = rustix::fs::statvfs(BOOT).ok().filter(|_| count > 0) else { return Ok(()) };
+    /// Refuses `count` new kernels that do not fit, once the `removed` releases are gone.
+    pub fn check_room(&self, count: usize, removed: &[String]) -> Result<()> {
+        if count == 0 || metadata_of(Path::new(BOOT))?.is_none() {
+            return Ok(());
+        }
+        let space = rustix::fs::statvfs(BOOT).map_err(|error| Error::at(Path::new(BOOT))(error.into()))?;
         let largest = self.images.values().map(|image| image.bytes).max().unwrap_or(USUAL_KERNEL_BYTES);
         // A kernel grows, and an initial file system is written beside the one that it replaces.
         let needed = largest * count as u64 + largest / 2;
         let free = space.f_bavail.saturating_mul(space.f_frsize);
-        if free >= needed {
+        let freed: u64 = removed.iter().filter_map(|release| self.images.get(release)).map(|image| image.bytes).sum();
+        if free.saturating_add(freed) >= needed {
             return Ok(());
         }
         Err(Error::Failed(format!(
-            "{BOOT} has {} MiB free, but the new kernel needs about {} MiB: remove an old kernel",
+            "{BOOT} has {} MiB free, but the new kernel needs about {} MiB: remove an old kernel, which `rollcall \
+             patch --remove-old-kernels` does",
             free >> 20,
             needed.div_ceil(1 << 20)
         )))
     }
 }
 
-fn images_in(boot: &Path, booted_at: i64) -> BTreeMap<String, Image> {
-    let names = fs::read_dir(boot).into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
-    let image = |name: String| {
-        let release = release_of(&name)?;
-        let kernel = boot.join(&name).metadata().ok()?;
-        let initrds = [format!("initrd.img-{release}"), format!("initramfs-{release}.img")];
-        let initrd = initrds.iter().find_map(|name| boot.join(name).metadata().ok());
+fn images_in(boot: &Path, booted_at: i64) -> Result<BTreeMap<String, Image>> {
+    let mut images = BTreeMap::new();
+    for file in entries_of(boot)? {
+        let Some(release) = file.file_name().and_then(|name| release_of(name.to_str()?)) else { continue };
+        let Some(kernel) = metadata_of(&file)? else { continue };
+        let [of_debian, of_red_hat] = [format!("initrd.img-{release}"), format!("initramfs-{release}.img")];
+        let initrd = metadata_of(&boot.join(of_debian))?.or(metadata_of(&boot.join(of_red_hat))?);
         // A file's time of modification is that of its build.
         let image = Image {
             is_new: kernel.ctime() > booted_at,
             has_new_initrd: initrd.as_ref().is_some_and(|initrd| initrd.ctime() > booted_at),
             bytes: kernel.len() + initrd.map_or(0, |initrd| initrd.len()),
         };
-        Some((release.to_owned(), image))
-    };
-    names.filter_map(image).collect()
+        images.insert(release.to_owned(), image);
+    }
+    Ok(images)
 }
 
 fn release_of(file: &str) -> Option<&str> {
@@ -197,8 +217,8 @@ mod tests {
     /// It runs `OLD`, and has had these files since before its boot.
     fn machine(files: &[&str], settings: &str) -> Kernels {
         let boot = tempfile::tempdir().unwrap();
-        files.iter().for_each(|release| fs::write(boot.path().join(format!("vmlinuz-{release}")), "").unwrap());
-        let images = images_in(boot.path(), i64::MAX);
+        files.iter().for_each(|release| std::fs::write(boot.path().join(format!("vmlinuz-{release}")), "").unwrap());
+        let images = images_in(boot.path(), i64::MAX).unwrap();
         Kernels { running: OLD.to_owned(), images, choice: choice_in(settings), ..Kernels::default() }
     }
 
@@ -235,9 +255,21 @@ mod tests {
         kernels.images.get_mut(NEW).unwrap().has_new_initrd = true;
         assert_eq!(outlook(&kernels), (Some(NEW), true));
         Folders::for_patches(records.path().to_owned()).note_failed_kernel(NEW).unwrap();
-        kernels.failed = Kernels::load(records.path()).failed;
+        kernels.failed = Kernels::load(records.path()).unwrap().failed;
         assert_eq!(outlook(&kernels), (Some(NEW), false));
         assert_eq!(outlook(&kernels.with(&[NEW.to_owned()])), (Some(NEW), true));
+    }
+
+    #[test]
+    fn running_kernel_and_the_one_before_it_stay() {
+        let records = tempfile::tempdir().unwrap();
+        let kept_with = |running: &str| {
+            Kernels { running: running.to_owned(), ..Kernels::default() }
+                .note_running(records.path())
+                .unwrap()
+                .join(" ")
+        };
+        assert_eq!(["1", "2", "2", "3", "1"].map(kept_with), ["1", "1 2", "1 2", "2 3", "3 1"]);
     }
 
     #[test]

@@ -8,12 +8,13 @@
 //! | `plan_patch(&PatchWish)` | A [`PatchPlan`], without a download |
 //! | `prepare_patch(&PatchWish)` | The same, downloaded. `Folders::prepared_patch()` reads it again. |
 //! | `lock(held)`, `is_current(&patch.plan)` | As for a service. Prepare again if the plan is not current. |
-//! | `install_patch(&PatchPlan, &GuardedUnits, &Lock)` | `()`. No script restarts a running unit. The downloads are removed. |
+//! | `install_patch(&PatchPlan, &GuardedUnits, &Lock)` | `()`. The running services are journalled, and no script restarts one. The downloads are removed. |
 //! | `restart_after_patch(&RestartRules)` | The restarted units. Call it while the drained units are stopped. |
 //! | `check_patch(&RestartRules)` | A [`PatchCheck`]. It changes nothing. |
+//! | `Folders::begin_unit_soak`, `check_running_units` | A [`UnitVerdict`] on the services that ran before. |
 //! | `discard_patch()` | `()`. Removes the downloads of a patch that will not be installed. |
 //!
-//! A patch only upgrades and adds packages, and keeps no way back.
+//! A patch upgrades and adds packages, and keeps no way back. It removes only obsolete packages and old kernels.
 
 mod installation;
 mod kernels;
@@ -22,12 +23,16 @@ mod owed;
 mod pending;
 mod planning;
 mod restarts;
+mod running;
 mod selection;
-mod units;
 mod updaters;
+mod warnings;
 mod wish;
 
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
+pub(crate) use owed::Owed;
 pub use pending::{Pending, pending, pending_inputs};
+pub use running::{CheckTime, UnitVerdict};
 pub use updaters::Updater;
+pub use warnings::{Matter, Warning};
 pub use wish::{Adopted, PatchWish, RestartRules};

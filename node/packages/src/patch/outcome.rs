@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::warnings::Warning;
 use crate::plan::Plan;
 
 /// Everything that a patch does to the machine.
@@ -31,6 +32,8 @@ pub struct PatchPlan {
     pub reboot: Option<RebootCause>,
     /// The release of the kernel that runs after a reboot. `None` in a container, or if the boot loader's choice is unknown.
     pub expected_kernel: Option<String>,
+    /// What an operator should know beforehand.
+    pub warnings: Vec<Warning>,
 }
 
 /// Whether an update fixes a vulnerability.

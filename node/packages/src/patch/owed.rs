@@ -3,21 +3,22 @@
 //! CRASH: a restart is on disk before a script is denied it, and stays there until the unit runs under a new invocation id.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::units::Units;
 use crate::error::Result;
-use crate::store::{load_json, store_json};
+use crate::store::{append_lines, load_json, remove_file, store_json, text_of};
+use crate::units::Units;
 
 const FILE: &str = "restarts.json";
 
+/// Follows a unit in the notes if a script has started it after a stop.
+const STARTED: &str = " started";
+
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Owed {
-    pub units: BTreeMap<String, Debt>,
+pub(crate) struct Owed {
+    pub(super) units: BTreeMap<String, Debt>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -32,27 +33,51 @@ pub(super) struct Debt {
 }
 
 impl Owed {
-    /// The scripts' `systemctl` adds a line to this file for each unit that it leaves running.
-    pub fn notes_file(records: &Path) -> PathBuf {
+    /// The scripts' `systemctl` adds lines to this file.
+    fn notes_file(records: &Path) -> PathBuf {
         records.join("suppressed")
     }
 
-    pub fn load(records: &Path) -> Self {
-        let mut owed: Self = load_json(&records.join(FILE)).unwrap_or_default();
-        let notes = fs::read_to_string(Self::notes_file(records)).unwrap_or_default();
-        // A socket keeps listening, and its service has its own entry.
-        owed.add(notes.lines().filter(|unit| unit.ends_with(".service") || unit.ends_with(".target")));
-        owed
+    /// Notes that these units have kept running against the wish of a script.
+    pub fn note_suppressed(records: &Path, units: &[String]) -> Result<()> {
+        append_lines(&Self::notes_file(records), units.iter().cloned())
+    }
+
+    /// Notes that these units were stopped and started, which settles what they were owed until then.
+    pub fn note_started(records: &Path, units: &[String]) -> Result<()> {
+        append_lines(&Self::notes_file(records), units.iter().map(|unit| format!("{unit}{STARTED}")))
+    }
+
+    pub(super) fn load(records: &Path) -> Result<Self> {
+        let mut owed: Self =
+            load_json(&records.join(FILE), "the list of the restarts that are owed")?.unwrap_or_default();
+        for line in text_of(Self::notes_file(records))?.lines() {
+            match line.strip_suffix(STARTED) {
+                Some(unit) => drop(owed.units.remove(unit)),
+                // A socket keeps listening, and its service has its own entry.
+                None => owed.add([line].into_iter().filter(|it| it.ends_with(".service") || it.ends_with(".target"))),
+            }
+        }
+        Ok(owed)
     }
 
     /// No script may run meanwhile.
-    pub fn store(&self, records: &Path) -> Result<()> {
+    pub(super) fn store(&self, records: &Path) -> Result<()> {
         store_json(&records.join(FILE), self)?;
-        let _ = fs::remove_file(Self::notes_file(records));
-        Ok(())
+        remove_file(&Self::notes_file(records))
     }
 
-    pub fn add<'a>(&mut self, units: impl IntoIterator<Item = &'a str>) {
+    /// Turns the notes into debts that the next restart of each unit settles. No script may run meanwhile.
+    pub fn close_notes(records: &Path) -> Result<()> {
+        let mut owed = Self::load(records)?;
+        if owed.units.is_empty() && !Self::notes_file(records).exists() {
+            return Ok(());
+        }
+        owed.fix_invocations(&Units::load_alone(&Vec::from_iter(owed.units.keys().cloned()))?);
+        owed.store(records)
+    }
+
+    pub(super) fn add<'a>(&mut self, units: impl IntoIterator<Item = &'a str>) {
         for unit in units {
             let debt = self.units.entry(unit.to_owned()).or_default();
             debt.invocation = None;
@@ -61,7 +86,7 @@ impl Owed {
     }
 
     /// Notes the present invocations as those that must end.
-    pub fn fix_invocations(&mut self, units: &Units) {
+    pub(super) fn fix_invocations(&mut self, units: &Units) {
         for (unit, debt) in &mut self.units {
             debt.invocation.get_or_insert_with(|| units.get(unit, "InvocationID").to_owned());
         }
@@ -69,7 +94,7 @@ impl Owed {
 
     /// Forgets the units that have restarted, and those that somebody has stopped or removed. A unit that is down after a
     /// restart by this `rollout` is dead, however it has ended.
-    pub fn forget_settled(&mut self, units: &Units, rollout: Option<&str>) {
+    pub(super) fn forget_settled(&mut self, units: &Units, rollout: Option<&str>) {
         self.units.retain(|unit, debt| match units.get(unit, "ActiveState") {
             state if debt.has_come_back => {
                 state == "failed" && debt.tried_by.as_deref() == rollout && units.get(unit, "LoadState") == "loaded"

@@ -13,7 +13,7 @@ use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
 use crate::manager::detect;
-use crate::processes::Users;
+use crate::processes::Processes;
 use crate::transaction::Folders;
 use crate::updates::{Asker, Standing};
 
@@ -41,23 +41,27 @@ pub struct Pending {
     pub other_updaters: Vec<Updater>,
 }
 
-/// Looks at the machine. `folders` are those of its patches, which may owe restarts.
+/// Looks at the machine. `folders` are those of its patches, which may owe restarts. `spared` are the patterns of the
+/// units that its config spares.
 ///
 /// # Errors
 /// The package manager or systemd can't be asked.
-pub fn pending(folders: &Folders) -> Result<Pending> {
+pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     let manager = detect()?;
     let installed = manager.installed()?;
     let updates = manager.updates(&installed, Asker::Look)?;
     let free = updates.iter().filter(|(name, _)| installed.0.get(*name).is_some_and(|package| !package.is_held));
     let offered = free.filter_map(|(_, versions)| versions.iter().find(|newer| newer.standing == Standing::Offered));
-    let urgencies: Vec<Urgency> = offered.map(|newer| newer.urgency).collect();
+    let successors = manager.successors(Asker::Look)?;
+    let obsolete = successors.keys().filter(|name| !updates.contains_key(*name)).map(|_| Urgency::Unclassified);
+    let urgencies: Vec<Urgency> = offered.map(|newer| newer.urgency).chain(obsolete).collect();
     let count = |only: Option<Urgency>| {
         let matching = urgencies.iter().filter(|urgency| only.is_none_or(|it| it == **urgency));
         matching.count().try_into().unwrap_or(u32::MAX)
     };
-    let stale = Users::of_replaced_files();
-    let needs = Needs::find(Owed::load(&folders.records), None, &stale.by_unit, &[], &RestartRules::default())?;
+    let stale = Processes::scan()?.stale(Some(manager.as_ref()))?;
+    let rules = RestartRules { no_restart: spared.to_vec(), ..RestartRules::default() };
+    let needs = Needs::find(Owed::load(&folders.records)?, None, &stale.by_unit, &[], &rules)?;
     let process_of = |unit: &String| {
         let main = needs.units.get(unit, "MainPID").parse().ok().filter(|pid| *pid != 0);
         stale.by_unit.get(unit).and_then(|pids| pids.iter().min().copied()).or(main)
@@ -69,9 +73,9 @@ pub fn pending(folders: &Folders) -> Result<Pending> {
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
         listed_units: needs.listed.into_iter().collect(),
-        reboot: reboot_cause(manager.as_ref(), &Kernels::load(&folders.records), &[])?,
-        refreshed_at: manager.refreshed_at(),
-        other_updaters: updaters::active(),
+        reboot: reboot_cause(manager.as_ref(), &Kernels::load(&folders.records)?, &[])?,
+        refreshed_at: manager.refreshed_at()?,
+        other_updaters: updaters::active()?,
     })
 }
 
@@ -81,5 +85,5 @@ pub fn pending(folders: &Folders) -> Result<Pending> {
 /// The machine has no package manager.
 pub fn pending_inputs() -> Result<Vec<PathBuf>> {
     let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from);
-    Ok(detect()?.state_paths().into_iter().chain(others).collect())
+    Ok(detect()?.state_paths()?.into_iter().chain(others).collect())
 }

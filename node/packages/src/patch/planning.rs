@@ -1,23 +1,22 @@
 //! Plans a patch, and downloads it.
 
 use std::collections::BTreeSet;
-use std::fs;
 
 use super::kernels::Kernels;
-use super::outcome::PatchPlan;
+use super::outcome::{LeftOut, Omission, PatchPlan};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
 use super::selection::{Selection, Selector};
-use super::units::forbidden;
+use super::warnings::warnings_for;
 use super::wish::{PatchWish, RestartRules};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::History;
 use crate::manager::Installed;
 use crate::patterns::Patterns;
 use crate::plan::{Change, Pin, Plan, Request};
-use crate::processes::Users;
-use crate::store::{load_json, store_json};
-use crate::systemd;
+use crate::platform::{is_other_release, platform};
+use crate::processes::Processes;
+use crate::store::{load_json, remove_file, store_json};
 use crate::transaction::{Folders, PLAN_FILE, PLAN_PATIENCE, Transactions};
 use crate::updates::{Asker, Newer, Standing, Updates};
 
@@ -25,9 +24,11 @@ const PATCH_FILE: &str = "patch.json";
 
 impl Folders {
     /// The plan that [`Transactions::prepare_patch`] has stored.
-    #[must_use]
-    pub fn prepared_patch(&self) -> Option<PatchPlan> {
-        load_json(&self.records.join(PATCH_FILE))
+    ///
+    /// # Errors
+    /// It can't be read. The next plan replaces it.
+    pub fn prepared_patch(&self) -> Result<Option<PatchPlan>> {
+        load_json(&self.records.join(PATCH_FILE), "the prepared plan")
     }
 }
 
@@ -38,7 +39,7 @@ impl Transactions {
     /// A pattern is bad, a source can't be refreshed, a version is withdrawn, `/boot` is full, or dpkg has unfinished work.
     /// [`Error::Busy`] if another program has used the package manager for 45 seconds.
     pub fn plan_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
-        Patterns::new(&wish.exclude).and(forbidden(&wish.no_restart))?;
+        Patterns::new(&wish.exclude).and(Patterns::new(&wish.no_restart))?;
         if !wish.keeps_lists {
             self.refresh_every_source()?;
         }
@@ -56,19 +57,25 @@ impl Transactions {
         let request = Request { install: new.clone(), remove: Vec::new() };
         retry_while_busy(PLAN_PATIENCE, || self.download_missing(&new, &request))?;
         self.note_downloads(&mut patch.plan, &new, &[])?;
+        self.read_scripts(&mut patch.plan, &wish.no_restart)?;
+        if patch.plan.unguarded_units.is_some() {
+            self.foresee_restarts(&mut patch, wish)?;
+        }
         store_json(&self.folders.records.join(PLAN_FILE), &patch.plan)?;
         store_json(&self.folders.records.join(PATCH_FILE), &patch)?;
         Ok(patch)
     }
 
     /// Removes the downloads of a prepared patch, unless its installation has begun and needs them.
-    pub fn discard_patch(&self) {
-        if History::load(&self.folders.records).unfinished().is_none() {
-            self.shelf.keep_only(&BTreeSet::new());
-            for file in [PATCH_FILE, PLAN_FILE] {
-                let _ = fs::remove_file(self.folders.records.join(file));
-            }
+    ///
+    /// # Errors
+    /// The records can't be read or changed.
+    pub fn discard_patch(&self) -> Result<()> {
+        if History::load(&self.folders.records)?.unfinished().is_some() {
+            return Ok(());
         }
+        self.shelf.keep_only(&BTreeSet::new());
+        [PATCH_FILE, PLAN_FILE].into_iter().try_for_each(|file| remove_file(&self.folders.records.join(file)))
     }
 
     fn refresh_every_source(&self) -> Result<()> {
@@ -82,7 +89,7 @@ impl Transactions {
     }
 
     fn make_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
-        let history = History::load(&self.folders.records);
+        let history = History::load(&self.folders.records)?;
         let begun: Vec<&Change> = history.unfinished().iter().flat_map(|entry| &entry.changes).collect();
         let installed = &{
             let lock = self.manager.lock(None)?;
@@ -97,36 +104,81 @@ impl Transactions {
             excluded: Patterns::new(&wish.exclude)?,
             installed,
             updates: &updates,
+            successors: &self.manager.successors(Asker::Plan)?,
             solve: &|pins| self.manager.simulate_upgrade(pins, installed, &self.shelf),
             is_lower: &|left, right| self.manager.is_lower(left, right),
         };
-        let is_half_installed = |pin: &Pin| installed.0.get(&pin.name).is_some_and(|package| !package.is_complete);
-        let mut unfinished: Vec<Pin> = begun.iter().filter_map(|it| it.new_pin()).filter(is_half_installed).collect();
-        if unfinished.is_empty() {
-            // Otherwise a machine with broken dependencies would only have blocked updates.
-            self.manager.simulate_upgrade(&[], installed, &self.shelf)?;
-        }
-        let Selection { mut changes, left_out } = selector.select(&unfinished)?;
-        let is_doubtful = |pin: &&Pin| installed.has(pin) && !selector.excluded.matches(&pin.name);
-        unfinished.extend(history.doubtful.iter().filter(is_doubtful).cloned());
-        // The solver finishes such a package without listing it.
-        for Pin { name, version } in unfinished {
-            if !changes.iter().any(|change| change.name == name) {
-                changes.push(Change { from: installed.version_of(&name).cloned(), name, to: Some(version) });
+        let kernels = Kernels::load(&self.folders.records)?;
+        let kept_kernels = kernels.note_running(&self.folders.records)?;
+        let Selection { changes, left_out } = match self.manager.simulate_upgrade(&[], installed, &self.shelf) {
+            Err(Error::Failed(_)) if !begun.is_empty() => rest_of(&begun, &selector),
+            whole => {
+                // A machine with broken dependencies would only have blocked updates.
+                whole?;
+                self.expect_same_release(wish, &updates)?;
+                self.select(&selector, &history, &kept_kernels)?
             }
-        }
+        };
         let urgencies = changes.iter().map(|change| (change.name.clone(), selector.urgency_of(change))).collect();
         let plan =
             Plan { occasion: wish.occasion.clone(), changes, fingerprint: installed.fingerprint(), ..Plan::default() };
         let mut patch = PatchPlan { plan, urgencies, left_out, ..PatchPlan::default() };
-        self.foresee_reboot(&mut patch)?;
+        self.foresee_reboot(&mut patch, kernels)?;
         self.foresee_restarts(&mut patch, wish)?;
         Ok(patch)
     }
 
+    /// The updates, what an earlier installation has left unfinished, and the old kernels.
+    fn select(&self, selector: &Selector<'_>, history: &History, kept_kernels: &[String]) -> Result<Selection> {
+        let installed = selector.installed;
+        let is_unfinished = |change: &&Change| installed.0.get(&change.name).is_some_and(|it| !it.is_complete);
+        let begun = || history.unfinished().into_iter().flat_map(|entry| &entry.changes).filter(is_unfinished);
+        let mut unfinished: Vec<Pin> = begun().filter_map(Change::new_pin).collect();
+        let mut selection = selector.select(&unfinished)?;
+        let is_doubtful = |pin: &&Pin| installed.has(pin) && !selector.excluded.matches(&pin.name);
+        unfinished.extend(history.doubtful.iter().filter(is_doubtful).cloned());
+        let mut removed: Vec<String> = begun().filter(|it| it.to.is_none()).map(|it| it.name.clone()).collect();
+        if selector.wish.removes_old_kernels {
+            let old = self.manager.old_kernels(installed, &selection.changes, kept_kernels)?;
+            // The packages of a kernel need each other.
+            removed.extend(if old.iter().any(|name| selector.ban_on(name).is_some()) { Vec::new() } else { old });
+        }
+        // The solver finishes an unfinished package without listing it.
+        let further = unfinished.into_iter().map(|pin| (pin.name, Some(pin.version)));
+        for (name, to) in further.chain(removed.into_iter().map(|name| (name, None))) {
+            if !selection.changes.iter().any(|change| change.name == name) {
+                selection.changes.push(Change { from: installed.version_of(&name).cloned(), name, to });
+            }
+        }
+        Ok(selection)
+    }
+
+    /// Refuses sources that point to another release. A patch would do half of the upgrade to it.
+    fn expect_same_release(&self, wish: &PatchWish, updates: &Updates) -> Result<()> {
+        for (name, versions) in updates {
+            let mut candidates =
+                versions.iter().filter(|it| matches!(it.standing, Standing::Offered | Standing::Phased));
+            let is_wanted = |pin: &Pin| wish.versions.as_ref().is_none_or(|listed| listed.contains(pin));
+            let Some(pin) = candidates.find_map(|it| Some(Pin::new(name, &it.version)).filter(is_wanted)) else {
+                continue;
+            };
+            if let Some(other) = self.manager.platform_after(&pin, &self.shelf)?.filter(|it| is_other_release(it)) {
+                return Err(Error::Failed(format!(
+                    "its sources offer {pin} of {other}, but it runs {}, and a patch does no release upgrade. Name the \
+                     present release by its code name in apt's sources, or upgrade the machine by hand",
+                    platform()
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// A version that this patch has downloaded stays on offer, although its source may have dropped it since.
     fn add_downloaded(&self, wish: &PatchWish, installed: &Installed, updates: &mut Updates) {
-        let Some(earlier) = self.folders.prepared_patch().filter(|it| it.plan.occasion == wish.occasion) else {
+        // The new plan replaces one that is damaged.
+        let Some(earlier) =
+            self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion)
+        else {
             return;
         };
         for change in earlier.plan.changes.iter().filter(|it| it.from.is_some() && it.from != it.to) {
@@ -148,11 +200,13 @@ impl Transactions {
         }
     }
 
-    fn foresee_reboot(&self, patch: &mut PatchPlan) -> Result<()> {
-        let new = patch.plan.changes.iter().filter_map(Change::new_pin);
+    fn foresee_reboot(&self, patch: &mut PatchPlan, kernels: Kernels) -> Result<()> {
+        let changes = &patch.plan.changes;
+        let new = changes.iter().filter_map(Change::new_pin);
         let releases = Vec::from_iter(new.filter_map(|pin| self.manager.kernel_in(&pin)).collect::<BTreeSet<_>>());
-        let kernels = Kernels::load(&self.folders.records);
-        kernels.check_room(releases.len())?;
+        let removed = changes.iter().filter(|change| change.to.is_none()).filter_map(Change::old_pin);
+        let removed: BTreeSet<String> = removed.filter_map(|pin| self.manager.kernel_in(&pin)).collect();
+        kernels.check_room(releases.len(), &Vec::from_iter(removed))?;
         let kernels = kernels.with(&releases);
         patch.reboot = reboot_cause(self.manager(), &kernels, &patch.plan.changes)?;
         patch.expected_kernel = kernels.expected().cloned();
@@ -163,12 +217,16 @@ impl Transactions {
         let plan = &mut patch.plan;
         let replaced: Vec<String> = plan.changes.iter().filter_map(Change::old_pin).map(|pin| pin.name).collect();
         let files = self.manager.files_of(&replaced)?;
-        plan.shipped_units = systemd::running_among(&systemd::units_in(&files));
-        plan.using_units = Users::of(&files).by_unit.into_keys().collect();
-        let stale = Users::of_replaced_files();
-        let users = Users::of_these_or_replaced(&files);
+        let shipped =
+            self.units_that_scripts_stop(&files)?.into_iter().chain(plan.unguarded_units.clone().unwrap_or_default());
+        plan.shipped_units = Vec::from_iter(BTreeSet::from_iter(shipped));
+        let processes = Processes::scan()?;
+        let users = processes.users_of(&files, self.manager())?;
+        plan.using_units = users.by_unit.keys().cloned().collect();
+        let stale = processes.stale(Some(self.manager()))?;
+        let users = users.with(&stale);
         let rules = RestartRules { no_restart: wish.no_restart.clone(), ..RestartRules::default() };
-        let owed = Owed::load(&self.folders.records);
+        let owed = Owed::load(&self.folders.records)?;
         let needs = Needs::find(owed, Some(&wish.occasion.rollout), &users.by_unit, &plan.shipped_units, &rules)?;
         let reach: BTreeSet<&str> = needs.restarted.iter().flat_map(|unit| needs.units.reach_of(unit)).collect();
         let stale_units: BTreeSet<&String> = stale.by_unit.keys().chain(needs.owed.units.keys()).collect();
@@ -177,6 +235,24 @@ impl Transactions {
         patch.listed_units = needs.listed.into_iter().filter(|unit| !patch.restarted_units.contains(unit)).collect();
         patch.is_init_stale = stale.has_init();
         patch.processes = users.pids;
+        patch.warnings = warnings_for(patch, &needs.units)?;
         Ok(())
     }
+}
+
+/// What remains of an interrupted installation that has left dependencies unmet. No solver works in that state, but the
+/// checked plan still leads out of it.
+fn rest_of(begun: &[&Change], selector: &Selector<'_>) -> Selection {
+    let installed = selector.installed;
+    let rest = begun.iter().filter(|change| !installed.is_done(change));
+    let changes: Vec<Change> =
+        rest.map(|&change| Change { from: installed.version_of(&change.name).cloned(), ..change.clone() }).collect();
+    let others = selector.updates.iter().filter(|(name, _)| !changes.iter().any(|change| change.name == **name));
+    let left_out = others.filter_map(|(name, versions)| {
+        let newer = versions.iter().find(|newer| newer.standing == Standing::Offered)?;
+        let waits = || Omission::Blocked("an interrupted installation must finish first".to_owned());
+        let (from, reason) = (installed.version_of(name)?.clone(), selector.ban_on(name).unwrap_or_else(waits));
+        Some(LeftOut { name: name.clone(), from, to: newer.version.clone(), urgency: newer.urgency, reason })
+    });
+    Selection { left_out: left_out.collect(), changes }
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 use super::kernels::Kernels;
 use super::outcome::{PatchCheck, RebootCause};
 use super::owed::Owed;
-use super::units::Units;
 use super::wish::RestartRules;
 use crate::error::{Error, Result};
 use crate::manager::Manager;
 use crate::plan::{Change, listed};
-use crate::processes::{Users, await_exits, own_unit};
+use crate::processes::{Processes, Users, await_exits, own_unit, started_after_boot};
 use crate::systemd;
 use crate::transaction::{Folders, Transactions};
+use crate::units::Units;
 
 /// How long a restarted process must live. systemd calls most services active before their program has read its settings.
 const TRIAL: Duration = Duration::from_secs(1);
@@ -47,7 +47,7 @@ impl Needs {
         let certain: BTreeSet<&String> = owed.units.keys().chain(shipped).collect();
         let (mut restarted, mut protected, mut listed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for unit in certain.iter().copied().chain(users.keys()) {
-            let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit]);
+            let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit], started_after_boot);
             let class = if is_futile {
                 &mut listed
             } else if units.is_among(unit, &rules.protected) && !units.is_only_listed(unit, &[]) {
@@ -65,8 +65,8 @@ impl Needs {
     fn at_present(folders: &Folders, stale: &Users, rules: &RestartRules) -> Result<Self> {
         let mut rules = rules.clone();
         rules.protected.extend(own_unit());
-        let rollout = folders.prepared_patch().map(|patch| patch.plan.occasion.rollout);
-        Self::find(Owed::load(&folders.records), rollout.as_deref(), &stale.by_unit, &[], &rules)
+        let rollout = folders.prepared_patch()?.map(|patch| patch.plan.occasion.rollout);
+        Self::find(Owed::load(&folders.records)?, rollout.as_deref(), &stale.by_unit, &[], &rules)
     }
 }
 
@@ -81,7 +81,7 @@ impl Transactions {
         if !systemd::is_running() {
             return Ok(Vec::new());
         }
-        let stale = Users::of_replaced_files();
+        let stale = Processes::scan()?.stale(Some(self.manager()))?;
         // A script's own reload may have been suppressed.
         systemd::order(if stale.has_init() { "daemon-reexec" } else { "daemon-reload" }, &[])?;
         let Needs { units, mut owed, mut restarted, listed, .. } = Needs::at_present(&self.folders, &stale, rules)?;
@@ -98,7 +98,7 @@ impl Transactions {
         let reach: BTreeSet<&str> = roots.iter().flat_map(|unit| units.reach_of(unit)).collect();
         owed.add(reach.iter().copied());
         owed.fix_invocations(&units);
-        let rollout = self.folders.prepared_patch().unwrap_or_default().plan.occasion.rollout;
+        let rollout = self.folders.prepared_patch()?.unwrap_or_default().plan.occasion.rollout;
         for (_, debt) in owed.units.iter_mut().filter(|(unit, _)| reach.contains(unit.as_str())) {
             debt.tried_by = Some(rollout.clone());
         }
@@ -117,9 +117,9 @@ impl Transactions {
     /// # Errors
     /// A pattern is bad, or systemd or the package manager can't be asked.
     pub fn check_patch(&self, rules: &RestartRules) -> Result<PatchCheck> {
-        let stale = Users::of_replaced_files();
+        let stale = Processes::scan()?.stale(Some(self.manager()))?;
         let needs = Needs::at_present(&self.folders, &stale, rules)?;
-        let kernels = Kernels::load(&self.folders.records);
+        let kernels = Kernels::load(&self.folders.records)?;
         let is_needed = |unit: &String| needs.units.is_needed_by(unit, &rules.protected);
         Ok(PatchCheck {
             has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),

@@ -19,6 +19,8 @@ pub(super) struct Selector<'a> {
     pub excluded: Patterns,
     pub installed: &'a Installed,
     pub updates: &'a Updates,
+    /// The successor of each obsolete package.
+    pub successors: &'a BTreeMap<String, Pin>,
     pub solve: Solver<'a>,
     pub is_lower: &'a dyn Fn(&str, &str) -> bool,
 }
@@ -79,7 +81,7 @@ impl Selector<'_> {
     }
 
     /// Why no version of the package may be installed.
-    fn ban_on(&self, name: &str) -> Option<Omission> {
+    pub fn ban_on(&self, name: &str) -> Option<Omission> {
         let source = |name: &str| self.installed.0.get(name).map(|package| &package.source);
         let is_related = |own: &String| source(own).is_some() && source(own) == source(name);
         let adopted = &self.wish.adopted;
@@ -101,6 +103,7 @@ impl Selector<'_> {
         if self.wish.versions.is_some() {
             let listed = versions.iter().find(|newer| Some(&newer.version) == self.listed_version(name));
             return match listed.map(|newer| (newer, newer.standing)) {
+                Some((_, Standing::Phased)) if self.wish.leaves_out_phased => Err(Omission::Phased),
                 Some((newer, Standing::Offered | Standing::Phased)) => Ok(newer),
                 Some((_, Standing::Held | Standing::Optional)) => Err(Omission::Held),
                 None => Err(Omission::NotListed),
@@ -139,7 +142,30 @@ impl Selector<'_> {
             )));
         }
         let chosen = self.updates.iter().filter_map(|(name, all)| Some((name, self.choose(name, all).ok()?)));
-        Ok(chosen.map(|(name, newer)| Pin::new(name, &newer.version)).collect())
+        let mut pins: Vec<Pin> = chosen.map(|(name, newer)| Pin::new(name, &newer.version)).collect();
+        for (obsolete, successor) in self.successors {
+            let Ok(successor) = self.choose_successor(obsolete, successor) else { continue };
+            pins.retain(|pin| pin.name != *obsolete && pin.name != successor.name);
+            pins.push(successor);
+        }
+        Ok(pins)
+    }
+
+    /// The version of the successor that the wish asks for, or why the obsolete package stays.
+    fn choose_successor(&self, obsolete: &str, successor: &Pin) -> std::result::Result<Pin, Omission> {
+        match (self.ban_on(obsolete).or_else(|| self.ban_on(&successor.name)), self.listed_version(&successor.name)) {
+            (Some(ban), _) => Err(ban),
+            (None, Some(listed)) => Ok(Pin::new(&successor.name, listed)),
+            (None, None) if self.wish.versions.is_some() => Err(Omission::NotListed),
+            (None, None) if self.wish.is_security_only => Err(Omission::NotSecurity),
+            (None, None) => Ok(successor.clone()),
+        }
+    }
+
+    /// Whether one of the changes takes the place of this package, which nothing protects.
+    fn is_succeeded(&self, name: &str, changes: &[Change]) -> bool {
+        let successor = self.successors.get(name).filter(|_| self.ban_on(name).is_none());
+        successor.is_some_and(|pin| changes.iter().any(|change| change.name == pin.name && change.to.is_some()))
     }
 
     /// Halves the pins until a part fits. BOUND: two runs of the solver for each pin.
@@ -202,7 +228,11 @@ impl Selector<'_> {
     }
 
     fn objection_to(&self, changes: &[Change], pins: &[Pin]) -> Option<Omission> {
-        let removed: Vec<String> = changes.iter().filter(|it| it.to.is_none()).map(|it| it.name.clone()).collect();
+        let removed: Vec<String> = changes
+            .iter()
+            .filter(|it| it.to.is_none() && !self.is_succeeded(&it.name, changes))
+            .map(|it| it.name.clone())
+            .collect();
         if !removed.is_empty() {
             return Some(Omission::Removes(removed));
         }
@@ -229,7 +259,7 @@ impl Selector<'_> {
             None => Some(Omission::Blocked(format!("it needs {pin}, which is no upgrade"))),
             Some(_) if self.wish.versions.is_some() && listed != Some(&pin.version) => Some(Omission::NotListed),
             Some(Standing::Held | Standing::Optional) => Some(Omission::Held),
-            Some(Standing::Phased) if listed.is_none() => Some(Omission::Phased),
+            Some(Standing::Phased) if listed.is_none() || self.wish.leaves_out_phased => Some(Omission::Phased),
             Some(Standing::Phased | Standing::Offered) => None,
         }
     }
@@ -239,7 +269,23 @@ impl Selector<'_> {
         let reached: BTreeMap<&String, &String> =
             search.changes.iter().filter_map(|change| Some((&change.name, change.to.as_ref()?))).collect();
         let missing: Vec<LeftOut> = self.missing().filter_map(|pin| self.not_offered(pin)).collect();
-        let others = self.updates.iter().filter(|(name, _)| !missing.iter().any(|it| it.name == **name));
+        let is_replaced = |name: &String| self.is_succeeded(name, &search.changes);
+        let staying =
+            self.successors.iter().filter(|(name, _)| !is_replaced(name) && !self.updates.contains_key(*name));
+        let obsolete = staying.filter_map(|(name, successor)| {
+            let refusal = || search.refused.iter().find(|(pin, _)| pin.name == successor.name).map(|it| it.1.clone());
+            let reason = self.choose_successor(name, successor).err().or_else(refusal)?;
+            let from = self.installed.version_of(name)?.clone();
+            Some(LeftOut {
+                name: name.clone(),
+                from,
+                to: successor.to_string(),
+                urgency: Urgency::Unclassified,
+                reason,
+            })
+        });
+        let others =
+            self.updates.iter().filter(|(name, _)| !is_replaced(name) && !missing.iter().any(|it| it.name == **name));
         let left_out = others.filter_map(|(name, versions)| {
             let refusal = search.refused.iter().find(|(pin, _)| pin.name == *name && !reached.contains_key(name));
             let (newer, reason) = match refusal {
@@ -252,7 +298,7 @@ impl Selector<'_> {
             let from = self.installed.version_of(name)?.clone();
             Some(LeftOut { name: name.clone(), from, to: newer.version.clone(), urgency: newer.urgency, reason })
         });
-        missing.iter().cloned().chain(left_out).collect()
+        missing.iter().cloned().chain(left_out).chain(obsolete).collect()
     }
 
     fn not_offered(&self, pin: &Pin) -> Option<LeftOut> {

@@ -1,15 +1,14 @@
 //! Finds the programs that install or restart on their own, and so bypass every budget.
 
-use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::systemd;
+use crate::error::Result;
+use crate::store::{entries_of, text_of};
 use crate::tool::{read, tool};
+use crate::{needrestart, systemd};
 
-const NEEDRESTART_FILE: &str = "/etc/needrestart/needrestart.conf";
-const NEEDRESTART_FOLDER: &str = "/etc/needrestart/conf.d";
 const APT_JOB_FOLDER: &str = "/etc/systemd/system/apt-daily-upgrade.service.d";
 const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
 
@@ -19,8 +18,8 @@ pub(super) const SETTINGS: [&str; 6] = [
     "/etc/apt/apt.conf.d",
     APT_JOB_FOLDER,
     DNF_AUTOMATIC_FILE,
-    NEEDRESTART_FILE,
-    NEEDRESTART_FOLDER,
+    needrestart::CONFIG_FILE,
+    needrestart::CONFIG_FOLDER,
 ];
 
 /// Another updater.
@@ -47,32 +46,25 @@ impl Updater {
     }
 }
 
-pub(super) fn active() -> Vec<Updater> {
-    let timers = systemd::running_among(&["apt-daily-upgrade.timer".to_owned(), "dnf*-automatic*.timer".to_owned()]);
+pub(super) fn active() -> Result<Vec<Updater>> {
+    let timers = systemd::running_among(&["apt-daily-upgrade.timer".to_owned(), "dnf*-automatic*.timer".to_owned()])?;
     let runs = |name: &str| timers.iter().any(|timer| timer.strip_suffix(".timer") == Some(name));
-    let text_of = |file: &Path| fs::read_to_string(file).unwrap_or_default();
     let mut active = Vec::new();
-    let mut drop_ins = fs::read_dir(APT_JOB_FOLDER).into_iter().flatten().flatten().map(|it| it.path());
-    let stands_back = drop_ins.any(|it| it.extension().is_some_and(|end| end == "conf") && is_skipped(&text_of(&it)));
+    let drop_ins = entries_of(APT_JOB_FOLDER)?.into_iter().filter(|it| it.extension().is_some_and(|end| end == "conf"));
+    let stands_back = drop_ins.map(text_of).collect::<Result<Vec<String>>>()?.iter().any(|text| is_skipped(text));
     if runs("apt-daily-upgrade") && !stands_back && Path::new("/usr/bin/unattended-upgrade").exists() {
-        let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic"])).unwrap_or_default();
+        let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic"]))?;
         active.extend(upgrades_unattended(&settings).then_some(Updater::UnattendedUpgrades));
     }
     let has_plain_timer = runs("dnf-automatic") || runs("dnf5-automatic");
-    if runs("dnf-automatic-install") || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE.as_ref()))) {
+    if runs("dnf-automatic-install") || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE)?)) {
         active.push(Updater::DnfAutomatic);
     }
     if Path::new("/usr/sbin/needrestart").exists() {
-        let mut parts: Vec<_> =
-            fs::read_dir(NEEDRESTART_FOLDER).into_iter().flatten().flatten().map(|it| it.path()).collect();
-        parts.retain(|part| part.extension().is_some_and(|extension| extension == "conf"));
-        parts.sort();
-        parts.insert(0, NEEDRESTART_FILE.into());
-        let settings: Vec<String> = parts.iter().map(|part| text_of(part)).collect();
-        let hook = text_of("/etc/apt/apt.conf.d/99needrestart".as_ref());
-        active.extend(restarts_unasked(&settings.join("\n"), &hook).then_some(Updater::Needrestart));
+        let hook = text_of("/etc/apt/apt.conf.d/99needrestart")?;
+        active.extend(restarts_unasked(&needrestart::settings()?, &hook).then_some(Updater::Needrestart));
     }
-    active
+    Ok(active)
 }
 
 /// The value of the last line that begins with `key`, without the punctuation around it.

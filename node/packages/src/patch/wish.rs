@@ -17,6 +17,10 @@ pub struct PatchWish {
     pub adopted: Vec<Adopted>,
     /// The only versions to which installed packages may move. Without a list, each takes its newest version.
     pub versions: Option<Vec<Pin>>,
+    /// A version in that list is left out here while its phase has not reached this machine.
+    pub leaves_out_phased: bool,
+    /// Also remove the kernels that the distribution's own tools would.
+    pub removes_old_kernels: bool,
     /// Shell patterns of further units that must not be restarted. `.service` may be left out.
     pub no_restart: Vec<String>,
     /// Plan with the package lists as they are. Otherwise each source must answer a refresh first.

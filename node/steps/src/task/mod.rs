@@ -30,6 +30,7 @@ mod kills;
 mod order;
 mod plan;
 mod report;
+mod units;
 
 pub use action::TaskAction;
 pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
@@ -37,9 +38,10 @@ pub use kills::TaskKills;
 pub use order::{
     Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder, TaskTurn, VersionSet,
 };
-pub use plan::{LeftOutPackage, PatchChange, PatchPlan};
+pub use plan::{LeftOutPackage, PatchChange, PatchPlan, Warnings};
 pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};
 use rollcall_ident::{BootId, Fence, Revision};
+pub use units::UnitCheck;
 
 /// Everything that decides what the node does for its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -55,12 +57,15 @@ pub struct Tasks {
     revision: Option<Revision>,
     /// The results of `Plan` that the cluster still wants.
     plans: Vec<(TaskId, Result<PatchPlan, TaskFailure>)>,
+    /// The same for the checks of units.
+    unit_answers: Vec<(UnitCheck, Result<(), TaskFailure>)>,
 }
 
 impl Tasks {
     /// Replaces the orders with those of `revision`.
     pub fn receive(&mut self, orders: Vec<TaskOrder>, revision: Revision) {
         self.plans.retain(|(id, _)| orders.iter().any(|order| order.id == *id && order.lacks_plan()));
+        self.unit_answers.retain(|(check, _)| orders.iter().any(|order| order.unit_check() == Some(*check)));
         self.orders = orders;
         self.revision = Some(revision);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, Millis, RolloutId};
+use rollcall_ident::{Fence, GroupName, Millis, Revision, RolloutId};
 
 use super::PatchPlan;
 use crate::{Reason, Stage};
@@ -19,6 +19,10 @@ pub struct TaskOrder {
     pub wants_plan: bool,
     /// `None` while the step has no grant. That of a [`Job::RunNow`] is no turn, and passes only `Ready` and `Act`.
     pub turn: Option<TaskTurn>,
+    /// The cluster asks for the check of the units at the end of a patch's turn. Otherwise the job includes it.
+    pub checks_units: bool,
+    /// The open request for such a check, in the turn or after it.
+    pub unit_request: Option<Revision>,
 }
 
 /// One try of a node's step in a task.
@@ -102,6 +106,10 @@ pub struct PatchRules {
     pub reboot: RebootRule,
     /// Shell patterns of units that are only listed.
     pub no_restart: Vec<String>,
+    /// Also remove the kernels that the distribution's own tools would.
+    pub removes_old_kernels: bool,
+    /// A version of the patch is left out while its phase has not reached the machine.
+    pub leaves_out_phased: bool,
 }
 
 /// When a patch reboots a machine.

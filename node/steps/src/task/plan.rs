@@ -1,5 +1,8 @@
 //! What a patch does to one machine, as the cluster is told. These types are stored on disks.
 
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use rollcall_ident::GroupName;
 
@@ -13,7 +16,7 @@ const MAX_REPORTED: usize = 50;
 pub struct PatchPlan {
     /// Such as `debian-12/amd64`.
     pub platform: String,
-    /// The packages that it installs.
+    /// The packages that it installs or removes.
     pub changes: Vec<PatchChange>,
     /// The number of further ones.
     pub more_changes: u32,
@@ -31,7 +34,27 @@ pub struct PatchPlan {
     pub reboot: String,
     /// Why the machine needs a reboot that the rules forbid, or empty.
     pub reboot_left_out: String,
+    /// What an operator should know beforehand.
+    pub warnings: Warnings,
 }
+
+/// The warnings of a plan. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Warnings(pub Vec<String>);
+
+impl Encode for Warnings {
+    fn encode<E: Encoder>(&self, _: &mut E) -> Result<(), EncodeError> {
+        Ok(())
+    }
+}
+
+impl<C> Decode<C> for Warnings {
+    fn decode<D: Decoder<Context = C>>(_: &mut D) -> Result<Self, DecodeError> {
+        Ok(Self::default())
+    }
+}
+
+bincode::impl_borrow_decode!(Warnings);
 
 /// One package that a patch installs.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -40,7 +63,7 @@ pub struct PatchChange {
     pub name: String,
     /// The installed version, or empty for a new package.
     pub from: String,
-    /// The new version.
+    /// The new version, or empty for a removal.
     pub to: String,
     /// `security`, `other` or `unclassified`.
     pub class: String,

@@ -1,7 +1,7 @@
 //! What the node tells the cluster about its tasks.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{BootId, Fence, GroupName};
+use rollcall_ident::{BootId, Fence, GroupName, Revision};
 
 use super::{PatchPlan, Progress, TaskId, TaskLane, TaskOrder, Tasks};
 use crate::Stage;
@@ -39,6 +39,8 @@ pub enum TaskNews {
     Rebooting,
     /// The job is over, or a patch can't be prepared.
     Ended(TaskOutcome),
+    /// The answer to this request to check the units.
+    UnitsChecked(Revision, Result<(), TaskFailure>),
 }
 
 /// How a job has ended. Released variants are stored on disks, so never edit or reorder them.
@@ -86,6 +88,8 @@ pub enum TaskFault {
     CommandTimeout,
     /// The job may or may not have run.
     UnknownOutcome,
+    /// A unit that ran before the patch has failed, crashes, or has not started.
+    UnitFailed,
 }
 
 impl TaskFailure {
@@ -110,6 +114,7 @@ impl TaskFault {
             Self::CommandFailed => "command_failed",
             Self::CommandTimeout => "command_timeout",
             Self::UnknownOutcome => "unknown_outcome",
+            Self::UnitFailed => "unit_failed",
         }
     }
 }
@@ -122,7 +127,7 @@ impl Tasks {
     }
 
     fn report_for(&self, order: &TaskOrder, boot_id: BootId) -> Option<TaskReport> {
-        let news = self.news_for(order, boot_id)?;
+        let news = self.unit_news(order).or_else(|| self.news_for(order, boot_id))?;
         let killed_groups = if matches!(news, TaskNews::Ended(_)) { self.killed_groups(order.id) } else { Vec::new() };
         let fence = order.turn.as_ref().map(|turn| turn.fence).unwrap_or_default();
         Some(TaskReport { id: order.id, fence, news, killed_groups })

@@ -56,7 +56,14 @@ impl Node {
     }
 
     fn order(&mut self, id: TaskId, turn: Option<TaskTurn>) {
-        let order = TaskOrder { id, job: self.job.clone(), wants_plan: turn.is_none(), turn };
+        let order = TaskOrder {
+            id,
+            job: self.job.clone(),
+            wants_plan: turn.is_none(),
+            turn,
+            checks_units: false,
+            unit_request: None,
+        };
         self.sequence.tasks.receive(vec![order], Revision(100));
     }
 
@@ -279,7 +286,14 @@ fn commands_without_a_turn_neither_overtake_a_turn_or_each_other_nor_are_overtak
     let mut node = Node::working(run());
     let earlier = TaskId { rollout: RolloutId(4), retries: 0 };
     let later = TaskId { rollout: RolloutId(5), retries: 0 };
-    let order = |id, job, fence| TaskOrder { id, job, wants_plan: false, turn: Some(turn(fence, Stage::Act)) };
+    let order = |id, job, fence| TaskOrder {
+        id,
+        job,
+        wants_plan: false,
+        turn: Some(turn(fence, Stage::Act)),
+        checks_units: false,
+        unit_request: None,
+    };
     let orders = vec![order(earlier, run_now(), 5), order(later, run_now(), 9), order(ID, run(), 7)];
     node.sequence.tasks.receive(orders, Revision(100));
     assert_eq!(node.sequence.tasks.reports(node.sequence.boot_id), []);

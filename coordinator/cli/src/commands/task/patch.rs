@@ -42,6 +42,9 @@ pub struct PatchArgs {
     /// When to reboot; if-needed does so for a new kernel, or when the distribution asks for it
     #[arg(long, value_name = "if-needed|never|always", default_value = "if-needed", hide_possible_values = true)]
     reboot: Reboot,
+    /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
+    #[arg(long)]
+    remove_old_kernels: bool,
     /// Install exactly the versions of this earlier patch
     #[arg(long, value_name = "ROLLOUT", conflicts_with = "security")]
     like: Option<RolloutId>,
@@ -97,15 +100,27 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
         versions: versions.clone().into_iter().collect(),
     });
     task.request.job = Some(v1::Job { kind: Some(job(args, wire.collect(), app)) });
-    if sets.disputed().is_empty() {
-        return Ok(task);
-    }
     // The plan that is shown must be the one for the chosen versions.
+    if sets.disputed().is_empty() {
+        return if has_other_machines_version(&task, &sets) {
+            plan_everywhere(task.request, args, app).await
+        } else {
+            Ok(task)
+        };
+    }
     let disputed = crate::table::some_of(app.output.page(), &sets.disputed(), ", ");
     app.output.note(&format!(
         "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
     ));
     plan_everywhere(task.request, args, app).await
+}
+
+/// Whether a machine has left a package out that the patch installs on another of its platform.
+fn has_other_machines_version(task: &Task, sets: &VersionSets) -> bool {
+    plans_of(task).any(|(_, plan)| {
+        let mut own_sets = sets.iter().filter(|(platform, _)| *platform == plan.platform);
+        own_sets.any(|(_, versions)| plan.left_out.iter().any(|package| versions.contains_key(&package.name)))
+    })
 }
 
 /// A version that only some machines lack comes from a source of the others. One that no machine can get is gone.
@@ -142,6 +157,7 @@ fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> Kind {
         exclude: args.exclude.clone(),
         reboot: reboot.to_owned(),
         no_restart: args.no_restart.clone(),
+        remove_old_kernels: args.remove_old_kernels,
     };
     Kind::Patch(v1::PatchJob {
         rules: Some(rules),

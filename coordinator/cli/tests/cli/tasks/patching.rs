@@ -92,7 +92,10 @@ fn patch_starts_the_shown_machines_with_the_shown_versions() {
     assert!(request.nodes.is_empty() && request.labels.is_empty() && request.parallel == 3, "{request:?}");
     let job::Kind::Patch(PatchJob { rules: Some(rules), timeout_ms, .. }) = &job else { panic!("{job:?}") };
     let (exclude, no_restart) = (texts(&["linux-*", "vim"]), texts(&["ssh*"]));
-    assert_eq!(*rules, PatchRules { security: true, exclude, reboot: "never".to_owned(), no_restart });
+    assert_eq!(
+        *rules,
+        PatchRules { security: true, exclude, reboot: "never".to_owned(), no_restart, remove_old_kernels: false }
+    );
     assert_eq!(*timeout_ms, 1_800_000);
     let sets = json!({
         DEBIAN: {"libssl3": "3.0.18", "tzdata": "2025b"},

@@ -81,6 +81,7 @@ impl Transition<'_> {
         let revision = self.revision;
         if self.task_mut(id).add_pause_cause(cause, revision) {
             self.emit_task(id, TaskChange::Paused(cause));
+            self.cancel_unit_checks(id);
             self.give_back_uncommitted_turns(id);
             if cause != PauseCause::Operator {
                 self.end_silences_of_rollout(id);
@@ -92,6 +93,7 @@ impl Transition<'_> {
         let (now, revision) = (self.now, self.revision);
         if self.task_mut(id).remove_pause_causes(gone, now, revision) {
             self.state.alarms.clear(&AlarmKey::ResumeRollout(id));
+            self.renew_unit_checks(id);
             self.emit_task(id, TaskChange::Resumed);
         }
     }

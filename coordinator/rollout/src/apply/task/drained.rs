@@ -88,10 +88,13 @@ impl Transition<'_> {
         drains.filter(move |task| task.steps.contains_key(&node))
     }
 
-    /// Lets a request join the node's drain that has not ended or paused. Its options replace the earlier ones.
-    pub(super) fn join_drain(&mut self, node: NodeId, job: &Arc<Job>) -> Option<RolloutId> {
+    /// Lets a request join the node's drain that has not ended or paused. The terms that it does not name stay.
+    pub(super) fn join_drain(&mut self, node: NodeId, job: &Job) -> Option<RolloutId> {
         let id = self.drains_of(node).find(|task| task.status != RolloutStatus::Paused)?.id;
-        self.task_mut(id).target = job.clone();
+        let (Job::Drain(earlier), Job::Drain(asked)) = (&*self.state.tasks[&id].target, job) else { return None };
+        let (until, waives_majority) =
+            (asked.until.or(earlier.until), asked.waives_majority || earlier.waives_majority);
+        self.task_mut(id).target = Arc::new(Job::Drain(DrainJob { until, waives_majority }));
         self.emit_task(id, TaskChange::Joined);
         Some(id)
     }

@@ -169,6 +169,7 @@ impl Transition<'_> {
             changed.iter().for_each(|node| self.follow_machine(*id, *node));
             self.watch_finished_machines(*id, &watched);
             self.await_task_approvals(*id);
+            self.follow_unit_checks(*id);
             self.skip_absent_machines(*id);
             self.follow_alert_watches::<OfMachines>(*id);
             self.end_task_if_complete(*id);
@@ -235,6 +236,7 @@ impl Transition<'_> {
         }
         if !added.is_empty() {
             self.emit_task(id, TaskChange::AwaitsApproval(added));
+            self.cancel_unit_checks(id);
             self.give_back_uncommitted_turns(id);
         }
     }
@@ -256,7 +258,9 @@ impl Transition<'_> {
         let may_end = task.is_active() && task.status != RolloutStatus::Paused;
         if may_end && task.is_complete() && task.machines.unwell.is_empty() && last_watch(self.state, task).is_none() {
             let skipped = task.tally.of(Phase::Skipped) as u64;
-            self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
+            if !self.awaits_last_units(id) {
+                self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
+            }
         } else if may_end && !task.kind.takes_turns() {
             self.end_if_failed_without_turn(id);
         }
@@ -264,13 +268,14 @@ impl Transition<'_> {
 
     /// Ends a task. Its steps past commit point B run to their end.
     pub(super) fn end_task(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
+        self.cancel_unit_checks(id);
         let (now, revision) = (self.now, self.revision);
         let task = self.task_mut(id);
         (task.status, task.ended, task.waiting) = (status, Some(EndedBy { at: now, why: why.clone() }), None);
         (task.paused_by, task.modified_revision) = (None, revision);
         task.pause_causes.clear();
         task.awaited_groups.clear();
-        task.machines.unwell = Map::default();
+        (task.machines.unwell, task.machines.unit_checks) = Default::default();
         let queued: Vec<NodeId> = task.machines.queue.places().map(|place| place.node).collect();
         queued.into_iter().for_each(|node| self.place_task_step(id, node));
         self.give_back_uncommitted_turns(id);

@@ -114,6 +114,7 @@ impl Transition<'_> {
     /// Moves a step to a phase without a turn. The disruption stays for the services that are not back.
     pub(in crate::apply) fn end_task_turn(&mut self, id: RolloutId, node: NodeId, phase: Phase) {
         let has_turn = self.state.task_of(node) == Some(id);
+        self.forget_unit_check(id, node);
         self.enter_task_phase(id, node, phase);
         if has_turn {
             self.state.deadlines.clear(&DeadlineKey::TaskTimeout(node));

@@ -29,7 +29,7 @@ impl Transition<'_> {
         };
         match point {
             _ if !may_pass => self.end_turn(owner, node, Outcome::GivenBack),
-            CommitPoint::A if self.awaits_silence(node) => {}
+            CommitPoint::A if self.awaits_earlier_units(owner, node) || self.awaits_silence(node) => {}
             _ if self.awaits_rechecks(node) => {}
             CommitPoint::A => self.begin_drain(owner, node),
             CommitPoint::B => self.begin_work(owner, node),

@@ -24,6 +24,11 @@ impl Transition<'_> {
         if let Some(id) = owner.rollout() {
             self.check_neighbours(id, node, is_back);
         }
+        if let Owner::Task(id) = owner
+            && (!is_back || self.step(id, node).awaited_neighbour().is_some())
+        {
+            self.forget_unit_check(id, node);
+        }
         let open = &self.state.disruptions[&node];
         let is_verified = self.is_connected(node) && open.in_scope().all(|(_, service)| service.soak.has_passed());
         match self.is_undrain_ordered(owner, node) {
@@ -39,6 +44,7 @@ impl Transition<'_> {
         let due = awaited.and_then(|(_, service)| service.due);
         let is_late = due.is_some_and(|due| due <= self.clock());
         match (owner, awaited.map(|(group, _)| group.clone())) {
+            (_, None) if is_back && self.awaits_own_units(owner, node) => {}
             (_, None) if is_back => self.finish_turn(owner, node),
             (Owner::Rollout(id), Some(_)) if is_back && self.is_obsolete(id, node) => self.end_obsolete_step(id, node),
             (_, Some(group)) if is_late && self.owner_follows(owner, TurnRule::FailsAtDeadline) => {

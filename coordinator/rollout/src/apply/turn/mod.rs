@@ -17,6 +17,7 @@
 //! | `absence` | A node that leaves in its turn |
 //! | `kills`, `reboot` | A service that does not stop, and a step that reboots |
 //! | `verification`, `neighbours` | The soak, and the checks of the machine's other services |
+//! | `units` | The checks of the units that no group covers |
 //! | `conclusion` | The `undrain`, and whether the turn is done or has failed |
 //! | `aftermath` | A member that breaks after its turn |
 
@@ -32,6 +33,7 @@ mod rechecks;
 mod record;
 mod skipped_hooks;
 mod timeouts;
+mod units;
 mod verification;
 
 pub(super) use commit::CommitPoint;

@@ -66,6 +66,8 @@ impl Transition<'_> {
             _ if self.state.disruptions[&node].awaits_rechecks() => {}
             _ if self.awaits_passive_hook(node) => self.time_out_passive_hook(owner, node),
             (Owner::Rollout(id), _) => self.time_out_own_hook(id, node, key),
+            // The checks of the earlier machines have their own deadline.
+            (Owner::Task(id), Stage::Ready) if self.waits_for_round(id, node) => self.set_hook_deadline(node),
             (Owner::Task(_), Stage::Ready) => {
                 self.end_turn(owner, node, Outcome::failed("ready_timeout", Cause::NotAccepted));
             }

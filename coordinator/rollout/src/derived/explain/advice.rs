@@ -179,7 +179,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             let first = first.filter(|node| node.services.contains_key(&group.name));
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
-        WaitingOn::Rechecks { .. } => recheck_wait(),
+        WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
             make_drainable(state, on).or(skip(node)).or(Advice::run(skip_drain))

@@ -17,6 +17,7 @@ use crate::model::task::Task;
 use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::task_step::TaskStep;
 use crate::rules::task_turns::{task_wait_after_resume, task_waiting_on};
+use crate::rules::units::machine_with_broken_units;
 
 /// What one step of a task waits for.
 #[must_use]
@@ -88,6 +89,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default().or(skip(node))
         }
         WaitingOn::Rechecks { .. } => recheck_wait(),
+        WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             make_drainable(state, on).or(skip(node)).or(skip_drain(node))
         }
@@ -139,7 +141,13 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
         Some(_) => clear_health(node),
         None => repair(&state.groups[group], node).remark(", and then resume"),
     });
-    AdviceList::from(repair_first).or(remedies_for_steps(state, task, resume))
+    let for_units = machine_with_broken_units(state, task).map(|(node, _)| match node.session() {
+        None => away_advice(state, node, None),
+        Some(_) => {
+            Advice::manual(format!("repair that unit on {}, or stop and reset it, and then resume", node.name)).into()
+        }
+    });
+    AdviceList::from(repair_first).or(for_units.unwrap_or_default()).or(remedies_for_steps(state, task, resume))
 }
 
 /// What removes the causes of a pause that its open steps have.
@@ -200,6 +208,10 @@ impl Chain<'_> {
             }
             if let Some((node, group)) = machine_gone_bad(state, task) {
                 self.health_of(node, group, depth + 1);
+            }
+            if let Some((node, problem)) = machine_with_broken_units(state, task) {
+                let advice = task_advice(state, &on, task);
+                self.link(depth + 1, format!("node {}", node.name), "unit_failed", problem.to_string(), since, advice);
             }
             self.failing_alert(task, depth + 1);
             let on = if task.pause_causes.contains(&PauseCause::ProgressDeadline) {

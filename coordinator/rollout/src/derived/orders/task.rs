@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Fence, RolloutId};
+use rollcall_ident::{Feature, Fence, Revision, RolloutId};
 
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
 use crate::model::task::Job;
 use crate::rules::task_step::TaskStep;
+use crate::rules::turn_rules::TurnRule;
+use crate::rules::units::open_unit_request;
 
-/// A node's step in one task, until the step has succeeded or was skipped.
+/// A node's step in one task, until the step has succeeded or was skipped, and again while its units are checked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskOrder {
     /// The task.
@@ -24,6 +26,12 @@ pub struct TaskOrder {
     pub wants_plan: bool,
     /// Present from the grant to the end of the verification.
     pub turn: Option<TaskTurn>,
+    /// A version of a patch is left out while its phase has not reached the machine.
+    pub leaves_out_phased: bool,
+    /// The turn ends with a request to check the units.
+    pub checks_units: bool,
+    /// Such a request, while it is open.
+    pub unit_request: Option<Revision>,
 }
 
 /// A machine's turn in a task, or the grant of a `run --now`.
@@ -45,14 +53,20 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
     // An older agent would not understand the job.
     let known = state.open_tasks().filter(|task| task.kind.takes_turns() || node.runs_commands_now());
     let steps = known.filter_map(|task| TaskStep::new(state, task, node.id));
-    let is_open =
-        |it: &TaskStep<'_>| it.step.phase.holds_token() || (it.task.is_active() && !it.step.phase.is_settled());
+    let is_open = |it: &TaskStep<'_>| {
+        it.step.phase.holds_token()
+            || (it.task.is_active() && !it.step.phase.is_settled())
+            || open_unit_request(it.step).is_some()
+    };
     let order = |it: TaskStep<'_>| TaskOrder {
         rollout: it.task.id,
         job: it.task.target.clone(),
         platform: node.task_support.as_ref().map(|support| support.platform.clone()),
         retries: it.step.machine().retries,
         wants_plan: it.wants_plan() && node.out.is_none(),
+        leaves_out_phased: it.task.machines.like.is_none(),
+        checks_units: state.follows(it.task.kind.into(), TurnRule::ChecksUnits) && node.knows(Feature::UnitChecks),
+        unit_request: open_unit_request(it.step),
         turn: it.stage().map(|stage| TaskTurn {
             fence: it.step.fence.unwrap_or_default(),
             stage,

@@ -31,6 +31,8 @@ impl PlanNote {
             "moved_groups" => "also moves",
             "affected_groups" => "also drains",
             "restarted_units" => "also restarts",
+            "removed_packages" => "removes",
+            "patch_warnings" => "warns that",
             "command" => "runs",
             "reboot" => "reboots for",
             "restarted_groups" => "restarts",

@@ -40,8 +40,10 @@ pub fn task_notes(state: &State, task: &Task) -> Vec<PlanNote> {
         }
     };
     add("reboot", |plan| plan.reboot.clone());
+    add("removed_packages", |plan| plan.removed.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", "));
     add("restarted_groups", |plan| plan.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", "));
     add("restarted_units", |plan| plan.restarted_units.join(", "));
     add("stale_units", |plan| plan.listed_units.join(", "));
+    add("patch_warnings", |plan| plan.warnings.join("; "));
     notes
 }

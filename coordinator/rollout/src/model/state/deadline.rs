@@ -40,6 +40,8 @@ pub enum DeadlineKey {
     /// The members that the node's turn checks before a commit point have not answered. Since feature level 8.
     #[strum(serialize = "healthy_deadline")]
     Rechecks(NodeId),
+    /// The finished machines of the patch have not answered about their units. Since feature level 8.
+    UnitChecks(RolloutId),
 }
 
 impl DeadlineKey {

@@ -100,6 +100,12 @@ impl JobKind {
 }
 
 impl Job {
+    /// Whether it is a patch with that rule.
+    #[must_use]
+    pub fn removes_old_kernels(&self) -> bool {
+        matches!(self, Self::Patch(patch) if patch.rules.removes_old_kernels)
+    }
+
     /// Its kind.
     #[must_use]
     pub fn kind(&self) -> JobKind {

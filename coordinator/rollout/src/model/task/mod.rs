@@ -13,6 +13,7 @@ mod patch;
 mod queue;
 mod rejection;
 mod report;
+mod units;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +27,8 @@ pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdat
 pub(crate) use queue::{Duty, MachineKind, Readiness, TaskPlace, TaskQueue};
 pub use rejection::TaskRejection;
 pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
+pub use units::UnitReport;
+pub(crate) use units::{UnitCheck, UnitChecks};
 
 use crate::model::disruption::{Stage, Work};
 use crate::model::map::Map;
@@ -95,6 +98,7 @@ pub struct Machines {
     pub(crate) unwell: Map<NodeId, ()>,
     /// The key with which it was started or taken over. Since feature level 8.
     pub(crate) starter_key: Option<KeyId>,
+    pub(crate) unit_checks: UnitChecks,
 }
 
 /// The part of a step that only a task has.
@@ -123,6 +127,8 @@ pub struct MachineStep {
     pub(crate) killed: Vec<GroupName>,
     /// The present turn has killed one whose `kill_action` is `pause`.
     pub(crate) owes_pause: bool,
+    /// The request to check its units, at the end of its turn or in a round.
+    pub(crate) unit_check: Option<UnitCheck>,
 }
 
 record! { StartTask {
@@ -132,14 +138,14 @@ record! { StartTask {
 
 record! { Machines {
     required: [],
-    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key],
+    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks],
 }}
 
 record! { MachineStep {
     required: [],
     optional: [
         1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
-        9 place, 10 verified, 11 killed, 12 owes_pause,
+        9 place, 10 verified, 11 killed, 12 owes_pause, 13 unit_check,
     ],
 }}
 
@@ -160,6 +166,7 @@ impl Step {
             verified: Vec::new(),
             killed: Vec::new(),
             owes_pause: false,
+            unit_check: None,
         };
         self.machine.as_deref().unwrap_or(OF_GROUP)
     }

@@ -22,6 +22,8 @@ pub struct PatchRules {
     pub reboot: RebootRule,
     /// Patterns of units that are only listed.
     pub not_restarted: Vec<String>,
+    /// Also remove the kernels that the distribution's own tools would. Since feature level 8.
+    pub removes_old_kernels: bool,
 }
 
 /// When a patch reboots a machine.
@@ -60,6 +62,10 @@ pub struct PatchPlan {
     pub reboot: String,
     /// Why the machine needs a reboot that the rules forbid.
     pub reboot_left_out: String,
+    /// The first packages that it removes. Since feature level 8.
+    pub removed: Vec<PatchChange>,
+    /// What an operator should know beforehand. Since feature level 8.
+    pub warnings: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -113,14 +119,14 @@ pub struct PendingUpdates {
 
 record! { PatchRules {
     required: [],
-    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted],
+    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels],
 }}
 
 record! { PatchPlan {
     required: [],
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
-        8 listed_units, 9 reboot, 10 reboot_left_out,
+        8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings,
     ],
 }}
 
@@ -142,6 +148,9 @@ impl PatchRules {
         if !self.not_restarted.is_empty() {
             text += &format!(", no restart of {}", listed(&self.not_restarted));
         }
+        if self.removes_old_kernels {
+            text += ", removal of old kernels";
+        }
         if self.reboot != RebootRule::IfNeeded {
             text += &format!(", reboot {}", self.reboot);
         }
@@ -157,9 +166,13 @@ impl From<&PatchChange> for PackageChange {
 }
 
 impl PatchPlan {
-    /// Whether it installs, restarts and reboots nothing.
+    /// Whether it installs, removes, restarts and reboots nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.changes.is_empty() && self.groups.is_empty() && self.restarted_units.is_empty() && self.reboot.is_empty()
+        self.changes.is_empty()
+            && self.removed.is_empty()
+            && self.groups.is_empty()
+            && self.restarted_units.is_empty()
+            && self.reboot.is_empty()
     }
 }

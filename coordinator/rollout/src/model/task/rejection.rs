@@ -20,7 +20,9 @@ pub enum TaskRejection {
     #[error("a drain takes one node at a time")]
     DrainOfSeveral,
     /// The node's agent can't drain it.
-    #[error("{0} needs a connected agent of version 0.4 that accepts tasks; `rollcall node out {0}` needs none")]
+    #[error(
+        "{0} needs a connected agent of version 0.4 or later that accepts tasks; `rollcall node out {0}` needs none"
+    )]
     DrainNeedsAgent(NodeName),
     /// The caller has the rights for the machine's groups, and those are not enough.
     #[error(

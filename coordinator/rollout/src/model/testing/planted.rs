@@ -100,6 +100,8 @@ pub enum Planted {
     NoRechecks,
     /// The orders don't say that a service is drained, so only the agent's journal does.
     DrainsUnrecorded,
+    /// A patch does not check the units that no group covers.
+    UnitsUnchecked,
 }
 
 #[cfg(debug_assertions)]

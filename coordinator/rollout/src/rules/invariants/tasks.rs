@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::model::disruption::Stage;
-use crate::model::state::{PauseCause, Phase, RolloutStatus, State, Tally};
+use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, State, Tally};
 use crate::model::task::{JobKind, Task, TaskQueue};
 use crate::rules::aftermath::{Aftermath, worst_service};
 use crate::rules::task_step::TaskStep;
@@ -21,6 +21,7 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
         let limit = if task.machines.is_proven { task.machines.parallel as usize } else { 1 };
         found.require("I-55", task.in_flight.len() <= limit, || format!("{id} has too many turns"));
         check_steps(state, task, found);
+        check_units(state, task, found);
     }
     for node in state.nodes.values().filter(|node| node.is_drained()) {
         let drains_again = state.task_of(node.id).is_some_and(|id| state.tasks[&id].kind == JobKind::Drain);
@@ -36,6 +37,24 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
             format!("{} is in before its missed work", node.name)
         });
     }
+}
+
+fn check_units(state: &State, task: &Task, found: &mut Findings) {
+    let (id, checks) = (task.id, &task.machines.unit_checks);
+    let has_deadline = state.deadline(&DeadlineKey::UnitChecks(id)).is_some();
+    let is_open = !checks.awaited.is_empty();
+    found.require("I-65", is_open == has_deadline && (!is_open || task.status.is_moving()), || {
+        format!("{id} waits for units without a deadline, or while it does not move")
+    });
+    for step in task.steps.values() {
+        let is_awaited = checks.awaited.contains_key(&step.node);
+        let is_asked = step.machine().unit_check.is_some() && step.phase != Phase::Verifying;
+        found
+            .require("I-65", is_awaited == is_asked, || format!("{id} {} is asked about its units in vain", step.node));
+    }
+    found.require("I-65", checks.broken.is_none() || !task.status.is_moving(), || {
+        format!("{id} goes on although a unit is broken")
+    });
 }
 
 fn check_steps(state: &State, task: &Task, found: &mut Findings) {

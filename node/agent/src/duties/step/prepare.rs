@@ -1,11 +1,15 @@
 //! The phases before commit point B: preparing and draining. The service still runs.
 
-use rollcall_steps::{FailureReason, Go, Hook, Phase};
+use std::sync::Arc;
+
+use rollcall_steps::{FailureReason, Go, Hook, Phase, Reason};
 
 use super::engine::{Engine, failure};
 use super::hooks::Polled;
+use super::install::installs;
 use crate::host::disk::JournalError;
 use crate::service::prefetch::fetch;
+use crate::tools::reboot::StillUp;
 
 impl Engine {
     /// Fetches the target if needed, checks the unit, polls `preflight`, and then polls the running release's `ready-to-update` hook.
@@ -15,6 +19,7 @@ impl Engine {
         if opened.reason.is_passive() {
             return self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await;
         }
+        let reason = opened.reason;
         let target = self.ordered_target(opened);
         let fetched = match fetch(&self.context, &target).await {
             Ok(fetched) => fetched,
@@ -23,11 +28,20 @@ impl Engine {
         if let Some(failure) = self.prepare_own_unit().await {
             return self.fail(Phase::Preparing, failure).await;
         }
-        let checked = match self.target().await {
-            Ok(release) => self.poll_preflight(&release).await,
-            Err(failure) => Polled::Failed(failure),
+        let release = match self.target().await {
+            Ok(release) => release,
+            Err(failure) => return self.fail(Phase::Preparing, failure).await,
         };
-        match checked {
+        if reason == Reason::Reboot || (release.manifest.reboots && installs(&self.step())) {
+            match Arc::clone(&self.context.node).rebooter.await_inhibitors(self).await? {
+                None => {}
+                Some(StillUp::Unwanted) => return Ok(()),
+                Some(obstacle) => {
+                    return self.fail(Phase::Preparing, failure(FailureReason::RebootFailed, obstacle)).await;
+                }
+            }
+        }
+        match self.poll_preflight(&release).await {
             Polled::Ready { .. } | Polled::Forced => {}
             Polled::Failed(failure) => return self.fail(Phase::Preparing, failure).await,
             Polled::Interrupted => return Ok(()),

@@ -98,6 +98,10 @@ impl RebootCaller for Engine {
         Ok(is_cancelled)
     }
 
+    fn show_wait(&mut self, text: &str) {
+        self.publish_hook_says(text);
+    }
+
     fn wants_reboot(&mut self) -> bool {
         !self.is_end_ordered()
     }

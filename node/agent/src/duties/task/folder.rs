@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 
 use crate::duties::lock::LockFolder;
 use crate::host::disk::{
-    DiskError, Layout, append_private, create_dir, protect, read_optional, read_sealed_text, seal_text, tasks_folder,
-    write_private,
+    DiskError, Layout, PATCH_RECORDS, append_private, create_dir, protect, read_optional, read_sealed_text, seal_text,
+    tasks_folder, write_private,
 };
 
 /// BOUND: the tries whose output is kept, beside those in use. Each has at most 16 MiB.
@@ -89,7 +89,7 @@ impl TaskFolder {
 
     /// The records of the patches' transactions.
     pub fn packages(&self) -> Folders {
-        Folders::for_patches(self.0.join("packages"))
+        Folders::for_patches(self.0.join(PATCH_RECORDS))
     }
 
     pub(super) fn of_try(&self, id: TaskId) -> TryFolder {

@@ -80,7 +80,7 @@ impl TaskRunners {
 
     /// Runs until the agent ends.
     pub async fn run(self) {
-        tokio::join!(self.report(), self.in_turn.act(), self.now.act_side_by_side());
+        tokio::join!(self.report(), self.in_turn.act(), self.in_turn.answer_unit_checks(), self.now.act_side_by_side());
     }
 
     /// Sends each report when it becomes due, and again in each session.
@@ -153,7 +153,7 @@ impl TaskRunner {
             }
             (TaskAction::Accept(_, fence), Some(order)) => Some(TaskEvent::Accepted(order.job.kind(), *fence, None)),
             (TaskAction::Replan(_, fence), Some(order)) => {
-                self.unless_outdated(action, self.prepare_patch(order)).await.map(|result| match result {
+                self.unless_outdated(action, self.prepare_turn(order)).await.map(|result| match result {
                     Ok(plan) => TaskEvent::Accepted(JobKind::Patch, *fence, Some(plan)),
                     Err(failure) => TaskEvent::Refused(JobKind::Patch, *fence, failure),
                 })
@@ -161,7 +161,7 @@ impl TaskRunner {
             (TaskAction::Refuse(_, fence, failure), Some(order)) => {
                 Some(TaskEvent::Refused(order.job.kind(), *fence, failure.clone()))
             }
-            (TaskAction::Reboot(_), _) => self.unless_outdated(action, self.reboot()).await.map(failed),
+            (TaskAction::Reboot(_), _) => self.unless_outdated(action, self.reboot(id)).await.map(failed),
             (TaskAction::Start(_), Some(order)) => match &order.job {
                 Job::Patch(job) => self.start_patch(action, order, job).await,
                 Job::Run(job) | Job::RunNow(job) => self.start_run(action, job).await,

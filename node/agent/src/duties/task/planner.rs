@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use rollcall_ident::{GroupName, RolloutId};
 use rollcall_packages::{
-    Adopted, Folders, LeftOut, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules, Urgency, platform,
+    Adopted, Folders, LeftOut, Matter, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules, Urgency, Warning,
+    platform,
 };
-use rollcall_steps::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, VersionSet};
+use rollcall_steps::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
 
 use super::TaskFolder;
 use crate::context::node::NodeContext;
@@ -58,7 +59,7 @@ impl Planner {
 
     /// Removes the downloads of patches that have ended.
     pub(super) async fn discard(&self) {
-        if self.folders.prepared_patch().is_some()
+        if self.folders.prepared_patch() != Ok(None)
             && let Err(error) = ask::<()>(Question::DiscardPatch(self.folders.clone()), QUESTION_LIMIT).await
         {
             tracing::warn!(%error, "can't remove the downloads of a patch");
@@ -85,18 +86,30 @@ impl Planner {
             is_security_only: rules.is_security_only,
             exclude: rules.exclude.clone(),
             adopted,
-            no_restart: rules.no_restart.clone(),
+            no_restart: self.spared_units(rules),
+            leaves_out_phased: rules.leaves_out_phased,
+            removes_old_kernels: rules.removes_old_kernels,
             ..PatchWish::default()
         })
     }
 
     pub(super) fn restart_rules(&self, rules: &PatchRules) -> RestartRules {
-        RestartRules { protected: self.units(), no_restart: rules.no_restart.clone(), is_for_dependencies: false }
+        RestartRules { protected: self.units(), no_restart: self.spared_units(rules), is_for_dependencies: false }
+    }
+
+    /// The patterns of the patch, and those of the machine's config.
+    pub(super) fn spared_units(&self, rules: &PatchRules) -> Vec<String> {
+        [&rules.no_restart[..], &self.node.spared_units].concat()
     }
 
     /// The units of the services.
     pub(super) fn units(&self) -> Vec<String> {
-        self.services.managed.values().filter_map(|it| Some(it.context().unit.as_ref()?.to_string())).collect()
+        self.units_of(|_| true)
+    }
+
+    pub(super) fn units_of(&self, is_wanted: impl Fn(&GroupName) -> bool) -> Vec<String> {
+        let wanted = self.services.managed.iter().filter(|(group, _)| is_wanted(group));
+        wanted.filter_map(|(_, service)| Some(service.context().unit.as_ref()?.to_string())).collect()
     }
 
     /// The groups by the real names of their units.
@@ -147,7 +160,13 @@ impl Planner {
             to: change.to.clone().unwrap_or_default(),
             class: class_of(patch.urgencies.get(&change.name)).to_owned(),
         };
+        // The agent starts the units of its groups itself.
+        let applies = |warning: &&Warning| {
+            warning.matter != Matter::NotEnabled
+                || !(rules.reboot == RebootRule::Never || by_unit.contains_key(&warning.unit))
+        };
         let plan = PatchPlan {
+            warnings: Warnings(patch.warnings.iter().filter(applies).map(ToString::to_string).collect()),
             platform: platform().to_owned(),
             changes: patch.plan.changes.iter().map(change).collect(),
             left_out: patch.left_out.iter().map(left_out).collect(),

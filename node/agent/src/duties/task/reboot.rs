@@ -9,13 +9,21 @@ use crate::host::systemd::{is_shutdown_pending_since, shutdown_schedule, until_s
 use crate::tools::reboot::RebootCaller;
 
 /// The task journal has this reboot already, so it records nothing.
-struct PatchReboot {
+struct PatchReboot<'a> {
+    runner: &'a TaskRunner,
+    id: TaskId,
     /// The shutdown that was scheduled before. It is somebody else's, and may be hours away.
     earlier: String,
 }
 
-impl RebootCaller for PatchReboot {
+impl RebootCaller for PatchReboot<'_> {
     type Error = Infallible;
+
+    fn show_wait(&mut self, text: &str) {
+        if !text.is_empty() {
+            self.runner.say(self.id, text);
+        }
+    }
 
     async fn await_scheduled_reboot(&mut self) -> Result<bool, Infallible> {
         let is_pending = is_shutdown_pending_since(&self.earlier).await;
@@ -27,9 +35,19 @@ impl RebootCaller for PatchReboot {
 }
 
 impl TaskRunner {
+    fn patch_reboot(&self, id: TaskId) -> PatchReboot<'_> {
+        PatchReboot { runner: self, id, earlier: shutdown_schedule() }
+    }
+
+    /// Waits until no lock of `systemd-inhibit` blocks the patch's reboot.
+    pub(super) async fn await_inhibitors(&self, id: TaskId) -> Result<(), TaskFailure> {
+        let Ok(obstacle) = self.node.rebooter.await_inhibitors(&mut self.patch_reboot(id)).await;
+        obstacle.map_or(Ok(()), |obstacle| Err(TaskFailure::new(TaskFault::RebootFailed, obstacle.to_string())))
+    }
+
     /// Returns only if the machine stays up.
-    pub(super) async fn reboot(&self) -> TaskFailure {
-        let Ok(still_up) = self.node.rebooter.reboot(&mut PatchReboot { earlier: shutdown_schedule() }).await;
+    pub(super) async fn reboot(&self, id: TaskId) -> TaskFailure {
+        let Ok(still_up) = self.node.rebooter.reboot(&mut self.patch_reboot(id)).await;
         TaskFailure::new(TaskFault::RebootFailed, still_up.to_string())
     }
 
@@ -58,7 +76,7 @@ impl TaskRunner {
         };
         failure.map_or(Ok(()), Err)?;
         if let Job::Patch(job) = &order.job {
-            self.check_after_reboot(job, kernel.as_deref()).await?;
+            self.check_after_reboot(order, job, kernel.as_deref()).await?;
         }
         Ok(TaskEvent::Ended(TaskOutcome::Done(record.plan)))
     }

@@ -49,6 +49,15 @@ pub fn tasks_folder(data_dir: &Path) -> PathBuf {
     data_dir.join("tasks")
 }
 
+/// The folder in it with the records of the machine's patches.
+pub const PATCH_RECORDS: &str = "packages";
+
+/// The path of that folder.
+#[must_use]
+pub fn patch_records(data_dir: &Path) -> PathBuf {
+    tasks_folder(data_dir).join(PATCH_RECORDS)
+}
+
 /// The data folder.
 #[derive(Debug, Clone)]
 pub struct Layout {

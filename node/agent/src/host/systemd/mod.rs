@@ -2,12 +2,14 @@
 
 mod bus;
 mod companions;
+mod inhibitors;
 mod journal;
 mod shutdown;
 mod state;
 
 pub use bus::{Bus, BusError};
 pub use companions::{Companions, check_with_companions, is_trigger};
+pub use inhibitors::shutdown_inhibitor;
 pub use journal::{last_output, sync_journal};
 pub use rollcall_ident::UnitName;
 pub use shutdown::{

@@ -38,7 +38,7 @@ pub async fn report_pending(node: Arc<NodeContext>, mut is_wanted: watch::Receiv
             }
         };
         tokio::select! {
-            () = keep_looking(&folders, &latest) => {}
+            () = keep_looking(&folders, &node.spared_units, &latest) => {}
             () = report => {}
         }
     }
@@ -54,7 +54,7 @@ fn is_system_service() -> bool {
 }
 
 /// Returns only on a machine without apt and dnf.
-async fn keep_looking(folders: &Folders, latest: &watch::Sender<Option<PendingUpdates>>) {
+async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Option<PendingUpdates>>) {
     let inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
         Ok(inputs) => inputs,
         Err(error) => return tracing::info!(%error, "pending updates are not reported"),
@@ -63,7 +63,7 @@ async fn keep_looking(folders: &Folders, latest: &watch::Sender<Option<PendingUp
         // ORDER: watch first, so that a change during the look causes another.
         let changes = Changes::watch(&inputs);
         let found: Result<Pending, String> = match &changes {
-            Ok(_) => ask(Question::Pending(folders.clone()), LIMIT).await,
+            Ok(_) => ask(Question::Pending(folders.clone(), spared.to_vec()), LIMIT).await,
             Err(error) => Err(format!("can't watch the packages: {error}. Restart the agent")),
         };
         let summary = Some(summary::summarize(&found));

@@ -9,6 +9,7 @@ use rollcall_steps::{PackageChange, PackagePlan};
 
 use crate::context::service::ServiceContext;
 use crate::context::unit_record::UnitRecord;
+use crate::host::disk::patch_records;
 use crate::host::systemd::{Bus, BusError, Companions, UnitState};
 
 /// The units that go down for a plan, beside the service's own.
@@ -97,7 +98,9 @@ impl ServiceContext {
             kept_running: others.map(|(unit, _)| unit).filter(|unit| !held_down.contains(unit)).collect(),
             restarted: restarts.of_groups.into_iter().filter(|unit| !held_down.contains(unit)).collect(),
             held_down,
-            deferred_in: None,
+            spared: self.node.spared_units.clone(),
+            owed_in: Some(patch_records(self.layout.node().root())),
+            defers_restarts: false,
         }
     }
 }

@@ -46,7 +46,7 @@ impl ServiceContext {
             let pins = self.target_of(&neighbour).map(|release| pins_of(&release)).unwrap_or_default();
             claims.extend(pins.into_iter().map(|package| Claim { group: group.clone(), package, is_waived }));
         }
-        Wish { packages, claims, occasion }
+        Wish { packages, claims, spared: self.node.spared_units.clone(), occasion }
     }
 
     /// What the agent installs for the release, if it installs anything.
@@ -62,8 +62,10 @@ impl ServiceContext {
             let mut names = targets.flat_map(|target| target.manifest.packages).flat_map(|pin| pin.names().to_vec());
             names.any(|name| packages.iter().any(|own| own.names.contains(&name)))
         };
-        let is_own_work = !release.manifest.packages.is_empty()
-            || (self.unit.is_some() && (self.package_folders().has_way_back_to(&packages, &occasion) || is_shared()));
+        // The worker then names the damage.
+        let has_way_back = || self.package_folders().has_way_back_to(&packages, &occasion).unwrap_or(true);
+        let is_own_work =
+            !release.manifest.packages.is_empty() || (self.unit.is_some() && (has_way_back() || is_shared()));
         is_own_work.then(|| self.wish_for(packages, occasion, &[]))
     }
 
@@ -77,7 +79,10 @@ impl ServiceContext {
     #[must_use]
     pub fn plan_prepared_for(&self, rollout: Option<RolloutId>, release: &ReleaseIdent) -> Option<Plan> {
         self.unit.as_ref()?;
-        self.package_folders().prepared_plan().filter(|plan| plan.occasion == Self::occasion(rollout, release))
+        // Without its plan, an installation fails and says why.
+        let plan =
+            self.package_folders().prepared_plan().inspect_err(|error| tracing::error!(%error, "can't read a plan"));
+        plan.ok()?.filter(|plan| plan.occasion == Self::occasion(rollout, release))
     }
 
     /// Puts the task before the hook of `run`. `lock` is the package manager's, if the agent holds it.

@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
-use rollcall_packages::{Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish};
+use rollcall_packages::{
+    CheckTime, Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish,
+};
 use serde::{Deserialize, Serialize};
 
 /// The worker's argument.
@@ -53,10 +55,13 @@ pub enum Question {
     RestartAfterPatch(Folders, RestartRules),
     /// Gives a [`rollcall_packages::PatchCheck`].
     CheckPatch(Folders, RestartRules),
+    /// Gives a [`rollcall_packages::UnitVerdict`] on the units that ran before a patch, except these.
+    CheckUnits(Folders, CheckTime, Vec<String>),
     /// Removes the downloads, and gives `()`.
     DiscardPatch(Folders),
-    /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches.
-    Pending(Folders),
+    /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches,
+    /// and the patterns are those of its spared units.
+    Pending(Folders, Vec<String>),
     /// Gives the paths whose change may change that.
     PendingInputs,
 }

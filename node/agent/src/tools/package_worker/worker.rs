@@ -68,15 +68,15 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::CheckPatch(folders, rules)) => {
             print_json(&Transactions::open(folders)?.check_patch(&rules)?)
         }
-        Job::Answer(Question::DiscardPatch(folders)) => {
-            Transactions::open(folders)?.discard_patch();
-            print_json(&())
+        Job::Answer(Question::CheckUnits(folders, time, of_groups)) => {
+            print_json(&folders.check_running_units(time, &of_groups)?)
         }
+        Job::Answer(Question::DiscardPatch(folders)) => print_json(&Transactions::open(folders)?.discard_patch()?),
         Job::Patch { folders, occasion, units } => install_patch(folders, &occasion, &units),
-        Job::Answer(Question::Pending(folders)) => {
+        Job::Answer(Question::Pending(folders, spared)) => {
             // The priority only protects others.
             let _ = rustix::process::nice(19);
-            print_json(&rollcall_packages::pending(&folders)?)
+            print_json(&rollcall_packages::pending(&folders, &spared)?)
         }
         Job::Answer(Question::PendingInputs) => print_json(&rollcall_packages::pending_inputs()?),
         Job::Work { folders, task, hook } => {
@@ -102,7 +102,7 @@ fn work(folders: Folders, task: Task) -> Result<Plan, Error> {
             return Ok(plan);
         }
         Task::Install(units) => {
-            (folders.prepared_plan().ok_or(Error::Failed("the plan of the installation is lost".to_owned()))?, units)
+            (folders.prepared_plan()?.ok_or(Error::Failed("the plan of the installation is lost".to_owned()))?, units)
         }
         Task::Reinstall(wish, units) => (transactions.prepare(&wish)?, units),
         Task::GoBack(occasion, units) => {
@@ -147,7 +147,7 @@ pub(crate) fn patch_arguments(folders: Folders, occasion: Occasion, units: Guard
 }
 
 fn install_patch(folders: Folders, occasion: &Occasion, units: &GuardedUnits) -> Result<(), Error> {
-    let patch = folders.prepared_patch().filter(|patch| patch.plan.occasion == *occasion);
+    let patch = folders.prepared_patch()?.filter(|patch| patch.plan.occasion == *occasion);
     let patch = patch.ok_or(Error::Failed("the plan of the installation is lost".to_owned()))?;
     let transactions = Transactions::open(folders)?;
     // After a power cut nobody holds the lock for the worker, and the boot may have started another updater.

@@ -9,6 +9,7 @@ use crate::patch::Adopted;
 struct Machine {
     installed: Installed,
     updates: Updates,
+    successors: BTreeMap<String, Pin>,
     /// An upgrade of the first package needs the newest version of the second.
     needs: Vec<(String, String)>,
     /// An upgrade of the first package removes the second.
@@ -70,6 +71,7 @@ impl Machine {
             excluded: Patterns::new(&wish.exclude)?,
             installed: &self.installed,
             updates: &self.updates,
+            successors: &self.successors,
             solve: &|pins| self.solve(pins),
             is_lower: &|left, right| left < right,
         };
@@ -113,6 +115,31 @@ fn whatever_is_left_out_has_its_reason() {
     assert_eq!(
         machine.describe(&PatchWish { adopted, exclude: vec!["skip*".to_owned()], ..PatchWish::default() }),
         expected
+    );
+}
+
+#[test]
+fn phased_version_of_the_list_is_installed_only_like_another_patch() {
+    let mut machine = Machine::with_updates("phased user").needing("user", "phased");
+    machine.updates.get_mut("phased").unwrap().iter_mut().for_each(|newer| newer.standing = Standing::Phased);
+    let like = exactly("phased=3 user=3");
+    assert_eq!(machine.describe(&like), ["phased=3 user=3"]);
+    let expected = ["", "phased=3: phased", "user=3: blocked: it needs phased=3, which is phased"];
+    assert_eq!(machine.describe(&PatchWish { leaves_out_phased: true, ..like }), expected);
+}
+
+#[test]
+fn successor_replaces_an_obsolete_package_that_nothing_protects() {
+    let mut machine = Machine::with_updates("db free skipped");
+    for name in ["db", "free", "skipped"] {
+        machine.updates.remove(name);
+        machine.successors.insert(name.to_owned(), Pin::new(&format!("new_{name}"), "2"));
+        machine.removes.push((format!("new_{name}"), name.to_owned()));
+    }
+    let adopted = vec![Adopted { group: "db.default".to_owned(), names: vec!["db".to_owned()] }];
+    assert_eq!(
+        machine.describe(&PatchWish { adopted, exclude: vec!["skip*".to_owned()], ..PatchWish::default() }),
+        ["no free new_free=2", "db=new_db=2: adopted by db.default", "skipped=new_skipped=2: excluded"]
     );
 }
 

@@ -244,6 +244,9 @@ causes! {
     // Drains
     135 NoLongerOwed => "its member no longer owes the work that it had missed";
     136 NodeBroughtIn { node: NodeName } => "{node} was brought in";
+
+    // Units
+    137 UnitsUnknown => "its agent has not said whether the units that ran before the patch still run";
 }
 
 fn except(skipped: u64) -> String {

@@ -384,6 +384,11 @@ pub enum WaitingOn {
         /// The release with those hooks.
         release: ReleaseIdent,
     },
+    /// A patch has asked these machines whether their units still run. Since feature level 8.
+    UnitChecks {
+        /// Those that have not answered.
+        nodes: NameList,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.

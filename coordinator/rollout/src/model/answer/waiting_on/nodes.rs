@@ -11,6 +11,7 @@ impl WaitingOn {
         match self {
             Self::Prefetching { nodes }
             | Self::Planning { nodes }
+            | Self::UnitChecks { nodes }
             | Self::PrefetchFailed { nodes, .. }
             | Self::Downloading { nodes, .. }
             | Self::ContentsDiffer { nodes, .. }

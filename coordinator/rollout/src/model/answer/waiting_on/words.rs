@@ -143,6 +143,7 @@ impl fmt::Display for WaitingOn {
             Self::MemberKept { node } => write!(f, "{node}, which must keep its release"),
             Self::CannotDrain { node, group, why } => write!(f, "{group} on {node}, which can't be drained: {why}"),
             Self::MemberNotBack { node } => write!(f, "{node}, which has had its turn and is now down in other work"),
+            Self::UnitChecks { nodes } => write!(f, "a check of the units that ran before the patch on {nodes}"),
             Self::Rechecks { node, nodes } => write!(f, "a fresh health check of {nodes}, before {node} goes on"),
             Self::HooksMissing { node, group, release } => {
                 write!(f, "{group} on {node}, which can't be drained without the hooks of {release}")

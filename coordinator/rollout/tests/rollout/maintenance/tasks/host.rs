@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rollcall_ident::{Fence, GroupName, RolloutId};
 use rollcall_rollout::{
     Job, PatchChange, PatchPlan, Rejection, Report, Scope, Stage, TaskFailure, TaskOrder, TaskProgress, TaskReport,
-    TaskSupport, TaskTurn, orders_for,
+    TaskSupport, TaskTurn, UnitReport, orders_for,
 };
 
 use crate::support::{World, agent};
@@ -50,7 +50,8 @@ impl Host {
         };
     }
 
-    /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `restless` and a group that it breaks.
+    /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `restless`, a group that it breaks,
+    /// and `bad-unit` or `silent-units` for the checks of its units.
     pub fn set_course(&mut self, words: &[&str]) {
         self.course = words.iter().map(|word| (*word).to_owned()).collect();
     }
@@ -71,6 +72,15 @@ impl Host {
             return support(world, name, true).is_ok();
         }
         for order in &orders.tasks {
+            if let Some(request) = order.unit_request.filter(|_| !self.goes("silent-units")) {
+                let [problem, output] =
+                    if self.goes("bad-unit") { ["app.service keeps crashing", "no such table"] } else { [""; 2] }
+                        .map(str::to_owned);
+                world
+                    .report(name, Report::Units(UnitReport { rollout: order.rollout, request, problem, output }.into()))
+                    .unwrap();
+                return true;
+            }
             let Some(progress) = self.progress(world, name, order) else { continue };
             let fence = order.turn.as_ref().map(|turn| turn.fence).unwrap_or_default();
             let report = TaskReport { rollout: order.rollout, retries: order.retries, fence, progress };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rollcall_ident::GroupName;
 use rollcall_packages::{PatchCheck, RestartRules};
 use rollcall_steps::{
-    PatchJob, PatchPlan, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
+    PatchJob, PatchPlan, Progress, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
 };
 
 use crate::duties::task::TaskRunner;
@@ -41,6 +41,7 @@ impl TaskRunner {
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
         if !plan.reboot.is_empty() && turn.is_whole_machine {
+            self.check_before_reboot().await?;
             self.say(order.id, &format!("rebooting: {}", plan.reboot));
             let plan = Some(PatchPlan { restarted_units: Vec::new(), listed_units: Vec::new(), ..plan });
             return Ok(TaskEvent::RebootBegun {
@@ -76,7 +77,19 @@ impl TaskRunner {
                 &format!("not restarting {}, because that is unsafe or excluded", listed_units.join(" ")),
             );
         }
+        self.soak_units(order).await?;
         Ok(TaskEvent::Ended(TaskOutcome::Done(Some(PatchPlan { listed_units, ..plan }))))
+    }
+
+    /// A reboot restarts every service, so each must pass the checks of a restart.
+    async fn check_before_reboot(&self) -> Result<(), TaskFailure> {
+        let services = self.services.borrow().clone();
+        for (group, service) in services.managed.iter().filter(|(_, service)| service.state().current.is_some()) {
+            let refusal = |problem| format!("the machine stays up, because {group} would not start: {problem}");
+            let checked = service.check_before_restart().await;
+            checked.map_err(|problem| TaskFailure::new(TaskFault::RestartFailed, refusal(problem)))?;
+        }
+        Ok(())
     }
 
     /// Restarts the plan's services, further stale ones if the turn covers them, and the other units. Adds them to the plan.
@@ -90,10 +103,14 @@ impl TaskRunner {
     ) -> Result<PatchPlan, TaskFailure> {
         let planner = self.planner();
         let mut unforeseen = BTreeSet::new();
+        let owed = match self.record_of(order.id).progress {
+            Progress::Worked(owed) => owed,
+            _ => Vec::new(),
+        };
         for group in stale_in(&planner, check).await?.groups {
             let down = planner.with_dependents([group].into());
             if down.iter().all(|group| turn.covers_group(group)) {
-                unforeseen.extend(down.into_iter().filter(|group| !plan.groups.contains(group)));
+                unforeseen.extend(down.into_iter().filter(|group| !owed.iter().any(|it| it.group == *group)));
             }
         }
         let mut units: BTreeSet<String> = plan.restarted_units.iter().cloned().collect();
@@ -110,6 +127,7 @@ impl TaskRunner {
         // ORDER: another unit may need one of the services in order to start.
         let others = self.restart_units(order, rules).await;
         units.extend(others.map_err(|why| TaskFailure::new(TaskFault::RestartFailed, why))?);
+        unforeseen.retain(|group| !plan.groups.contains(group));
         plan.groups.extend(unforeseen);
         Ok(PatchPlan { restarted_units: units.into_iter().collect(), ..plan })
     }
@@ -124,24 +142,24 @@ impl TaskRunner {
         Ok(restarted)
     }
 
-    /// The cluster verifies the services. This checks the kernel, and the other units that were owed a restart.
+    /// The cluster verifies the services. This checks the kernel, and the other units.
     pub(in crate::duties::task) async fn check_after_reboot(
         &self,
+        order: &TaskOrder,
         job: &PatchJob,
         kernel: Option<&str>,
     ) -> Result<(), TaskFailure> {
         let planner = self.planner();
-        let mut check = planner.check(&job.rules).await.map_err(unchecked)?;
+        if systemd::is_running() {
+            until_booted().await;
+        }
+        let check = planner.check(&job.rules).await.map_err(unchecked)?;
         if let Some(failed) = kernel.filter(|kernel| *kernel != check.running_kernel) {
             planner.folders.note_failed_kernel(failed).map_err(|error| unchecked(error.to_string()))?;
         }
         check_kernel(kernel, &check)?;
-        if !check.stale_units.is_empty() {
-            until_booted().await;
-            check = planner.check(&job.rules).await.map_err(unchecked)?;
-        }
         if check.stale_units.is_empty() {
-            return Ok(());
+            return self.soak_units(order).await;
         }
         let detail = format!("{} did not come back after the reboot", check.stale_units.join(" "));
         Err(TaskFailure::new(TaskFault::RestartFailed, detail))

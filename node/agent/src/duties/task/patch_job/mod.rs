@@ -1,6 +1,7 @@
-//! Prepares and installs a patch, while the services still run. `aftermath` does the rest.
+//! Prepares and installs a patch, while the services still run. `aftermath` and `units` do the rest.
 
 mod aftermath;
+mod units;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -8,15 +9,17 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use rollcall_ident::{GroupName, Millis};
-use rollcall_packages::{Error, GuardedUnits, Lock, Transactions};
+use rollcall_packages::{Error, GuardedUnits, Lock, ScriptEffects, Transactions};
 use rollcall_steps::{
     Health, Job, PatchJob, PatchPlan, Progress, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder,
     TaskOutcome, TaskRecord,
 };
 
 use super::keeper::{End, Outcome, Work};
+use super::kill::Kill;
 use super::planner::occasion;
 use super::{TaskRunner, failed};
+use crate::duties::roster::KillRecord as _;
 use crate::host::backoff::Backoff;
 use crate::host::disk::{append_private, create_dir};
 use crate::tools::hooks::UNATTENDED;
@@ -55,6 +58,15 @@ impl TaskRunner {
         Ok(plan.cut())
     }
 
+    /// Plans again after the grant. Nothing drains for a reboot that would have to wait.
+    pub(super) async fn prepare_turn(&self, order: &TaskOrder) -> Result<PatchPlan, TaskFailure> {
+        let plan = self.prepare_patch(order).await?;
+        if !plan.reboot.is_empty() && order.turn.as_ref().is_some_and(|turn| turn.is_whole_machine) {
+            self.await_inhibitors(order.id).await?;
+        }
+        Ok(plan)
+    }
+
     fn earlier_tries(&self, id: TaskId) -> Vec<TaskRecord> {
         self.node.sequencer.read(|sequence| {
             let records = sequence.tasks.journal.records.iter();
@@ -86,7 +98,7 @@ impl TaskRunner {
             self.say(order.id, "the patch has grown, and needs a turn that covers more");
             return Some(TaskEvent::Ended(TaskOutcome::NeedsTurn(plan)));
         }
-        if let Err(error) = self.prepare_installation(order.id, job) {
+        if let Err(error) = self.prepare_installation(order, job) {
             return Some(failed(not_prepared(error)));
         }
         self.start_prepared_work(action, Some(plan), lock.file).await
@@ -123,7 +135,10 @@ impl TaskRunner {
     async fn lock_if_current(&self, id: TaskId) -> Result<Option<Lock>, Error> {
         let folders = self.folder.packages();
         let check = move || {
-            let Some(patch) = folders.prepared_patch().filter(|it| it.plan.occasion == occasion(id.rollout)) else {
+            // A new plan replaces one that is damaged.
+            let Some(patch) =
+                folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == occasion(id.rollout))
+            else {
                 return Ok(None);
             };
             let transactions = Transactions::open(folders)?;
@@ -137,11 +152,17 @@ impl TaskRunner {
         }
     }
 
-    fn prepare_installation(&self, id: TaskId, job: &PatchJob) -> io::Result<()> {
-        let planner = self.planner();
-        // A package's script neither stops a group's unit, nor starts one that an operator has stopped.
-        let units =
-            GuardedUnits { kept_running: planner.units(), held_down: planner.units(), ..GuardedUnits::default() };
+    fn prepare_installation(&self, order: &TaskOrder, job: &PatchJob) -> io::Result<()> {
+        let (id, planner) = (order.id, self.planner());
+        planner.folders.forget_script_effects().map_err(io::Error::other)?;
+        let is_drained = |group: &GroupName| order.turn.as_ref().is_some_and(|turn| turn.covers_group(group));
+        let units = GuardedUnits {
+            kept_running: planner.units_of(|group| !is_drained(group)),
+            // A package's script does not start a group's unit that an operator has stopped.
+            held_down: planner.units(),
+            spared: planner.spared_units(&job.rules),
+            ..GuardedUnits::default()
+        };
         let work = Work {
             program: PROGRAM.into(),
             is_script: false,
@@ -157,11 +178,30 @@ impl TaskRunner {
         fs::hard_link(log, planner.folders.log())
     }
 
+    /// Records the services that were killed in a stop by a package's script. Returns those that scripts have restarted.
+    async fn follow_scripts(&self, id: TaskId) -> Result<BTreeSet<GroupName>, String> {
+        let effects = self.folder.packages().script_effects().map_err(|error| error.to_string())?;
+        if effects == ScriptEffects::default() {
+            return Ok(BTreeSet::new());
+        }
+        let by_unit = self.planner().groups_by_unit().await?;
+        for group in effects.killed.iter().filter_map(|unit| by_unit.get(unit)) {
+            Kill { runner: self.clone(), id, group: group.clone() }.store().await;
+        }
+        Ok(effects.restarted.iter().filter_map(|unit| by_unit.get(unit)).cloned().collect())
+    }
+
     pub(super) async fn after_installation(&self, record: &TaskRecord, outcome: Outcome) -> TaskEvent {
         let folder = self.folder.of_try(record.id);
+        let restarted = match self.follow_scripts(record.id).await {
+            Ok(restarted) => restarted,
+            Err(why) => return failed(TaskFailure::new(TaskFault::InstallFailed, why)),
+        };
         let detail = match outcome.end {
             End::Exited(0) => {
-                let groups: BTreeSet<GroupName> = record.plan.iter().flat_map(|plan| plan.groups.clone()).collect();
+                let mut groups: BTreeSet<GroupName> = record.plan.iter().flat_map(|plan| plan.groups.clone()).collect();
+                // If such a service is stale all the same, the check after the installation finds it.
+                groups.retain(|group| !restarted.contains(group));
                 // The drivers must know the services' processes.
                 let services = self.services.borrow().clone();
                 for service in groups.iter().filter_map(|group| services.managed.get(group)) {

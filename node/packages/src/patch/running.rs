@@ -1,0 +1,279 @@
+//! The journal of the services that ran before a patch, and the check that they still do.
+//!
+//! systemd resets `NRestarts` when somebody orders a start, so a count above zero means that the last start followed a crash.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
+use serde::{Deserialize, Serialize};
+
+use crate::error::Result;
+use crate::processes::own_unit;
+use crate::store::{load_json, store_json, text_of};
+use crate::systemd;
+use crate::transaction::Folders;
+use crate::units::Units;
+
+const FILE: &str = "running.json";
+
+/// How long a unit must have run before it passes.
+const SOAK: Duration = Duration::from_secs(5);
+
+/// BOUND: how long after the soak's begin a unit may still be starting or stopping. systemd's own default is 90 s.
+const SETTLE_LIMIT: Duration = Duration::from_secs(120);
+
+/// When to look again at such a unit.
+const SETTLE_DELAY: Duration = Duration::from_secs(1);
+
+/// A unit that has run for this long has got over its crashes.
+const STABLE_AFTER: Duration = Duration::from_secs(300);
+
+/// When a patch checks the units.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CheckTime {
+    /// At the end of the machine's turn. Each unit must run, and must not have crashed since the soak began.
+    InTurn,
+    /// Afterwards. No unit may have failed, or keep crashing.
+    Later,
+}
+
+/// The result of one look at the units.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UnitVerdict {
+    /// All of them pass.
+    Well,
+    /// Look again after this time.
+    NotYet(Duration),
+    /// These do not, each with the words that follow its name.
+    Broken(BTreeMap<String, String>),
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Journal {
+    rollout: String,
+    /// Each unit, with its count of crashes when the turn's check passed.
+    units: BTreeMap<String, u32>,
+    /// The boot in which the first of them were noted.
+    boot: String,
+    /// The boot in which the soak has begun, and when by its monotonic clock.
+    soak: Option<(String, Duration)>,
+}
+
+/// What a judgement of one unit depends on, beside its properties.
+struct Moment {
+    now: Duration,
+    soak_began: Duration,
+    has_rebooted: bool,
+}
+
+fn monotonic_now() -> Duration {
+    clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
+}
+
+fn boot_id() -> Result<String> {
+    Ok(text_of("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
+}
+
+/// The services that run steadily now, without jobs, sessions and those that start on demand.
+pub(super) struct RunningServices {
+    pub names: Vec<String>,
+    /// Those of them that a boot does not start.
+    pub not_enabled: Vec<String>,
+}
+
+impl RunningServices {
+    pub fn find() -> Result<Self> {
+        let mut names = systemd::serving_services()?;
+        let units = Units::load_alone(&names)?;
+        let now = monotonic_now();
+        let booted = units.started_by_boot(&names)?;
+        names.retain(|unit| {
+            let is_crashing = crash_count(&units, unit) > 0 && uptime(&units, unit, now) < STABLE_AFTER;
+            let is_on_demand = !booted.contains(unit) && units.has_trigger(unit);
+            !(is_crashing || is_on_demand || units.is_job(unit) || units.is_session(unit))
+        });
+        let not_enabled = names.iter().filter(|unit| !booted.contains(*unit)).cloned().collect();
+        Ok(Self { names, not_enabled })
+    }
+}
+
+impl Folders {
+    fn running_journal(&self) -> Result<Option<Journal>> {
+        load_json(&self.records.join(FILE), "the list of the services that ran before the patch")
+    }
+
+    /// Journals the running services before a turn of `rollout` changes anything. Those of its earlier turns stay.
+    pub(super) fn note_running_units(&self, rollout: &str) -> Result<()> {
+        let mut journal = self.journal_of(rollout)?;
+        journal.units.extend(RunningServices::find()?.names.into_iter().map(|unit| (unit, 0)));
+        store_json(&self.records.join(FILE), &Journal { soak: None, ..journal })
+    }
+
+    fn journal_of(&self, rollout: &str) -> Result<Journal> {
+        match self.running_journal()?.filter(|journal| journal.rollout == rollout) {
+            Some(journal) => Ok(journal),
+            None => Ok(Journal { rollout: rollout.to_owned(), boot: boot_id()?, ..Journal::default() }),
+        }
+    }
+
+    /// Call it once the restarts or the reboot of `rollout` are over. From then on, a crash counts.
+    ///
+    /// # Errors
+    /// The journal is damaged, or can't be written.
+    pub fn begin_unit_soak(&self, rollout: &str) -> Result<()> {
+        if self.running_journal()?.is_none_or(|journal| journal.rollout != rollout) {
+            // An agent of version 0.4 has begun this patch.
+            self.note_running_units(rollout)?;
+        }
+        let soak = Some((boot_id()?, monotonic_now()));
+        store_json(&self.records.join(FILE), &Journal { soak, ..self.journal_of(rollout)? })
+    }
+
+    /// Checks the journalled units, except `of_groups`, which have health checks. The boot must be over.
+    ///
+    /// # Errors
+    /// The journal is damaged or gone, or systemd can't be asked.
+    pub fn check_running_units(&self, time: CheckTime, of_groups: &[String]) -> Result<UnitVerdict> {
+        let lost = || crate::Error::Failed("the list of the services that ran before the patch is gone".to_owned());
+        let mut journal = self.running_journal()?.ok_or_else(lost)?;
+        let (boot, now) = (boot_id()?, monotonic_now());
+        let soak_began = journal.soak.clone().filter(|(of, _)| *of == boot).map(|(_, began)| began);
+        if soak_began.is_none() {
+            journal.soak = Some((boot.clone(), now));
+            journal.units.values_mut().for_each(|count| *count = 0);
+            store_json(&self.records.join(FILE), &journal)?;
+        }
+        let moment = Moment { now, soak_began: soak_began.unwrap_or(now), has_rebooted: journal.boot != boot };
+        let mut names: Vec<String> = journal.units.keys().cloned().collect();
+        let units = Units::load_alone(&names)?;
+        let unchecked: Vec<String> = of_groups.iter().cloned().chain(own_unit()).collect();
+        // A unit that the update has removed or renamed has other properties, or none.
+        names.retain(|unit| units.get(unit, "LoadState") != "not-found" && !units.is_among(unit, &unchecked));
+        names.retain(|unit| !matches!(units.get(unit, "LoadState"), "masked" | ""));
+        if time == CheckTime::Later {
+            return Ok(worst_of(&names, |unit| judge_later(&units, unit, journal.units[unit], now)));
+        }
+        let booted = if moment.has_rebooted { units.started_by_boot(&names)? } else { BTreeSet::new() };
+        let verdict = worst_of(&names, |unit| judge_in_turn(&units, unit, booted.contains(unit), &moment));
+        if verdict == UnitVerdict::Well && names.iter().any(|unit| crash_count(&units, unit) != journal.units[unit]) {
+            journal.units.iter_mut().for_each(|(unit, count)| *count = crash_count(&units, unit));
+            store_json(&self.records.join(FILE), &journal)?;
+        }
+        Ok(verdict)
+    }
+}
+
+/// How long a unit needs yet, or what is wrong with it.
+type Judgement = std::result::Result<Duration, String>;
+
+fn worst_of(names: &[String], judge: impl Fn(&String) -> Judgement) -> UnitVerdict {
+    let broken: BTreeMap<String, String> =
+        names.iter().filter_map(|unit| Some((unit.clone(), judge(unit).err()?))).collect();
+    match names.iter().filter_map(|unit| judge(unit).ok()).max().filter(|wait| !wait.is_zero()) {
+        _ if !broken.is_empty() => UnitVerdict::Broken(broken),
+        Some(wait) => UnitVerdict::NotYet(wait),
+        None => UnitVerdict::Well,
+    }
+}
+
+fn judge_in_turn(units: &Units, unit: &str, is_started_by_boot: bool, moment: &Moment) -> Judgement {
+    let ended_at = units.time_of(unit, "ActiveExit").max(units.time_of(unit, "InactiveEnter"));
+    match units.get(unit, "ActiveState") {
+        "failed" => Err(failure_of(units, unit)),
+        _ if crash_count(units, unit) > 0 && ended_at > moment.soak_began => {
+            Err("has crashed during the soak".to_owned())
+        }
+        "active" | "reloading" => Ok(SOAK.saturating_sub(uptime(units, unit, moment.now))),
+        "inactive" if is_started_by_boot && units.time_of(unit, "InactiveExit").is_zero() => {
+            Err("has not started after the reboot".to_owned())
+        }
+        // It has exited cleanly, or somebody has stopped it.
+        "inactive" => Ok(Duration::ZERO),
+        _ if moment.now < moment.soak_began + SETTLE_LIMIT => Ok(SETTLE_DELAY),
+        state => Err(format!("is still {state}")),
+    }
+}
+
+fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, now: Duration) -> Judgement {
+    let count = crash_count(units, unit);
+    let new_crashes = count.checked_sub(earlier_crashes).unwrap_or(count);
+    match units.get(unit, "ActiveState") {
+        "failed" => Err(failure_of(units, unit)),
+        "inactive" => Ok(Duration::ZERO),
+        "active" if uptime(units, unit, now) >= STABLE_AFTER => Ok(Duration::ZERO),
+        _ if new_crashes >= 2 => Err("keeps crashing".to_owned()),
+        _ => Ok(Duration::ZERO),
+    }
+}
+
+fn failure_of(units: &Units, unit: &str) -> String {
+    format!("has failed ({})", units.get(unit, "Result"))
+}
+
+/// It includes the crash whose restart is still to come.
+fn crash_count(units: &Units, unit: &str) -> u32 {
+    units.get(unit, "NRestarts").parse().unwrap_or(0) + u32::from(units.get(unit, "SubState") == "auto-restart")
+}
+
+fn uptime(units: &Units, unit: &str, now: Duration) -> Duration {
+    now.saturating_sub(units.time_of(unit, "ActiveEnter"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units::tests::units;
+
+    /// Times are in seconds, and it is second 1,010.
+    fn unit_with(properties: &str) -> Units {
+        let in_microseconds = |property: &str| match property.split_once('@') {
+            Some((event, seconds)) => format!("{event}TimestampMonotonic={seconds}000000"),
+            None => property.to_owned(),
+        };
+        units(&[&format!("app {}", properties.split(' ').map(in_microseconds).collect::<Vec<_>>().join(" "))], &[])
+    }
+
+    const NOW: Duration = Duration::from_secs(1_010);
+
+    fn words(judgement: Judgement) -> String {
+        judgement.map_or_else(|problem| problem, |wait| format!("{} s", wait.as_secs()))
+    }
+
+    #[test]
+    fn unit_passes_its_turn_once_it_has_run_without_a_crash() {
+        let moment = Moment { now: NOW, soak_began: Duration::from_secs(1_000), has_rebooted: true };
+        for (properties, is_started_by_boot, expected) in [
+            ("ActiveEnter@7", true, "0 s"),
+            ("ActiveExit@1007 ActiveEnter@1008", true, "3 s"),
+            ("NRestarts=1 ActiveExit@999 ActiveEnter@1001", true, "0 s"),
+            ("NRestarts=1 ActiveExit@1003 ActiveEnter@1004", true, "has crashed during the soak"),
+            ("ActiveState=activating SubState=auto-restart ActiveExit@999", true, "1 s"),
+            ("ActiveState=activating SubState=auto-restart InactiveEnter@1001", true, "has crashed during the soak"),
+            ("ActiveState=failed Result=exit-code", false, "has failed (exit-code)"),
+            ("ActiveState=inactive", true, "has not started after the reboot"),
+            ("ActiveState=inactive", false, "0 s"),
+            ("ActiveState=inactive InactiveExit@990", true, "0 s"),
+        ] {
+            let judgement = judge_in_turn(&unit_with(properties), "app", is_started_by_boot, &moment);
+            assert_eq!(words(judgement), expected, "{properties}");
+        }
+    }
+
+    #[test]
+    fn one_later_crash_is_tolerated() {
+        for (properties, expected) in [
+            ("NRestarts=4 ActiveEnter@1009", "0 s"),
+            ("NRestarts=5 ActiveEnter@1009", "keeps crashing"),
+            ("NRestarts=4 ActiveState=activating SubState=auto-restart", "keeps crashing"),
+            ("NRestarts=2 ActiveEnter@1009", "keeps crashing"),
+            ("NRestarts=9 ActiveEnter@500", "0 s"),
+            ("ActiveState=failed Result=signal", "has failed (signal)"),
+            ("ActiveState=inactive", "0 s"),
+        ] {
+            assert_eq!(words(judge_later(&unit_with(properties), "app", 3, NOW)), expected, "{properties}");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! What an operator should know before a patch, although it stops nothing.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::outcome::PatchPlan;
+use super::running::RunningServices;
+use crate::error::Result;
+use crate::needrestart;
+use crate::units::Units;
+
+/// A warning about one unit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Warning {
+    /// Its real name.
+    pub unit: String,
+    /// What is the matter with it.
+    pub matter: Matter,
+}
+
+/// The kinds of [`Warning`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Matter {
+    /// It runs, and a boot would not start it.
+    NotEnabled,
+    /// The operator has spared it, and the patch updates its own package.
+    SparedAndUpdated,
+    /// The patch restarts it, and needrestart would not.
+    SparedByNeedrestart,
+}
+
+/// `units` knows those that the changed packages ship.
+pub(super) fn warnings_for(patch: &PatchPlan, units: &Units) -> Result<Vec<Warning>> {
+    let about = |matter: Matter| move |unit: &String| Warning { unit: unit.clone(), matter };
+    let spared = patch.plan.shipped_units.iter().filter(|unit| units.is_spared(unit));
+    let overridden = needrestart::spared_among(&needrestart::settings()?, &patch.restarted_units);
+    Ok(spared
+        .map(about(Matter::SparedAndUpdated))
+        .chain(overridden.into_iter().map(about(Matter::SparedByNeedrestart)))
+        .chain(RunningServices::find()?.not_enabled.iter().map(about(Matter::NotEnabled)))
+        .collect())
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let unit = &self.unit;
+        match self.matter {
+            Matter::NotEnabled => write!(f, "{unit} runs but is not enabled, so a reboot leaves it off"),
+            Matter::SparedAndUpdated => {
+                write!(f, "{unit} is spared, but its own package is updated, whose scripts can't stop it")
+            }
+            Matter::SparedByNeedrestart => write!(
+                f,
+                "needrestart's config spares {unit}, but the patch restarts it; to spare it, add it to no_restart in \
+                 the agent's config"
+            ),
+        }
+    }
+}

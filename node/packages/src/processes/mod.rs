@@ -1,0 +1,345 @@
+//! Finds the services that use a package's files: by the programs and libraries that their processes have mapped, and for
+//! an interpreter by the paths of its modules. It leaves out containers and user sessions.
+
+mod interpreters;
+mod owned;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt as _;
+use std::time::{Duration, Instant, SystemTime};
+
+use interpreters::Interpreter;
+use owned::OwnedFiles;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use serde::{Deserialize, Serialize};
+
+use crate::error::{Error, Result};
+use crate::manager::Manager;
+use crate::store::entries_of;
+
+/// The folders in which packages have programs and libraries. Temporary and generated code lies elsewhere.
+const PACKAGE_FOLDERS: [&str; 5] = ["/usr/", "/lib", "/bin/", "/sbin/", "/opt/"];
+
+/// Only packages write to these. Elsewhere, a deleted file may be one that its program has unpacked for itself.
+const SYSTEM_FOLDERS: [&str; 3] = ["/lib", "/bin/", "/sbin/"];
+
+/// BOUND: the error in a process's start time. A package's script starts its service soon after the files are written.
+pub(crate) const START_TIME_ERROR: Duration = Duration::from_millis(500);
+
+/// The path of a program that a sandbox had mounted, after its replacement.
+const DETACHED: &str = "/";
+
+/// A running service that uses a file which has been replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StaleUnit {
+    /// Its name.
+    pub unit: String,
+    /// One of the processes that use such a file.
+    pub pid: u32,
+}
+
+/// A file with code that a process has mapped.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Mapped {
+    pub path: String,
+    pub is_replaced: bool,
+}
+
+/// Debian's packages name `/lib` or `/usr/lib`, which are the same folder.
+pub(crate) fn without_usr(path: &str) -> &str {
+    path.strip_prefix("/usr").unwrap_or(path)
+}
+
+fn is_in_system_folder(path: &str) -> bool {
+    SYSTEM_FOLDERS.iter().any(|folder| without_usr(path).starts_with(folder))
+}
+
+impl Mapped {
+    pub fn is_detached(&self) -> bool {
+        self.path == DETACHED
+    }
+}
+
+/// Tells a container's process from one of the machine.
+struct Surroundings {
+    root: (u64, u64),
+    pid_namespace: (u64, u64),
+    /// It has called `chroot`. A container's root shows as `/`.
+    is_jailed: bool,
+}
+
+impl Surroundings {
+    fn of(process: &str) -> io::Result<Self> {
+        let inode = |link: &str| fs::metadata(format!("/proc/{process}/{link}")).map(|it| (it.dev(), it.ino()));
+        let is_jailed = fs::read_link(format!("/proc/{process}/root"))?.parent().is_some();
+        Ok(Self { root: inode("root")?, pid_namespace: inode("ns/pid")?, is_jailed })
+    }
+
+    /// Whether the paths in its maps mean the same files as in `other`. A jail's own files show below the jail's path.
+    fn has_files_of(&self, other: &Self) -> bool {
+        self.root == other.root || (self.is_jailed && self.pid_namespace == other.pid_namespace)
+    }
+}
+
+/// The processes that use some files.
+#[derive(Debug, Default)]
+pub(crate) struct Users {
+    /// Also those of no service.
+    pub pids: Vec<u32>,
+    pub by_unit: BTreeMap<String, Vec<u32>>,
+}
+
+impl Users {
+    pub fn has_init(&self) -> bool {
+        self.pids.contains(&1)
+    }
+
+    /// Adds those that it lacks.
+    pub fn with(mut self, others: &Self) -> Self {
+        let add = |own: &mut Vec<u32>, pids: &[u32]| {
+            *own = Vec::from_iter(BTreeSet::from_iter(own.iter().chain(pids).copied()))
+        };
+        add(&mut self.pids, &others.pids);
+        others.by_unit.iter().for_each(|(unit, pids)| add(self.by_unit.entry(unit.clone()).or_default(), pids));
+        self
+    }
+}
+
+struct Process {
+    pid: u32,
+    unit: Option<String>,
+    mapped: BTreeSet<Mapped>,
+    interpreters: Vec<Interpreter>,
+}
+
+/// The machine's own processes at one moment.
+pub(crate) struct Processes(Vec<Process>);
+
+impl Process {
+    /// `None` for a process of a container.
+    fn read(pid: u32, own: &Surroundings) -> io::Result<Option<Self>> {
+        let unit = unit_of(&fs::read_to_string(format!("/proc/{pid}/cgroup"))?).map(str::to_owned);
+        let mapped =
+            Surroundings::of(&pid.to_string()).and_then(|it| it.has_files_of(own).then(|| maps_of(pid)).transpose());
+        match mapped {
+            // Only root can look into the services, and nobody into everything.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied && (unit.is_none() || !is_root()) => Ok(None),
+            mapped => Ok(mapped?.map(|mapped| {
+                let interpreters = mapped.iter().filter_map(|file| Interpreter::in_file(&file.path)).collect();
+                Self { pid, unit, mapped, interpreters }
+            })),
+        }
+    }
+
+    fn may_have_loaded(&self, file: &str) -> bool {
+        self.interpreters.iter().any(|interpreter| interpreter.loads(file))
+    }
+}
+
+fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
+}
+
+/// `None` if the process has ended.
+fn unless_gone<T>(pid: u32, read: io::Result<T>) -> Result<Option<T>> {
+    match read {
+        Err(error) if error.kind() == ErrorKind::NotFound || error.raw_os_error() == Some(nix::libc::ESRCH) => Ok(None),
+        read => read.map(Some).map_err(|error| Error::Failed(format!("can't look into process {pid}: {error}"))),
+    }
+}
+
+impl Processes {
+    pub fn scan() -> Result<Self> {
+        let own = Surroundings::of("self").map_err(Error::at("/proc/self".as_ref()))?;
+        let mut processes = Vec::new();
+        for pid in entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()) {
+            processes.extend(unless_gone(pid, Process::read(pid, &own))?.flatten());
+        }
+        processes.sort_by_key(|process| process.pid);
+        Ok(Self(processes))
+    }
+
+    fn users(&self, is_user: impl Fn(&Process) -> bool) -> Users {
+        let mut users = Users::default();
+        for process in self.0.iter().filter(|process| is_user(process)) {
+            users.pids.push(process.pid);
+            if let Some(unit) = &process.unit {
+                users.by_unit.entry(unit.clone()).or_default().push(process.pid);
+            }
+        }
+        users
+    }
+
+    fn mapped_outside_system_folders(&self) -> impl Iterator<Item = &Mapped> {
+        let mapped = self.0.iter().flat_map(|process| &process.mapped);
+        mapped.filter(|file| !file.is_detached() && !is_in_system_folder(&file.path))
+    }
+
+    /// Those that use these files of packages. It remembers which mapped files are among them, for [`Self::stale`].
+    pub fn users_of(&self, files: &[String], manager: &dyn Manager) -> Result<Users> {
+        let paths: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
+        let is_among_them = |file: &Mapped| paths.contains(without_usr(&file.path));
+        let known = OwnedFiles::load(manager)?;
+        let owned =
+            self.mapped_outside_system_folders().filter(|it| is_among_them(it) || known.paths.contains(&it.path));
+        let owned = OwnedFiles { paths: owned.map(|file| file.path.clone()).collect() };
+        if owned != known {
+            owned.store(manager)?;
+        }
+        Ok(self.users(|it| it.mapped.iter().any(is_among_them) || files.iter().any(|file| it.may_have_loaded(file))))
+    }
+
+    /// Those that use a file which a package has replaced. Without a manager, only the system's folders count.
+    pub fn stale(&self, manager: Option<&dyn Manager>) -> Result<Users> {
+        let (owned, with_old_modules) = match manager {
+            Some(manager) => (self.replaced_files_of_packages(manager)?, self.with_changed_modules(manager)?),
+            None => Default::default(),
+        };
+        let is_of_package =
+            |file: &Mapped| file.is_detached() || is_in_system_folder(&file.path) || owned.contains(&file.path);
+        let uses_replaced =
+            |process: &Process| process.mapped.iter().any(|file| file.is_replaced && is_of_package(file));
+        Ok(self.users(|process| uses_replaced(process) || with_old_modules.contains(&process.pid)))
+    }
+
+    /// The deleted files outside the system's folders that a package owns or has owned.
+    fn replaced_files_of_packages(&self, manager: &dyn Manager) -> Result<BTreeSet<String>> {
+        let mut owned = OwnedFiles::load(manager)?.paths;
+        let deleted = self.mapped_outside_system_folders().filter(|file| file.is_replaced).map(|file| &file.path);
+        for path in deleted.collect::<BTreeSet<&String>>() {
+            if !owned.contains(path) && manager.owner_of(path)?.is_some() {
+                owned.insert(path.clone());
+            }
+        }
+        Ok(owned)
+    }
+
+    /// The interpreters that are older than one of their modules.
+    fn with_changed_modules(&self, manager: &dyn Manager) -> Result<BTreeSet<u32>> {
+        let interpreters = self.0.iter().filter(|process| !process.interpreters.is_empty());
+        let starts: Vec<(&Process, SystemTime)> =
+            interpreters.filter_map(|process| Some((process, started_at(process.pid)? + START_TIME_ERROR))).collect();
+        let Some(oldest) = starts.iter().map(|(_, start)| *start).min() else { return Ok(BTreeSet::new()) };
+        let mut files = manager.files_installed_since(oldest)?;
+        // After the clock was set back, no restart would help.
+        let now = SystemTime::now();
+        files.retain(|(installed_at, _)| *installed_at <= now);
+        let is_stale = |(process, start): &&(&Process, SystemTime)| {
+            files.iter().any(|(installed_at, file)| installed_at > start && process.may_have_loaded(file))
+        };
+        Ok(starts.iter().filter(is_stale).map(|(process, _)| process.pid).collect())
+    }
+}
+
+pub(crate) fn stale_units(manager: Option<&dyn Manager>) -> Result<Vec<StaleUnit>> {
+    let stale = Processes::scan()?.stale(manager)?;
+    Ok(stale.by_unit.into_iter().map(|(unit, pids)| StaleUnit { unit, pid: pids[0] }).collect())
+}
+
+/// Returns when all of the processes have ended, or after `limit`.
+pub(crate) fn await_exits(pids: &[u32], limit: Duration) {
+    let deadline = Instant::now() + limit;
+    let open = |pid: &u32| pidfd_open(Pid::from_raw((*pid).try_into().ok()?)?, PidfdFlags::empty()).ok();
+    for process in pids.iter().filter_map(open) {
+        let left = deadline.saturating_duration_since(Instant::now()).try_into().unwrap_or_default();
+        let _ = poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&left));
+    }
+}
+
+/// The service that this process belongs to.
+pub(crate) fn own_unit() -> Option<String> {
+    unit_of(&fs::read_to_string("/proc/self/cgroup").ok()?).map(str::to_owned)
+}
+
+fn unit_of(cgroups: &str) -> Option<&str> {
+    let mut paths = cgroups.lines().filter_map(|line| line.strip_prefix("0::").or(line.split(":name=systemd:").nth(1)));
+    paths.find_map(|path| {
+        let unit = path.split('/').skip(1).find(|part| !part.ends_with(".slice"))?;
+        let is_system = !path.starts_with("/user.slice") && !path.starts_with("/machine.slice");
+        (is_system && unit.ends_with(".service")).then_some(unit)
+    })
+}
+
+/// Empty if the process has ended.
+pub(crate) fn mapped_by(pid: u32) -> Result<BTreeSet<Mapped>> {
+    Ok(unless_gone(pid, maps_of(pid))?.unwrap_or_default())
+}
+
+fn maps_of(pid: u32) -> io::Result<BTreeSet<Mapped>> {
+    Ok(parse_maps(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/maps"))?)))
+}
+
+fn parse_maps(maps: &str) -> BTreeSet<Mapped> {
+    let mapped = maps.lines().filter_map(|line| {
+        let is_code = line.split(' ').nth(1)?.contains('x');
+        let name = &line[line.find(" /")? + 1..];
+        let path = name.strip_suffix(" (deleted)").unwrap_or(name);
+        let is_of_package = path == DETACHED || PACKAGE_FOLDERS.iter().any(|folder| path.starts_with(folder));
+        // dpkg and rpm rename a file before they remove it.
+        let original = path.strip_suffix(".dpkg-new").or(path.split(';').next())?;
+        (is_code && is_of_package).then(|| Mapped { path: original.to_owned(), is_replaced: path != name })
+    });
+    mapped.collect()
+}
+
+/// A number in the process's `stat`, counted from the field after its name. `None` if the process has ended.
+fn stat_field(pid: u32, place: usize) -> Option<u64> {
+    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
+    String::from_utf8_lossy(&stat).rsplit_once(") ")?.1.split(' ').nth(place)?.parse().ok()
+}
+
+/// The parent of this process, its parent, and so on.
+pub(crate) fn ancestors() -> Vec<u32> {
+    let parent_of = |pid: &u32| stat_field(*pid, 1)?.try_into().ok().filter(|parent| *parent > 0);
+    std::iter::successors(parent_of(&std::process::id()), parent_of).collect()
+}
+
+/// How long after the boot the process started.
+pub(crate) fn started_after_boot(pid: u32) -> Option<Duration> {
+    Some(Duration::from_millis(stat_field(pid, 19)? * 1000 / rustix::param::clock_ticks_per_second()))
+}
+
+/// When the process started, by today's wall clock.
+pub(crate) fn started_at(pid: u32) -> Option<SystemTime> {
+    let after_boot = started_after_boot(pid)?;
+    let uptime: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
+    SystemTime::now().checked_sub(Duration::from_secs_f64(uptime).saturating_sub(after_boot))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_code_from_packages_counts_as_replaced() {
+        let maps = "\
+55d0-55d1 r-xp 00001000 fe:00 12   / (deleted)
+7f00-7f01 r-xp 00001000 fe:00 13   /usr/lib/x86_64-linux-gnu/libssl.so.3 (deleted)
+7f02-7f03 r-xp 00001000 fe:00 14   /usr/lib/two words.so
+7f04-7f05 r--p 00000000 fe:00 15   /usr/lib/locale/locale-archive (deleted)
+7f06-7f07 r-xs 00000000 00:01 16   /memfd:jit (deleted)
+7f08-7f09 r-xp 00000000 fe:00 17   /tmp/ffi1x (deleted)
+7f0a-7f0b r-xp 00000000 00:00 0    [vdso]";
+        let mapped = parse_maps(maps).into_iter().map(|mapped| format!("{} {}", mapped.path, mapped.is_replaced));
+        assert_eq!(
+            mapped.collect::<Vec<_>>(),
+            ["/ true", "/usr/lib/two words.so false", "/usr/lib/x86_64-linux-gnu/libssl.so.3 true"]
+        );
+    }
+
+    #[test]
+    fn containers_and_sessions_belong_to_no_service() {
+        for (cgroups, expected) in [
+            ("0::/system.slice/system-db.slice/db@a.service/workers\n", Some("db@a.service")),
+            ("1:name=systemd:/system.slice/web.service\n0::/\n", Some("web.service")),
+            ("0::/system.slice/docker-1f.scope/system.slice/web.service\n", None),
+            ("0::/user.slice/user-0.slice/user@0.service/init.scope\n", None),
+            ("0::/machine.slice/systemd-nspawn@m1.service/payload\n", None),
+        ] {
+            assert_eq!(unit_of(cgroups), expected, "{cgroups}");
+        }
+    }
+}

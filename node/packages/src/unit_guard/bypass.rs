@@ -1,0 +1,104 @@
+//! Finds the scripts that stop or start a unit past the stand-in: by the full path of `systemctl`, through an init script,
+//! or with a `PATH` of their own.
+//!
+//! `SYSTEMD_OFFLINE` makes such calls do nothing, which is right for a restart and wrong for a stop. An installation with
+//! such a script therefore runs without that variable, and takes down the units that the script names.
+
+use crate::error::Result;
+use crate::manager::Manager;
+use crate::plan::Plan;
+use crate::shelf::Shelf;
+use crate::systemd;
+use crate::units::Units;
+
+/// The programs through which a script reaches systemd.
+const TOOLS: [&str; 4] = ["systemctl", "invoke-rc.d", "deb-systemd-invoke", "service"];
+
+/// What the scripts of an installation do past the stand-in.
+#[derive(Debug, Default)]
+pub(crate) struct Bypass {
+    /// One of them stops a unit, and the stand-in would miss that stop or the start after it.
+    has_stop: bool,
+    /// The words of the lines that it would miss.
+    words: Vec<String>,
+}
+
+fn words_of(line: &str) -> impl Iterator<Item = &str> {
+    line.split(|it: char| it.is_whitespace() || "\"';&|()`".contains(it)).filter(|word| !word.is_empty())
+}
+
+/// Whether the line puts other folders before that of the stand-in.
+fn replaces_path(line: &str) -> bool {
+    let value = line.trim_start().trim_start_matches("export ").strip_prefix("PATH=");
+    value.is_some_and(|value| !value.trim_start_matches(['"', '$', '{']).starts_with("PATH"))
+}
+
+impl Bypass {
+    /// Reads the old and new scripts of a downloaded plan, and marks the plan if it must reach systemd directly.
+    /// That would also reach a spared unit that the scripts name, so the operator's wish comes first.
+    pub fn mark(plan: &mut Plan, spared: &[String], manager: &dyn Manager, shelf: &Shelf) -> Result<()> {
+        let mut bypass = Self::default();
+        if systemd::is_running() {
+            manager.scripts_of(&plan.changes, shelf)?.iter().for_each(|scripts| bypass.read(scripts));
+        }
+        if !bypass.has_stop {
+            return Ok(());
+        }
+        let mut named = systemd::running_among(&["*.service".to_owned()])?;
+        named.retain(|unit| bypass.names(unit));
+        let units = Units::load(&named, spared)?;
+        if !named.iter().flat_map(|unit| units.reach_of(unit)).any(|unit| units.is_spared(unit)) {
+            plan.unguarded_units = Some(named);
+        }
+        Ok(())
+    }
+
+    /// Adds the scripts of one package.
+    fn read(&mut self, scripts: &str) {
+        let lines = || scripts.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let has_own_path = lines().any(replaces_path);
+        let is_missed = |line: &&str| {
+            let is_direct = |word: &str| word.ends_with("/systemctl") || word.starts_with("/etc/init.d/");
+            words_of(line).any(|word| is_direct(word) || (has_own_path && TOOLS.contains(&word)))
+        };
+        let has_word = |line: &str, wanted: &[&str]| words_of(line).any(|word| wanted.contains(&word));
+        let stops = |line: &str| has_word(line, &["stop"]) && (has_word(line, &TOOLS) || is_missed(&line));
+        let missed = || lines().filter(is_missed);
+        self.has_stop |= lines().any(stops) && missed().any(|line| has_word(line, &["stop", "start"]));
+        self.words.extend(missed().flat_map(words_of).map(|word| word.trim_start_matches("/etc/init.d/").to_owned()));
+    }
+
+    fn names(&self, unit: &str) -> bool {
+        let stem = unit.trim_end_matches(".service");
+        let is_name = |word: &String| {
+            let word = word.trim_end_matches(".service");
+            word == stem || word.split_once('@').is_some_and(|(template, _)| stem.starts_with(&format!("{template}@")))
+        };
+        self.words.iter().any(is_name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_stop_or_its_start_past_the_stand_in_counts() {
+        for (scripts, expected) in [
+            ("/bin/systemctl stop db.service; mv a b", true),
+            ("systemctl stop db\n/usr/bin/systemctl start 'db'", true),
+            ("/etc/init.d/db stop", true),
+            ("export PATH=/sbin:/bin\ninvoke-rc.d db stop || true", true),
+            ("PATH=$PATH:/sbin\ninvoke-rc.d db stop", false),
+            ("if [ -x /etc/init.d/db ]; then\ninvoke-rc.d db stop\nfi", false),
+            ("/bin/systemctl try-restart db", false),
+            ("/bin/systemctl start db", false),
+            ("# /bin/systemctl stop db", false),
+        ] {
+            let mut bypass = Bypass::default();
+            bypass.read(scripts);
+            assert_eq!(bypass.has_stop, expected, "{scripts}");
+            assert!(!expected || (bypass.names("db.service") && !bypass.names("dbus.service")), "{scripts}");
+        }
+    }
+}
