@@ -34,17 +34,21 @@ unit_that_crashes_after_its_restart_fails_the_step() {
     pending_library libcrash m2 'touch /mnt/crash'
     add_unit m2 crasher Restart=always Environment=LD_PRELOAD=/usr/lib/libcrash.so \
         "ExecStart=/bin/sh -c 'if [ -e /mnt/crash ]; then sleep 3; echo no such table; exit 1; fi; exec sleep infinity'"
-    # Neither of these counts.
+    # None of these counts.
     add_unit m2 flapper Restart=always StartLimitInterval=0 "ExecStart=/bin/sh -c 'sleep 1; exit 1'"
     add_unit m2 finisher "ExecStart=/bin/sh -c 'until [ -e /mnt/crash ]; do sleep 0.2; done'"
+    add_unit m2 renewer Restart=always "ExecStart=/bin/sh -c 'until rm /mnt/renew 2>/dev/null; do sleep 0.2; done'"
     eventually expect '[1-9]*' property m2 flapper NRestarts
     start_patch
     answers 1 "crasher.service has crashed" rollout status "$patch" --watch --fail-on-pause
     answers 0 "crasher.service*no such table" explain "$patch"
     rm "$SITE/shared/crash"
     on m2 systemctl restart crasher
+    (eventually expect "*unit_checks*" rollcall explain "$patch" && touch "$SITE/shared/renew") &
     answers 0 succeeded rollout retry "$patch" --watch --fail-on-pause
-    remove_unit m2 crasher flapper finisher
+    wait $!
+    expect 1 property m2 renewer NRestarts
+    remove_unit m2 crasher flapper finisher renewer
 }
 
 unit_that_fails_later_pauses_the_patch_before_the_next_machine() {
@@ -122,18 +126,21 @@ store() {
 }
 
 stop_and_start_of_a_script_happen() {
-    local name
-    store stored 1 && store direct 1
-    install_shipped m2 stored direct
-    on m2 systemctl --quiet enable --now stored direct
+    local server
+    for server in stored direct hidden; do store $server 1; done
+    install_shipped m2 stored direct hidden
+    on m2 systemctl --quiet enable --now stored direct hidden
+    printf '#!/bin/sh\nexec /bin/systemctl "$@" >/dev/null 2>&1\n' | install /dev/stdin "$SITE/m2/usr/bin/server-tool"
     store stored 2 && index_packages
     answers 0 succeeded patch --yes
     expect_hooks stored starts "start start"
     store direct 2 /bin/systemctl && index_packages
     answers 0 succeeded patch --yes
-    for name in stored direct; do
-        expect recent cat "$SITE/m2/var/lib/$name.moved"
-        expect active on m2 systemctl is-active $name
+    store hidden 2 server-tool && index_packages
+    answers 0 succeeded patch --yes
+    for server in stored direct hidden; do
+        expect recent cat "$SITE/m2/var/lib/$server.moved"
+        expect active on m2 systemctl is-active $server
     done
 }
 
@@ -153,6 +160,10 @@ stop_of_a_group_that_is_not_drained_ends_the_installation() {
     expect_hooks stopper m2 inactive
     expect_hooks guarded m2 "drain 1 undrain 1"
     expect_package m2 libstopper 2
+    expect_running m2 guarded 1
+    library libstopper 3 'unit=$(echo guarded); /bin/systemctl stop $unit'
+    answers 0 succeeded patch --yes
+    expect_hooks guarded m2 "drain 1 undrain 1 drain 1 undrain 1"
     expect_running m2 guarded 1
 }
 
@@ -236,7 +247,11 @@ END
     on m2 sh -ec 'systemctl daemon-reload; systemctl start sysv'
     answers 0 "restarts sysv.service*succeeded" patch --yes
     expect_hooks sysv m2 "start start"
+    library libsysv 3 'sed -i "s/sleep infinity/sleep 1/" /etc/init.d/sysv'
+    start_patch
+    answers 1 "sysv.service has lost its server" rollout status "$patch" --watch --fail-on-pause
     on m2 systemctl stop sysv
+    answers 0 succeeded rollout retry "$patch" --watch --fail-on-pause
 }
 
 plan_foresees_a_reboot_that_a_script_asks_for() {

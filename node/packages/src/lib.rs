@@ -43,7 +43,7 @@ pub use patch::{
     RestartRules, UnitVerdict, Updater, Urgency, Warning, pending, pending_inputs,
 };
 pub use patterns::check_patterns;
-pub use plan::{Change, Claim, Pin, Plan, Wanted, Wish};
+pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};
 pub use platform::platform;
 pub use processes::StaleUnit;
 pub use survey::{FoundPackage, Staleness, Survey, SurveyRequest, find_stale, survey};

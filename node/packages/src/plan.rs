@@ -44,11 +44,20 @@ pub struct Wish {
     pub packages: Vec<Wanted>,
     /// Those of the machine's other services.
     pub claims: Vec<Claim>,
-    /// Shell patterns of the units that the operator has spared.
+    /// The units that its scripts must not stop unannounced.
     #[serde(default)]
-    pub spared: Vec<String>,
+    pub protected: Protected,
     /// The rollout and the release that ask.
     pub occasion: Occasion,
+}
+
+/// The units that the packages' scripts must not stop unannounced.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Protected {
+    /// Shell patterns of those that the operator has spared.
+    pub spared: Vec<String>,
+    /// Those of the machine's groups.
+    pub of_groups: Vec<String>,
 }
 
 /// One package that a plan changes.
@@ -87,6 +96,9 @@ pub struct Plan {
     /// Known after the download.
     #[serde(default)]
     pub(crate) unguarded_units: Option<Vec<String>>,
+    /// A script starts, stops or restarts a unit past that stand-in.
+    #[serde(default)]
+    pub(crate) has_direct_calls: bool,
     /// The BLAKE3 of each downloaded file.
     pub(crate) downloads: BTreeMap<PathBuf, String>,
     /// Identifies the installed packages for which it was made.

@@ -10,6 +10,10 @@ use crate::tool::{read, run, tool};
 
 const HOLD_EXPLANATION: &str = "# Written by rollcall-node, which is changing this unit's packages. The unit does not start while this file exists.";
 
+/// The ids of systemd's messages about the end of a unit's run.
+const ENDED_CLEANLY: &str = "7ad2d189f7e94e70a38c781354912448";
+const ENDED_BADLY: &str = "d9b373ed55a64feb8242e02dbe79a49c";
+
 const TABLE_OPTIONS: [&str; 3] = ["--no-legend", "--full", "--"];
 
 /// A unit's properties, by name.
@@ -131,8 +135,22 @@ pub(crate) fn start_and_wait(units: &[String]) {
     }
 }
 
-fn start(units: &[String], option: Option<&str>) {
+/// It fails only for a unit that is not in memory, which has nothing to reset.
+pub(crate) fn reset_failed(units: &[String]) {
     let _ = run(tool("systemctl", ["reset-failed", "--"]).args(units));
+}
+
+/// Whether the journal shows that the unit's last run has ended cleanly. A restart erases that from its properties.
+pub(crate) fn has_ended_cleanly(unit: &str) -> bool {
+    let matches = [format!("UNIT={unit}"), format!("MESSAGE_ID={ENDED_CLEANLY}"), format!("MESSAGE_ID={ENDED_BADLY}")];
+    let last = read(&mut tool("journalctl", ["--sync"]))
+        .and_then(|_| read(tool("journalctl", ["--boot", "--quiet", "--lines=1", "--output=export"]).args(matches)));
+    // An end that is unknown counts as a crash.
+    last.is_ok_and(|entry| entry.contains(ENDED_CLEANLY))
+}
+
+fn start(units: &[String], option: Option<&str>) {
+    reset_failed(units);
     // A socket does not start beside its service.
     let (services, triggers): (Vec<&String>, Vec<&String>) = units.iter().partition(|unit| unit.ends_with(".service"));
     let _ = run(tool("systemctl", ["start"]).args(option).arg("--").args(triggers).args(services));

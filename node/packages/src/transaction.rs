@@ -12,7 +12,7 @@ use crate::error::{Error, Result, retry_while_busy};
 use crate::history::{History, Occasion};
 use crate::manager::{Installed, Lock, Manager, Scripts, detect};
 use crate::patch::Owed;
-use crate::plan::{Change, Pin, Plan, Request, Wanted, Wish, listed};
+use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish, listed};
 use crate::planning::{Planner, Solved, moved_groups};
 use crate::processes::Processes;
 use crate::shelf::Shelf;
@@ -166,7 +166,7 @@ impl Transactions {
             self.with_planner(|planner| {
                 let (mut plan, solved) = self.make_plan(planner, wish, source_problems)?;
                 self.download(&mut plan, &solved, planner.installed)?;
-                self.read_scripts(&mut plan, &wish.spared)?;
+                self.read_scripts(&mut plan, &wish.protected)?;
                 Ok(plan)
             })
         })?;
@@ -236,8 +236,8 @@ impl Transactions {
     }
 
     /// Adds what only the downloaded packages tell.
-    pub(crate) fn read_scripts(&self, plan: &mut Plan, spared: &[String]) -> Result<()> {
-        Bypass::mark(plan, spared, self.manager(), &self.shelf)?;
+    pub(crate) fn read_scripts(&self, plan: &mut Plan, protected: &Protected) -> Result<()> {
+        Bypass::mark(plan, protected, self.manager(), &self.shelf)?;
         let named = plan.unguarded_units.iter().flatten().filter(|unit| !plan.shipped_units.contains(unit));
         plan.shipped_units.extend(named.cloned().collect::<Vec<String>>());
         Ok(())
@@ -410,7 +410,7 @@ impl Transactions {
         let stand_in = units.install(&self.folders.records)?;
         let scripts = Scripts {
             first_in_path: stand_in.path(),
-            is_systemd_offline: units.keep_anything_running() && unguarded_units.is_none(),
+            is_systemd_offline: units.ignore_direct_calls(plan),
             suspends_needrestart: units.defers_restarts,
             log: &self.folders.log(),
         };
@@ -422,14 +422,22 @@ impl Transactions {
         let held_again = systemd::running_among(&units.restarted).and_then(|running| systemd::hold_down(&running));
         let forbidden = listed(notes.take_forbidden()?);
         if !forbidden.is_empty() {
-            return Err(Error::Failed(format!(
+            outcome = Err(Error::Failed(format!(
                 "a package's script must stop {forbidden}, which this turn has not drained, so the installation ended \
                  there. A retry drains it too, and finishes the installation"
             )));
         }
+        let kept_down = [&units.held_down[..], &units.restarted].concat();
         // After a failure, a stopped server's data may be half moved. It stays down until an installation succeeds.
-        outcome.and(held_again)?;
-        let started = notes.start_what_is_left_down(&[&units.held_down[..], &units.restarted].concat())?;
+        if let Err(failure) = outcome.and(held_again) {
+            let down = listed(notes.left_down(&kept_down).unwrap_or_else(|error| vec![format!("unknown ({error})")]));
+            return Err(if down.is_empty() {
+                failure
+            } else {
+                Error::Failed(format!("{down} stays stopped until a retry: {failure}"))
+            });
+        }
+        let started = notes.start_what_is_left_down(&kept_down)?;
         if let Some(records) = &units.owed_in {
             Owed::note_started(records, &started)?;
             Owed::close_notes(records)?;

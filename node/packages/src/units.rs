@@ -31,7 +31,7 @@ const BOOT_TARGETS: [&str; 3] = ["sysinit.target", "basic.target", "multi-user.t
 
 const PROPERTIES: &str = "\
     Id,Names,LoadState,ActiveState,SubState,Result,UnitFileState,SourcePath,Type,BusName,KillMode,MainPID,InvocationID,\
-    NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
+    CanReload,NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
     ConsistsOf,PropagatesStopTo,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
     ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
 
@@ -93,7 +93,7 @@ impl Units {
         Duration::from_micros(self.get(unit, &format!("{transition}TimestampMonotonic")).parse().unwrap_or(0))
     }
 
-    /// Those of these units that a boot starts: they are enabled, or start with a unit that is.
+    /// Those of these units that a boot starts: the default target leads to them.
     pub fn started_by_boot(&self, names: &[String]) -> Result<BTreeSet<String>> {
         let (mut booted, unclear): (BTreeSet<String>, BTreeSet<String>) =
             names.iter().cloned().partition(|unit| self.is_part_of_boot(unit));
@@ -109,8 +109,7 @@ impl Units {
     }
 
     fn is_part_of_boot(&self, unit: &str) -> bool {
-        self.get(unit, "UnitFileState") == "enabled"
-            || self.has_name(unit, |name| name == "default.target")
+        self.has_name(unit, |name| name == "default.target")
             || self.named_in(unit, &STARTED_WITH).any(|name| BOOT_TARGETS.contains(&name))
     }
 
@@ -118,6 +117,11 @@ impl Units {
     pub fn has_trigger(&self, unit: &str) -> bool {
         ["TriggeredBy", "BusName"].iter().any(|property| !self.get(unit, property).is_empty())
             || self.named_in(unit, &STARTED_WITH).any(|name| name.ends_with(".device"))
+    }
+
+    /// Whether an init script has made it. Such a unit has no main process, and stays active when its server dies.
+    pub fn is_init_script(&self, unit: &str) -> bool {
+        self.get(unit, "SourcePath").contains("/init.d/")
     }
 
     pub fn is_session(&self, unit: &str) -> bool {
@@ -204,7 +208,7 @@ impl Units {
             return false;
         }
         match self.get(unit, "MainPID").parse() {
-            Ok(0) if self.get(unit, "SourcePath").contains("/init.d/") => {
+            Ok(0) if self.is_init_script(unit) => {
                 let unit_start = self.time_of(unit, "InactiveExit");
                 pids.iter().filter_map(|pid| started_at(*pid)).all(|start| start + CLOCK_TICK < unit_start)
             }

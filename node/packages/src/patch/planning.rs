@@ -13,7 +13,7 @@ use crate::error::{Error, Result, retry_while_busy};
 use crate::history::History;
 use crate::manager::Installed;
 use crate::patterns::Patterns;
-use crate::plan::{Change, Pin, Plan, Request};
+use crate::plan::{Change, Pin, Plan, Protected, Request};
 use crate::platform::{is_other_release, platform};
 use crate::processes::Processes;
 use crate::store::{load_json, remove_file, store_json};
@@ -57,7 +57,8 @@ impl Transactions {
         let request = Request { install: new.clone(), remove: Vec::new() };
         retry_while_busy(PLAN_PATIENCE, || self.download_missing(&new, &request))?;
         self.note_downloads(&mut patch.plan, &new, &[])?;
-        self.read_scripts(&mut patch.plan, &wish.no_restart)?;
+        let protected = Protected { spared: wish.no_restart.clone(), of_groups: wish.units_of_groups.clone() };
+        self.read_scripts(&mut patch.plan, &protected)?;
         if patch.plan.unguarded_units.is_some() {
             self.foresee_restarts(&mut patch, wish)?;
         }

@@ -54,7 +54,7 @@ pub enum UnitVerdict {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Journal {
     rollout: String,
-    /// Each unit, with its count of crashes when the turn's check passed.
+    /// Each unit, with its count of crashes before the patch, and then when the turn's check passed.
     units: BTreeMap<String, u32>,
     /// The boot in which the first of them were noted.
     boot: String,
@@ -67,6 +67,8 @@ struct Moment {
     now: Duration,
     soak_began: Duration,
     has_rebooted: bool,
+    /// Asks the journal about a unit's last run.
+    has_ended_cleanly: fn(&str) -> bool,
 }
 
 fn monotonic_now() -> Duration {
@@ -79,7 +81,8 @@ fn boot_id() -> Result<String> {
 
 /// The services that run steadily now, without jobs, sessions and those that start on demand.
 pub(super) struct RunningServices {
-    pub names: Vec<String>,
+    /// Each with its count of crashes.
+    pub units: BTreeMap<String, u32>,
     /// Those of them that a boot does not start.
     pub not_enabled: Vec<String>,
 }
@@ -96,7 +99,8 @@ impl RunningServices {
             !(is_crashing || is_on_demand || units.is_job(unit) || units.is_session(unit))
         });
         let not_enabled = names.iter().filter(|unit| !booted.contains(*unit)).cloned().collect();
-        Ok(Self { names, not_enabled })
+        let counted = names.into_iter().map(|unit| (crash_count(&units, &unit), unit));
+        Ok(Self { units: counted.map(|(count, unit)| (unit, count)).collect(), not_enabled })
     }
 }
 
@@ -108,7 +112,7 @@ impl Folders {
     /// Journals the running services before a turn of `rollout` changes anything. Those of its earlier turns stay.
     pub(super) fn note_running_units(&self, rollout: &str) -> Result<()> {
         let mut journal = self.journal_of(rollout)?;
-        journal.units.extend(RunningServices::find()?.names.into_iter().map(|unit| (unit, 0)));
+        journal.units.extend(RunningServices::find()?.units);
         store_json(&self.records.join(FILE), &Journal { soak: None, ..journal })
     }
 
@@ -146,7 +150,12 @@ impl Folders {
             journal.units.values_mut().for_each(|count| *count = 0);
             store_json(&self.records.join(FILE), &journal)?;
         }
-        let moment = Moment { now, soak_began: soak_began.unwrap_or(now), has_rebooted: journal.boot != boot };
+        let moment = Moment {
+            now,
+            soak_began: soak_began.unwrap_or(now),
+            has_rebooted: journal.boot != boot,
+            has_ended_cleanly: systemd::has_ended_cleanly,
+        };
         let mut names: Vec<String> = journal.units.keys().cloned().collect();
         let units = Units::load_alone(&names)?;
         let unchecked: Vec<String> = of_groups.iter().cloned().chain(own_unit()).collect();
@@ -154,10 +163,11 @@ impl Folders {
         names.retain(|unit| units.get(unit, "LoadState") != "not-found" && !units.is_among(unit, &unchecked));
         names.retain(|unit| !matches!(units.get(unit, "LoadState"), "masked" | ""));
         if time == CheckTime::Later {
-            return Ok(worst_of(&names, |unit| judge_later(&units, unit, journal.units[unit], now)));
+            return Ok(worst_of(&names, |unit| judge_later(&units, unit, journal.units[unit], &moment)));
         }
         let booted = if moment.has_rebooted { units.started_by_boot(&names)? } else { BTreeSet::new() };
-        let verdict = worst_of(&names, |unit| judge_in_turn(&units, unit, booted.contains(unit), &moment));
+        let verdict =
+            worst_of(&names, |unit| judge_in_turn(&units, unit, journal.units[unit], booted.contains(unit), &moment));
         if verdict == UnitVerdict::Well && names.iter().any(|unit| crash_count(&units, unit) != journal.units[unit]) {
             journal.units.iter_mut().for_each(|(unit, count)| *count = crash_count(&units, unit));
             store_json(&self.records.join(FILE), &journal)?;
@@ -170,20 +180,33 @@ impl Folders {
 type Judgement = std::result::Result<Duration, String>;
 
 fn worst_of(names: &[String], judge: impl Fn(&String) -> Judgement) -> UnitVerdict {
-    let broken: BTreeMap<String, String> =
-        names.iter().filter_map(|unit| Some((unit.clone(), judge(unit).err()?))).collect();
-    match names.iter().filter_map(|unit| judge(unit).ok()).max().filter(|wait| !wait.is_zero()) {
+    let (mut broken, mut longest_wait) = (BTreeMap::new(), Duration::ZERO);
+    for unit in names {
+        match judge(unit) {
+            Ok(wait) => longest_wait = longest_wait.max(wait),
+            Err(problem) => drop(broken.insert(unit.clone(), problem)),
+        }
+    }
+    match longest_wait {
         _ if !broken.is_empty() => UnitVerdict::Broken(broken),
-        Some(wait) => UnitVerdict::NotYet(wait),
-        None => UnitVerdict::Well,
+        Duration::ZERO => UnitVerdict::Well,
+        wait => UnitVerdict::NotYet(wait),
     }
 }
 
-fn judge_in_turn(units: &Units, unit: &str, is_started_by_boot: bool, moment: &Moment) -> Judgement {
+fn judge_in_turn(
+    units: &Units,
+    unit: &str,
+    earlier_crashes: u32,
+    is_started_by_boot: bool,
+    moment: &Moment,
+) -> Judgement {
+    expect_not_dead(units, unit)?;
     let ended_at = units.time_of(unit, "ActiveExit").max(units.time_of(unit, "InactiveEnter"));
+    // A worker may exit now and then to be started afresh.
+    let is_renewal = || crashes_since(units, unit, earlier_crashes) <= 1 && (moment.has_ended_cleanly)(unit);
     match units.get(unit, "ActiveState") {
-        "failed" => Err(failure_of(units, unit)),
-        _ if crash_count(units, unit) > 0 && ended_at > moment.soak_began => {
+        _ if crash_count(units, unit) > 0 && ended_at > moment.soak_began && !is_renewal() => {
             Err("has crashed during the soak".to_owned())
         }
         "active" | "reloading" => Ok(SOAK.saturating_sub(uptime(units, unit, moment.now))),
@@ -197,20 +220,30 @@ fn judge_in_turn(units: &Units, unit: &str, is_started_by_boot: bool, moment: &M
     }
 }
 
-fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, now: Duration) -> Judgement {
-    let count = crash_count(units, unit);
-    let new_crashes = count.checked_sub(earlier_crashes).unwrap_or(count);
+fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, moment: &Moment) -> Judgement {
+    expect_not_dead(units, unit)?;
     match units.get(unit, "ActiveState") {
-        "failed" => Err(failure_of(units, unit)),
         "inactive" => Ok(Duration::ZERO),
-        "active" if uptime(units, unit, now) >= STABLE_AFTER => Ok(Duration::ZERO),
-        _ if new_crashes >= 2 => Err("keeps crashing".to_owned()),
+        "active" if uptime(units, unit, moment.now) >= STABLE_AFTER => Ok(Duration::ZERO),
+        _ if crashes_since(units, unit, earlier_crashes) >= 2 && !(moment.has_ended_cleanly)(unit) => {
+            Err("keeps crashing".to_owned())
+        }
         _ => Ok(Duration::ZERO),
     }
 }
 
-fn failure_of(units: &Units, unit: &str) -> String {
-    format!("has failed ({})", units.get(unit, "Result"))
+fn expect_not_dead(units: &Units, unit: &str) -> std::result::Result<(), String> {
+    match units.get(unit, "SubState") {
+        "failed" => Err(format!("has failed ({})", units.get(unit, "Result"))),
+        "exited" if units.is_init_script(unit) => Err("has lost its server".to_owned()),
+        _ => Ok(()),
+    }
+}
+
+/// A count below the earlier one has begun anew.
+fn crashes_since(units: &Units, unit: &str, earlier: u32) -> u32 {
+    let count = crash_count(units, unit);
+    count.checked_sub(earlier).unwrap_or(count)
 }
 
 /// It includes the crash whose restart is still to come.
@@ -236,7 +269,12 @@ mod tests {
         units(&[&format!("app {}", properties.split(' ').map(in_microseconds).collect::<Vec<_>>().join(" "))], &[])
     }
 
-    const NOW: Duration = Duration::from_secs(1_010);
+    const MOMENT: Moment = Moment {
+        now: Duration::from_secs(1_010),
+        soak_began: Duration::from_secs(1_000),
+        has_rebooted: true,
+        has_ended_cleanly: |_| false,
+    };
 
     fn words(judgement: Judgement) -> String {
         judgement.map_or_else(|problem| problem, |wait| format!("{} s", wait.as_secs()))
@@ -244,7 +282,6 @@ mod tests {
 
     #[test]
     fn unit_passes_its_turn_once_it_has_run_without_a_crash() {
-        let moment = Moment { now: NOW, soak_began: Duration::from_secs(1_000), has_rebooted: true };
         for (properties, is_started_by_boot, expected) in [
             ("ActiveEnter@7", true, "0 s"),
             ("ActiveExit@1007 ActiveEnter@1008", true, "3 s"),
@@ -252,14 +289,25 @@ mod tests {
             ("NRestarts=1 ActiveExit@1003 ActiveEnter@1004", true, "has crashed during the soak"),
             ("ActiveState=activating SubState=auto-restart ActiveExit@999", true, "1 s"),
             ("ActiveState=activating SubState=auto-restart InactiveEnter@1001", true, "has crashed during the soak"),
-            ("ActiveState=failed Result=exit-code", false, "has failed (exit-code)"),
+            ("ActiveState=failed SubState=failed Result=exit-code", false, "has failed (exit-code)"),
             ("ActiveState=inactive", true, "has not started after the reboot"),
             ("ActiveState=inactive", false, "0 s"),
+            ("SubState=exited SourcePath=/etc/init.d/app", true, "has lost its server"),
             ("ActiveState=inactive InactiveExit@990", true, "0 s"),
         ] {
-            let judgement = judge_in_turn(&unit_with(properties), "app", is_started_by_boot, &moment);
+            let judgement = judge_in_turn(&unit_with(properties), "app", 0, is_started_by_boot, &MOMENT);
             assert_eq!(words(judgement), expected, "{properties}");
         }
+    }
+
+    #[test]
+    fn one_clean_exit_in_the_soak_is_no_crash() {
+        let moment = Moment { has_ended_cleanly: |_| true, ..MOMENT };
+        let judge = |count: u32| {
+            let unit = unit_with(&format!("NRestarts={count} ActiveExit@1006 ActiveEnter@1007"));
+            words(judge_in_turn(&unit, "app", 7, true, &moment))
+        };
+        assert_eq!([8, 9].map(judge), ["2 s", "has crashed during the soak"]);
     }
 
     #[test]
@@ -270,10 +318,10 @@ mod tests {
             ("NRestarts=4 ActiveState=activating SubState=auto-restart", "keeps crashing"),
             ("NRestarts=2 ActiveEnter@1009", "keeps crashing"),
             ("NRestarts=9 ActiveEnter@500", "0 s"),
-            ("ActiveState=failed Result=signal", "has failed (signal)"),
+            ("ActiveState=failed SubState=failed Result=signal", "has failed (signal)"),
             ("ActiveState=inactive", "0 s"),
         ] {
-            assert_eq!(words(judge_later(&unit_with(properties), "app", 3, NOW)), expected, "{properties}");
+            assert_eq!(words(judge_later(&unit_with(properties), "app", 3, &MOMENT)), expected, "{properties}");
         }
     }
 }

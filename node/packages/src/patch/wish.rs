@@ -23,6 +23,8 @@ pub struct PatchWish {
     pub removes_old_kernels: bool,
     /// Shell patterns of further units that must not be restarted. `.service` may be left out.
     pub no_restart: Vec<String>,
+    /// The units of the machine's groups.
+    pub units_of_groups: Vec<String>,
     /// Plan with the package lists as they are. Otherwise each source must answer a refresh first.
     pub keeps_lists: bool,
     /// The rollout that asks. Its `release` may be empty.

@@ -14,6 +14,10 @@ const RELOADING_SIGNALS: [&str; 6] = ["HUP", "USR1", "USR2", "1", "10", "12"];
 pub(super) enum Verb {
     Start,
     Reload,
+    /// It reloads a unit that can, and is a `Restart` otherwise.
+    ReloadOrRestart,
+    /// It reloads a unit that can, and is a `TryRestart` otherwise.
+    TryReloadOrRestart,
     /// It also starts a unit that is down.
     Restart,
     /// It leaves a unit alone that is down.
@@ -41,13 +45,13 @@ impl<'a> UnitCommand<'a> {
             "start" => Verb::Start,
             "enable" if has("--now") => Verb::Start,
             "reload" => Verb::Reload,
-            "restart" | "reload-or-restart" => Verb::Restart,
-            "try-restart" | "condrestart" | "try-reload-or-restart" | "reload-or-try-restart" | "force-reload" => {
-                Verb::TryRestart
-            }
+            "restart" => Verb::Restart,
+            "reload-or-restart" => Verb::ReloadOrRestart,
+            "try-restart" | "condrestart" => Verb::TryRestart,
+            "try-reload-or-restart" | "reload-or-try-restart" | "force-reload" => Verb::TryReloadOrRestart,
             // rpm's macros mark a unit, and restart all marked units at the end.
             "set-property" if arguments.iter().any(|argument| argument.contains("needs-restart")) => Verb::TryRestart,
-            "kill" if RELOADING_SIGNALS.contains(&signal_in(arguments)) => Verb::TryRestart,
+            "kill" if RELOADING_SIGNALS.contains(&signal_in(arguments)) => Verb::Reload,
             "stop" | "kill" => Verb::Stop,
             "disable" | "mask" if has("--now") => Verb::Stop,
             _ => return None,

@@ -25,6 +25,7 @@ pub use stand_in::run_guarded_systemctl;
 use tempfile::TempDir;
 
 use crate::error::{Error, Result};
+use crate::plan::Plan;
 use crate::tool::{SYSTEM_PATH, find_program};
 
 /// What the packages' scripts may do to the machine's units.
@@ -57,9 +58,11 @@ struct Guard {
 }
 
 impl GuardedUnits {
-    /// Whether anything must be kept from a script that calls `systemctl` by its full path.
-    pub(crate) fn keep_anything_running(&self) -> bool {
-        self.defers_restarts || !self.kept_running.is_empty() || !self.spared.is_empty()
+    /// Whether a call of `systemctl` past the stand-in must do nothing. That also hits a stop which no reading of the
+    /// scripts shows, so it needs a reason: a unit to protect, or a restart to defer.
+    pub(crate) fn ignore_direct_calls(&self, plan: &Plan) -> bool {
+        let has_deferrals = self.defers_restarts && (plan.has_direct_calls || !self.held_down.is_empty());
+        plan.unguarded_units.is_none() && (has_deferrals || !self.kept_running.is_empty() || !self.spared.is_empty())
     }
 
     /// Writes the stand-in into a new folder in `records`. It calls this program with the argument `guarded-systemctl`.

@@ -102,23 +102,30 @@ impl<'a> Notes<'a> {
         remove_file(&self.0.join(NEEDED))
     }
 
-    /// Starts what the scripts have stopped and left down, except `kept_down` and what they have disabled or removed.
-    /// Returns those units. One that fails to start shows in the checks that follow.
-    pub fn start_what_is_left_down(&self, kept_down: &[String]) -> Result<Vec<String>> {
+    /// What the scripts have stopped and left down, except `kept_down` and what they have disabled or removed.
+    pub fn left_down(&self, kept_down: &[String]) -> Result<Vec<String>> {
         let stops = self.stops()?;
-        if stops.is_empty() {
-            return Ok(Vec::new());
-        }
-        systemd::order("daemon-reload", &[])?;
         let units = Units::load(stops.keys(), &[])?;
         let is_owed = |(unit, earlier): &(&String, &String)| {
             let state = units.get(unit, "UnitFileState");
             let is_retired = units.get(unit, "LoadState") != "loaded" || (state == "disabled" && state != *earlier);
             !units.is_up(unit) && !is_retired && !units.is_among(unit, kept_down) && !units.is_job(unit)
         };
-        let owed: Vec<String> = stops.iter().filter(is_owed).map(|(unit, _)| unit.clone()).collect();
+        Ok(stops.iter().filter(is_owed).map(|(unit, _)| unit.clone()).collect())
+    }
+
+    /// Starts those units, and returns them. One that fails to start shows in the checks that follow.
+    pub fn start_what_is_left_down(&self, kept_down: &[String]) -> Result<Vec<String>> {
+        let stopped: Vec<String> = self.stops()?.into_keys().collect();
+        if stopped.is_empty() {
+            return Ok(Vec::new());
+        }
+        systemd::order("daemon-reload", &[])?;
+        let owed = self.left_down(kept_down)?;
+        // Many servers exit with a failure when they are stopped. For one that is disabled for good, that is no fault.
+        systemd::reset_failed(&stopped);
         systemd::start_and_wait(&owed);
-        append_lines(&self.0.join(RESTARTED), stops.into_keys())?;
+        append_lines(&self.0.join(RESTARTED), stopped)?;
         remove_file(&self.0.join(STOPS)).map(|()| owed)
     }
 }

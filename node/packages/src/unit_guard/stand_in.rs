@@ -83,17 +83,21 @@ impl Guard {
             Owed::note_suppressed(records, &owed)?;
         }
         let left_out = [down, owed].concat().join(" ");
-        let calls = if left_out.is_empty() {
+        let mut calls = if left_out.is_empty() {
             vec![arguments.to_vec()]
         } else {
             eprintln!("Rollcall manages {left_out}, so `systemctl {}` leaves it alone.", arguments.join(" "));
             command.narrowed_to(&passed)
         };
+        if command.verb == Verb::Stop && passed.iter().flat_map(|it| units.reach_of(it)).any(|it| units.is_spared(it)) {
+            // The spared unit needs this one, and would stop with it.
+            calls.iter_mut().for_each(|call| call.insert(0, "--job-mode=ignore-dependencies".to_owned()));
+        }
         let run = || calls.iter().map(|arguments| call(arguments)).find(|code| *code != Ok(0)).unwrap_or(Ok(0));
         match command.verb {
             Verb::Stop => self.stop(&passed, &units, run),
-            Verb::Start | Verb::Restart => self.start(&passed, &stopped, run),
-            Verb::Reload | Verb::TryRestart => run(),
+            Verb::Start | Verb::Restart | Verb::ReloadOrRestart => self.start(&passed, &stopped, run),
+            Verb::Reload | Verb::TryRestart | Verb::TryReloadOrRestart => run(),
         }
     }
 
@@ -103,7 +107,7 @@ impl Guard {
             let awaits_end = units.is_among(unit, &self.units.restarted) && !units.is_among(unit, stopped);
             let stays_down = awaits_end || units.is_among(unit, &self.units.held_down);
             // A reload of a stopped unit fails, and so would the script.
-            let needs_it_up = matches!(verb, Verb::Start | Verb::Restart | Verb::Reload);
+            let needs_it_up = matches!(verb, Verb::Start | Verb::Restart | Verb::Reload | Verb::ReloadOrRestart);
             return if stays_down && needs_it_up { Verdict::StaysDown } else { Verdict::Passes };
         }
         let reach = units.reach_of(unit);
@@ -111,10 +115,14 @@ impl Guard {
         let is_kept = reach.iter().any(|reached| units.is_among(reached, &self.units.kept_running));
         match verb {
             Verb::Start | Verb::Reload => Verdict::Passes,
-            _ if is_spared => Verdict::Owed,
+            Verb::ReloadOrRestart | Verb::TryReloadOrRestart if units.get(unit, "CanReload") == "yes" => {
+                Verdict::Passes
+            }
+            Verb::Stop if units.is_spared(unit) => Verdict::Owed,
             Verb::Stop if is_kept => Verdict::Forbidden,
-            Verb::Restart | Verb::TryRestart if is_kept || self.units.defers_restarts => Verdict::Owed,
-            Verb::Stop | Verb::Restart | Verb::TryRestart => Verdict::Passes,
+            Verb::Stop => Verdict::Passes,
+            _ if is_spared || is_kept || self.units.defers_restarts => Verdict::Owed,
+            _ => Verdict::Passes,
         }
     }
 
@@ -174,7 +182,8 @@ mod tests {
             "own ActiveState=inactive",
             "drained ActiveState=inactive",
             "moved ActiveState=inactive",
-            "kept",
+            "kept CanReload=yes",
+            "below-cache RequiredBy=cache",
             "umbrella ConsistsOf=kept",
             "cache",
             "docker",
@@ -202,6 +211,7 @@ mod tests {
             ("disable --now free", Verdict::Passes),
             ("stop own", Verdict::Passes),
             ("start moved", Verdict::Passes),
+            ("stop below-cache", Verdict::Passes),
             ("stop cache", Verdict::Owed),
             ("stop kept", Verdict::Forbidden),
             ("stop umbrella", Verdict::Forbidden),
@@ -218,7 +228,10 @@ mod tests {
             ("restart free", Verdict::Passes, Verdict::Owed),
             ("set-property free Markers=+needs-restart", Verdict::Passes, Verdict::Owed),
             ("--quiet --system try-restart kept", Verdict::Owed, Verdict::Owed),
-            ("kill -s HUP kept", Verdict::Owed, Verdict::Owed),
+            ("kill -s HUP kept", Verdict::Passes, Verdict::Passes),
+            ("try-reload-or-restart kept", Verdict::Passes, Verdict::Passes),
+            ("reload-or-restart free", Verdict::Passes, Verdict::Owed),
+            ("restart below-cache", Verdict::Owed, Verdict::Owed),
             ("restart cache", Verdict::Owed, Verdict::Owed),
             ("reload kept", Verdict::Passes, Verdict::Passes),
             ("reload own", Verdict::StaysDown, Verdict::StaysDown),

@@ -87,6 +87,7 @@ impl Planner {
             exclude: rules.exclude.clone(),
             adopted,
             no_restart: self.spared_units(rules),
+            units_of_groups: self.units(),
             leaves_out_phased: rules.leaves_out_phased,
             removes_old_kernels: rules.removes_old_kernels,
             ..PatchWish::default()

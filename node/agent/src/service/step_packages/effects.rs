@@ -27,7 +27,7 @@ impl ServiceContext {
         self.unit.as_ref().is_some_and(|own| unit.is_called(own))
     }
 
-    fn units_of_neighbours(&self) -> Vec<(String, GroupName)> {
+    pub(super) fn units_of_neighbours(&self) -> Vec<(String, GroupName)> {
         let units = self.node.units.lock().unwrap_or_else(PoisonError::into_inner);
         let others = units.iter().filter(|(_, group)| *group != self.group);
         others.map(|(unit, group)| (unit.to_string(), group.clone())).collect()

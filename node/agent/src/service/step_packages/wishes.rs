@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use rollcall_ident::{GroupName, ReleaseIdent, RolloutId};
-use rollcall_packages::{Claim, Folders, Occasion, Plan, Wanted, Wish};
+use rollcall_packages::{Claim, Folders, Occasion, Plan, Protected, Wanted, Wish};
 use rollcall_steps::{Hook, Member};
 
 use crate::context::service::ServiceContext;
@@ -46,7 +46,8 @@ impl ServiceContext {
             let pins = self.target_of(&neighbour).map(|release| pins_of(&release)).unwrap_or_default();
             claims.extend(pins.into_iter().map(|package| Claim { group: group.clone(), package, is_waived }));
         }
-        Wish { packages, claims, spared: self.node.spared_units.clone(), occasion }
+        let of_groups = self.units_of_neighbours().into_iter().map(|(unit, _)| unit).collect();
+        Wish { packages, claims, protected: Protected { spared: self.node.spared_units.clone(), of_groups }, occasion }
     }
 
     /// What the agent installs for the release, if it installs anything.
