@@ -51,6 +51,23 @@ unit_that_crashes_after_its_restart_fails_the_step() {
     remove_unit m2 crasher flapper finisher renewer
 }
 
+upgrade_that_breaks_another_unit_fails() {
+    local upgrade
+    daemon breaker 1
+    install_shipped m2 breaker
+    adopt_unit breaker m2 breaker breaker
+    add_unit m2 victim Restart=always \
+        "ExecStart=/bin/sh -c 'if [ -e /mnt/broken ]; then sleep 3; echo no such plugin; exit 1; fi; exec sleep infinity'"
+    daemon breaker 2 'touch /mnt/broken; systemctl restart victim'
+    answers 1 "victim.service has crashed" upgrade breaker --yes
+    upgrade=$(rollcall rollout list | grep -om 1 '^r[0-9]*')
+    answers 1 "victim.service has" rollout retry "$upgrade" --watch --fail-on-pause
+    rm "$SITE/shared/broken"
+    on m2 sh -c "systemctl reset-failed; systemctl restart victim"
+    answers 0 succeeded rollout retry "$upgrade" --watch --fail-on-pause
+    remove_unit m2 victim
+}
+
 unit_that_fails_later_pauses_the_patch_before_the_next_machine() {
     pending_library liblate "$MEMBERS"
     add_unit m2 late 'ExecStart=/bin/sleep infinity'
@@ -250,7 +267,7 @@ END
     library libsysv 3 'sed -i "s/sleep infinity/sleep 1/" /etc/init.d/sysv'
     start_patch
     answers 1 "sysv.service has lost its server" rollout status "$patch" --watch --fail-on-pause
-    on m2 systemctl stop sysv
+    on m2 sh -c "systemctl stop sysv; systemctl reset-failed"
     answers 0 succeeded rollout retry "$patch" --watch --fail-on-pause
 }
 
@@ -384,7 +401,7 @@ obsolete_package_is_replaced_unless_it_is_protected() {
 
 UNIT_CASES="unit_that_crashes_after_its_restart_fails_the_step unit_that_fails_later_pauses_the_patch_before_the_next_machine
     reboot_is_checked_before_and_afterwards lock_that_begins_during_the_installation_blocks_the_reboot
-    config_spares_a_unit_for_good server_of_an_init_script_is_restarted"
+    config_spares_a_unit_for_good server_of_an_init_script_is_restarted upgrade_that_breaks_another_unit_fails"
 SCRIPT_CASES="stop_and_start_of_a_script_happen stop_of_a_group_that_is_not_drained_ends_the_installation
     interpreter_is_restarted_after_its_module_has_changed deleted_file_counts_only_if_a_package_has_owned_it
     old_kernels_are_removed_on_request"

@@ -9,3 +9,4 @@ pub(crate) mod parsed;
 pub mod peers;
 pub mod reboot;
 pub mod releases;
+pub mod unit_check;

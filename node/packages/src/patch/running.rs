@@ -1,4 +1,4 @@
-//! The journal of the services that ran before a patch, and the check that they still do.
+//! The journal of the services that ran before a patch or an upgrade, and the check that they still do.
 //!
 //! systemd resets `NRestarts` when somebody orders a start, so a count above zero means that the last start followed a crash.
 
@@ -106,14 +106,23 @@ impl RunningServices {
 
 impl Folders {
     fn running_journal(&self) -> Result<Option<Journal>> {
-        load_json(&self.records.join(FILE), "the list of the services that ran before the patch")
+        load_json(&self.records.join(FILE), "the list of the services that ran before the installation")
     }
 
     /// Journals the running services before a turn of `rollout` changes anything. Those of its earlier turns stay.
-    pub(super) fn note_running_units(&self, rollout: &str) -> Result<()> {
+    ///
+    /// # Errors
+    /// systemd can't be asked, or the journal is damaged or can't be written.
+    pub fn note_running_units(&self, rollout: &str) -> Result<()> {
         let mut journal = self.journal_of(rollout)?;
         journal.units.extend(RunningServices::find()?.units);
         store_json(&self.records.join(FILE), &Journal { soak: None, ..journal })
+    }
+
+    /// Whether `rollout` has journalled them. A damaged journal counts, so that the check names the damage.
+    #[must_use]
+    pub fn has_running_units_of(&self, rollout: &str) -> bool {
+        self.running_journal().map_or(true, |journal| journal.is_some_and(|journal| journal.rollout == rollout))
     }
 
     fn journal_of(&self, rollout: &str) -> Result<Journal> {
@@ -141,7 +150,8 @@ impl Folders {
     /// # Errors
     /// The journal is damaged or gone, or systemd can't be asked.
     pub fn check_running_units(&self, time: CheckTime, of_groups: &[String]) -> Result<UnitVerdict> {
-        let lost = || crate::Error::Failed("the list of the services that ran before the patch is gone".to_owned());
+        let lost =
+            || crate::Error::Failed("the list of the services that ran before the installation is gone".to_owned());
         let mut journal = self.running_journal()?.ok_or_else(lost)?;
         let (boot, now) = (boot_id()?, monotonic_now());
         let soak_began = journal.soak.clone().filter(|(of, _)| *of == boot).map(|(_, began)| began);

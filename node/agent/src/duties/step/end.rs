@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use rollcall_steps::{Ending, Event, Hook, ServicePlan, Status};
+use rollcall_steps::{Ending, Event, Hook, Phase, ServicePlan, Status};
 
 use super::engine::{Engine, lock};
 use crate::host::disk::JournalError;
@@ -14,6 +14,12 @@ impl Engine {
     /// Ends the step.
     pub(super) async fn end(&mut self, ending: Ending) -> Result<(), JournalError> {
         self.set_needs_machine(false);
+        if ending == Ending::Finished
+            && self.step().status == Status::Verifying
+            && let Err(failure) = self.check_other_units().await
+        {
+            return self.fail(Phase::Verifying, failure).await;
+        }
         if !matches!(self.step().status, Status::Ending { .. }) {
             // Kill a leftover `ready-to-update`, so that it does not keep running for a closed step.
             self.kill_survivor(Hook::ReadyToUpdate).await;

@@ -3,8 +3,8 @@
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use rollcall_packages::{Error, Plan, Transactions};
-use rollcall_steps::{Failure, FailureReason, Hook, PackagePlan, Phase};
+use rollcall_packages::{CheckTime, Error, Plan, Transactions};
+use rollcall_steps::{Failure, FailureReason, Hook, PackagePlan, Phase, Reason};
 
 use super::engine::{Engine, failure};
 use super::hooks::{Polled, hook_backoff};
@@ -16,6 +16,7 @@ use crate::service::preflight::Readiness;
 use crate::tools::hooks::{HookReason, HookRun, StepFacts};
 use crate::tools::package_worker::{LOCK_PATIENCE, Task};
 use crate::tools::releases::Release;
+use crate::tools::unit_check::{UnitsFailure, begin_soak, check_units};
 
 /// BOUND: the least time for taking an installation back, however short the limit of `install` is.
 const LEAST_WAY_BACK_LIMIT: Duration = Duration::from_secs(600);
@@ -92,11 +93,15 @@ impl Engine {
 
     /// Returns whether the plan is current. The engine then has the lock, if the plan needs it.
     async fn lock_packages(&mut self, plan: Plan) -> Result<bool, Error> {
-        let folders = self.context.package_folders();
+        let (folders, checks_units) = (self.context.package_folders(), self.checks_units());
         let check = move || {
-            let transactions = Transactions::open(folders)?;
+            let transactions = Transactions::open(folders.clone())?;
             let lock = if plan.changes.is_empty() { Default::default() } else { transactions.manager().lock(None)? };
-            Ok(transactions.is_current(&plan)?.then_some(lock))
+            let is_current = transactions.is_current(&plan)?;
+            if is_current && checks_units && !plan.changes.is_empty() {
+                folders.note_running_units(&plan.occasion.rollout)?;
+            }
+            Ok(is_current.then_some(lock))
         };
         let Ok(lock) = tokio::task::spawn_blocking(check).await else {
             // The runtime is shutting down.
@@ -105,6 +110,29 @@ impl Engine {
         let Some(lock) = lock? else { return Ok(false) };
         self.package_lock = lock.file;
         Ok(true)
+    }
+
+    /// Whether the machine's other units can fail this step. They never keep a rollback from succeeding.
+    fn checks_units(&self) -> bool {
+        matches!(self.step().opened.reason, Reason::Update | Reason::CatchUp)
+    }
+
+    /// Checks the units that ran before this rollout's installation. A retry checks them too, although it installs nothing.
+    pub(super) async fn check_other_units(&self) -> Result<(), Failure> {
+        let (folders, rollout) = (self.context.package_folders(), self.step().opened.rollout.to_string());
+        if !self.checks_units() || self.package_plan().is_none() || !folders.has_running_units_of(&rollout) {
+            return Ok(());
+        }
+        let of_groups = self.context.units_of_groups();
+        let check = async {
+            begin_soak(folders.clone(), rollout).await?;
+            check_units(folders, CheckTime::InTurn, of_groups).await
+        };
+        check.await.map_err(|UnitsFailure { detail, output }| Failure {
+            reason: FailureReason::UnitFailed,
+            detail,
+            output,
+        })
     }
 
     async fn plan_again(&mut self) -> Option<Failure> {

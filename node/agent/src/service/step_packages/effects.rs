@@ -27,6 +27,13 @@ impl ServiceContext {
         self.unit.as_ref().is_some_and(|own| unit.is_called(own))
     }
 
+    /// The units of this group and of its neighbours.
+    #[must_use]
+    pub fn units_of_groups(&self) -> Vec<String> {
+        let of_neighbours = self.units_of_neighbours().into_iter().map(|(unit, _)| unit);
+        self.unit.iter().map(ToString::to_string).chain(of_neighbours).collect()
+    }
+
     pub(super) fn units_of_neighbours(&self) -> Vec<(String, GroupName)> {
         let units = self.node.units.lock().unwrap_or_else(PoisonError::into_inner);
         let others = units.iter().filter(|(_, group)| *group != self.group);
