@@ -222,14 +222,16 @@ fn process_that_exits_on_a_silent_disk_counts_as_dying() {
     };
     let wait_until_it_hangs = |process: &Child| {
         while procfs::waits_in(process.id()) != "request_wait_answer" {
+            assert!(procfs::is_alive(process.id()), "the disk has answered");
             std::thread::sleep(Duration::from_millis(1));
         }
     };
     let mut exiting = shell(r#"exec 3>"$0"; echo open; read -r _"#);
     exiting.stdout.take().unwrap().read_exact(&mut [0; 5]).unwrap();
     mounted.disk.silence();
-    let mut writer = shell(r#"echo text >"$0""#);
-    wait_until_it_hangs(&writer);
+    // A silenced disk answers `open` and `close` until another request blocks its thread. A lookup is such a request.
+    let mut reader = shell(r#"test -e "$0.missing""#);
+    wait_until_it_hangs(&reader);
     drop(exiting.stdin.take());
     wait_until_it_hangs(&exiting);
 
@@ -237,6 +239,6 @@ fn process_that_exits_on_a_silent_disk_counts_as_dying() {
     let is_dying = procfs::is_dying(nix::unistd::Pid::from_raw(exiting.id().try_into().unwrap()));
     mounted.disk.lose();
     exiting.wait().unwrap();
-    writer.wait().unwrap();
+    reader.wait().unwrap();
     assert!(is_dying);
 }
