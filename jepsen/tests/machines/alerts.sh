@@ -146,24 +146,30 @@ leader() {
     rollcall cluster status -o json | perl -0ne 'print "m$1" if /\{[^{}]*?"address": *"10\.0\.0\.(\d)[^{}]*"leader": *true/'
 }
 
-# kill_in_the_next_turn MONITOR: when a Redis is down, kills the leader and that machine's Alertmanager.
+# kill_in_the_next_turn MONITOR: when a Redis is down, kills the leader and that machine's Alertmanager. If the turn is
+# on that machine, it kills the other one, because a unit that fails in a machine's turn fails the step.
 kill_in_the_next_turn() {
-    local leader
+    local leader monitor=$1
     leader=$(leader)
     eventually expect '[1-6]' query 'count(redis_up == 0)'
-    on "$1" systemctl kill --signal KILL prometheus-alertmanager
+    if [[ -n $(query "redis_up{node='$monitor'} == 0") ]]; then
+        monitor=m$((3 - ${monitor#m}))
+    fi
+    echo "$monitor" >"$SITE/killed-monitor"
+    on "$monitor" systemctl kill --signal KILL prometheus-alertmanager
     on "$leader" systemctl kill --signal KILL rollcall-coordinator
 }
 
 # with_kills MONITOR COMMAND…: the Alertmanager stays down until the command has ended.
 with_kills() {
-    local killer code=0
+    local killer monitor code=0
     kill_in_the_next_turn "$1" &
     killer=$!
     "${@:2}" || code=$?
     wait $killer
-    expect failed on "$1" systemctl is-active prometheus-alertmanager
-    on "$1" systemctl start prometheus-alertmanager
+    monitor=$(cat "$SITE/killed-monitor")
+    expect failed on "$monitor" systemctl is-active prometheus-alertmanager
+    on "$monitor" systemctl start prometheus-alertmanager
     return $code
 }
 
