@@ -65,6 +65,10 @@ impl Transition<'_> {
         if !is_answered(self) {
             return;
         }
+        // The answers have woken the lanes, where a blocked replica would look like one that a primary must wait for.
+        if let Some((group, _)) = self.state.step_of(id) {
+            self.sort_lanes(&group.clone());
+        }
         match self.owner_of(id) {
             // It would pass the commit point whenever it returns.
             Some(owner) if self.state.nodes[&id].session().is_none() => self.end_turn(owner, id, Outcome::GivenBack),
