@@ -2,7 +2,7 @@
 //!
 //! Somebody has asked if an operator named the target of the member's step, or if the group itself left the member's
 //! release: by a rollback, or for a named target. After a restore, neither holds for a member that differs from the
-//! snapshot, until an operator names a target again.
+//! snapshot and from the target of its step in flight there, until an operator names a target again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +27,8 @@ pub struct Versions {
     restored_at: Revision,
     /// The members' versions in its snapshot, until an operator names a target.
     saved: BTreeMap<String, usize>,
+    /// The versions that the snapshot's steps in flight install. The restored cluster expects these too.
+    expected: BTreeMap<String, usize>,
 }
 
 impl Versions {
@@ -40,6 +42,7 @@ impl Versions {
             left: BTreeSet::new(),
             restored_at: Revision(0),
             saved: BTreeMap::new(),
+            expected: BTreeMap::new(),
         }
     }
 
@@ -86,6 +89,12 @@ impl Versions {
             Some((node.name.to_string(), self.group.index_of(release)))
         };
         self.saved = state.nodes().values().filter_map(saved).collect();
+        for rollout in state.rollouts().values().filter(|rollout| rollout.group == name) {
+            for step in rollout.in_flight.values().map(|node| &rollout.steps[node]) {
+                let node = state.nodes()[&step.node].name.to_string();
+                self.expected.insert(node, self.group.index_of(rollout.target_of(step)));
+            }
+        }
         self.restored_at = state.revision();
     }
 
@@ -108,9 +117,11 @@ impl Versions {
         let is_rollback =
             rollout.is_some_and(|id| self.rolling_back.contains(&id) && self.targets.get(&id) == Some(&from));
         let is_named = rollout.is_some_and(|id| self.named.contains(&id) && self.targets[&id] == to);
+        let differs =
+            self.saved.get(node).is_some_and(|saved| *saved != from) && self.expected.get(node) != Some(&from);
         let why = if is_rollback {
             return None;
-        } else if is_after_restore && self.saved.get(node).is_some_and(|saved| *saved != from) {
+        } else if is_after_restore && differs {
             "although it differs from the restored snapshot"
         } else if is_named || self.left.contains(&from) {
             return None;
