@@ -186,6 +186,7 @@ impl Agent {
         }
         let is_run = self.record_of(id).kind == JobKind::Run;
         let failure = match process().map_or(JobExit::Lost, |process| process.exit) {
+            JobExit::Lost if is_run => Some(TaskFailure::of_lost_command()),
             JobExit::Lost => return self.record(id, TaskEvent::Interrupted).await,
             JobExit::Failed if is_run => Some(TaskFailure { exit_code: Some(1), ..failure(TaskFault::CommandFailed) }),
             JobExit::Failed => Some(failure(TaskFault::InstallFailed)),

@@ -121,6 +121,17 @@ async fn power_cut_leaves_an_unknown_outcome_that_only_a_retry_repeats() {
 }
 
 #[tokio::test]
+async fn command_that_loses_its_keeper_keeps_the_turn_for_its_reboot() {
+    let (machine, coordinator, _agent) = serving(managed()).await;
+    let script = format!("{} lock --reboot -- true; kill -KILL $PPID", env!("CARGO_BIN_EXE_rollcall-node"));
+    coordinator.start_task(Kind::Run(shell(&machine, &script)), 0, 100).await;
+    let is_rebooting = |event: &Event| matches!(event, Event::Rebooting(_));
+    let is_news = |event: &Event| is_rebooting(event) || matches!(event, Event::Done(_) | Event::Failed(_));
+    let said = coordinator.until("the command's end", |said| said.task_events(100).any(is_news)).await;
+    assert!(said.task_events(100).any(is_rebooting));
+}
+
+#[tokio::test]
 async fn restored_data_folder_does_not_repeat_a_command() {
     let (machine, coordinator, agent) = serving(managed()).await;
     let backup = machine.back_up("before the run");

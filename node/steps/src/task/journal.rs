@@ -204,10 +204,7 @@ impl TaskRecord {
                 TaskFault::InstallFailed,
                 format!("the installation was interrupted {MAX_STARTS} times"),
             ),
-            (JobKind::Run | JobKind::Drain, _) => TaskFailure::new(
-                TaskFault::UnknownOutcome,
-                "the command may have run, but the machine or its process ended before its exit code was stored",
-            ),
+            (JobKind::Run | JobKind::Drain, _) => TaskFailure::of_lost_command(),
         };
         Progress::Ended(TaskOutcome::Failed(failure))
     }

@@ -98,6 +98,13 @@ impl TaskFailure {
     pub fn new(fault: TaskFault, detail: impl Into<String>) -> Self {
         Self { fault, detail: detail.into(), output: String::new(), exit_code: None }
     }
+
+    /// The failure of a command whose exit code was never stored.
+    #[must_use]
+    pub fn of_lost_command() -> Self {
+        let detail = "the command may have run, but the machine or its process ended before its exit code was stored";
+        Self::new(TaskFault::UnknownOutcome, detail)
+    }
 }
 
 impl TaskFault {

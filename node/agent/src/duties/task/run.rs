@@ -9,7 +9,7 @@ use rollcall_steps::{
     Job, OwedRestart, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskLane, TaskOrder, TaskOutcome,
 };
 
-use super::keeper::{End, Outcome, Work};
+use super::keeper::{End, Work};
 use super::{TaskRunner, failed};
 use crate::host::disk::{DiskError, write_private};
 use crate::host::systemd::{is_shutdown_pending_since, shutdown_schedule};
@@ -71,11 +71,10 @@ impl TaskRunner {
     pub(super) async fn after_command(
         &self,
         id: TaskId,
-        outcome: Outcome,
+        failure: Option<TaskFailure>,
         is_same_boot: bool,
         announces_reboot: bool,
     ) -> TaskEvent {
-        let failure = failure_of(outcome.end);
         if self.lane == TaskLane::Now {
             return failure.map_or(TaskEvent::Ended(TaskOutcome::Done(None)), failed);
         }
@@ -111,7 +110,7 @@ impl TaskRunner {
     }
 }
 
-fn failure_of(end: End) -> Option<TaskFailure> {
+pub(super) fn failure_of(end: End) -> Option<TaskFailure> {
     let (fault, detail, exit_code) = match end {
         End::Exited(0) => return None,
         End::Exited(code) => (TaskFault::CommandFailed, format!("the command exited with {code}"), Some(code)),

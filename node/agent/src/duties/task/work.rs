@@ -8,6 +8,7 @@ use rollcall_steps::{JobKind, PatchPlan, Progress, TaskAction, TaskEvent, TaskFa
 
 use super::folder::{TryFolder, load_json, store_json};
 use super::keeper::{Outcome, Work};
+use super::run::failure_of;
 use super::{TaskRunner, failed};
 use crate::host::backoff::Backoff;
 use crate::host::disk::{DiskError, create_dir};
@@ -82,11 +83,17 @@ impl TaskRunner {
             // Without its keeper, nothing bounds what is left of the work.
             let mark = folder.0.to_string_lossy().into_owned();
             let _ = tokio::task::spawn_blocking(move || kill_by_environment(TASK_FOLDER, |found| found == mark)).await;
-            return TaskEvent::Interrupted;
+            if record.kind == JobKind::Patch {
+                return TaskEvent::Interrupted;
+            }
+            // The command may have ordered a reboot before that.
+            return self.after_command(id, Some(TaskFailure::of_lost_command()), is_same_boot, announces_reboot).await;
         };
         match record.kind {
             JobKind::Patch => self.after_installation(&record, outcome).await,
-            JobKind::Run | JobKind::Drain => self.after_command(id, outcome, is_same_boot, announces_reboot).await,
+            JobKind::Run | JobKind::Drain => {
+                self.after_command(id, failure_of(outcome.end), is_same_boot, announces_reboot).await
+            }
         }
     }
 
