@@ -62,7 +62,7 @@ fn daemon_does_not_keep_the_turn_after_a_hangup() {
     let mut caller = start_daemon(&mut cluster);
     caller.signal_group(Signal::SIGHUP);
     assert_eq!(caller.exit_code(), Some(129));
-    assert!(cluster.items("token list").is_empty());
+    cluster.until("the turn ends", |cluster| cluster.items("token list").is_empty());
     assert_drained_in_turns(&cluster, "web");
 }
 
