@@ -270,6 +270,39 @@ tests:
               summary: The node n3 in a stays out, because work that it has missed can't begin.
               description: Run `rollcall explain n3`.
 
+  # The stalled work of r9 is a task.
+  - interval: 1m
+    input_series:
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="group_drained", group="db.default"}', values: 1x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="stalled", group="web.default"}', values: 1x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="stalled", rollout="r9"}', values: 1x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="problem", problem="peer 5: disk low"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: RollcallGroupDrained, eval_time: 14m, exp_alerts: []}
+      - {alertname: RollcallRolloutStalled, eval_time: 14m, exp_alerts: []}
+      - {alertname: RollcallProblem, eval_time: 14m, exp_alerts: []}
+      - alertname: RollcallGroupDrained
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, group: db.default}
+            exp_annotations:
+              summary: Drains keep db.default in a, one of its sets or its majority from serving.
+              description: Run `rollcall explain db.default`.
+      - alertname: RollcallRolloutStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, group: web.default}
+            exp_annotations:
+              summary: The rollout of web.default in a has not moved for its progress_deadline.
+              description: Run `rollcall explain web.default`.
+      - alertname: RollcallProblem
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, problem: "peer 5: disk low"}
+            exp_annotations:
+              summary: "An error lasts in a: peer 5: disk low."
+              description: Run `rollcall doctor`.
+
   # The receiver of a keeps failing. That of b recovers.
   - interval: 1m
     input_series:

@@ -166,6 +166,34 @@ groups:
           summary: The node {{ $labels.node }} in {{ $labels.job }} stays out, because work that it has missed can't begin.
           description: Run `rollcall explain {{ $labels.node }}`.
 
+      - alert: RollcallGroupDrained
+        expr: max by (job, group) (rollcall_concern{kind="group_drained"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Drains keep {{ $labels.group }} in {{ $labels.job }}, one of its sets or its majority from serving.
+          description: Run `rollcall explain {{ $labels.group }}`.
+
+      # RollcallTaskWaits covers patches and runs.
+      - alert: RollcallRolloutStalled
+        expr: max by (job, group) (rollcall_concern{kind="stalled", group!=""}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The rollout of {{ $labels.group }} in {{ $labels.job }} has not moved for its progress_deadline.
+          description: Run `rollcall explain {{ $labels.group }}`.
+
+      - alert: RollcallProblem
+        expr: max by (job, problem) (rollcall_concern{kind="problem"}) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "An error lasts in {{ $labels.job }}: {{ $labels.problem }}."
+          description: Run `rollcall doctor`.
+
   - name: rollcall-updates
     rules:
       # A nightly patch clears each need in time. Units on replaced files raise nothing, because a patch only lists some.

@@ -137,12 +137,13 @@ pub enum Command {
     /// Restart a group's members in turn, with the release that they run
     #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
     Restart(commands::rollout_start::RestartArgs),
-    /// Take back a group's update: abort the one that runs, or undo the last one
+    /// Take back a group's latest update: abort it if it runs, or else undo it
     #[command(after_help = "\
 Examples:
+  rollcall rollback redis --dry-run
   rollcall rollback redis --watch --reason 'slower than before'
   rollcall rollback redis --to-revision r42")]
-    Rollback(commands::rollout_start::UndoArgs),
+    Rollback(commands::rollback::RollbackArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]
     Group(commands::group::GroupCommand),

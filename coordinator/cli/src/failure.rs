@@ -58,6 +58,8 @@ pub enum Failure {
     Failed(String),
     /// A watched rollout has not reached its target, but all its nodes are back.
     RolledBack(String),
+    /// The work can't be done yet, and nobody has to act. The command that can wait for it reports no failure.
+    Postponed(String),
     /// The call or an input file can't be used. Nothing was sent.
     Usage(String),
     /// No peer can be reached, or none has a leader.
@@ -82,7 +84,7 @@ impl Failure {
     pub fn code(&self) -> u8 {
         match self {
             Self::OutputClosed => 0,
-            Self::Refused { .. } | Self::Failed(_) | Self::RolledBack(_) => 1,
+            Self::Refused { .. } | Self::Failed(_) | Self::RolledBack(_) | Self::Postponed(_) => 1,
             Self::Usage(_) => 2,
             Self::Unreachable(_) => 3,
             Self::TimedOut(_) => 4,
@@ -133,7 +135,7 @@ impl fmt::Display for Failure {
                 hint.as_ref().map_or(Ok(()), |hint| write!(f, "\n  {hint}"))
             }
             Self::Failed(message) => write!(f, "failed: {message}"),
-            Self::RolledBack(message) => f.write_str(message),
+            Self::RolledBack(message) | Self::Postponed(message) => f.write_str(message),
             Self::Usage(message) => write!(f, "error: {message}"),
             Self::Unreachable(message) => write!(f, "unreachable: {message}"),
             Self::TimedOut(message) => write!(f, "timed out: {message}"),

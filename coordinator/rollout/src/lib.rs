@@ -35,7 +35,7 @@ mod scale_test;
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
-pub use derived::doctor::{Finding, STATE_CHECKS, Severity, diagnose};
+pub use derived::doctor::{CHECKS_OF_CONCERNS, Finding, LastingErrors, STATE_CHECKS, Severity, diagnose};
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
 pub use derived::message::Message;
@@ -44,10 +44,13 @@ pub use derived::orders::{
     orders_for, sessions_opened,
 };
 pub use derived::plan::{
-    PlanNote, PlannedRound, PlannedStep, Preview, WindowFit, changes, next_leaders, package_notes, plan, plan_ahead,
-    preview, preview_upgrade, task_notes, time_left, waves_ahead,
+    Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, WindowFit, changes, next_leaders,
+    package_notes, plan, plan_ahead, preview, preview_rollback, preview_upgrade, task_notes, time_left, waves_ahead,
 };
-pub use derived::status::{LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, redundancy_without};
+pub use derived::status::{
+    LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
+    trouble_of_member,
+};
 pub use model::access::{
     Access, AccessCommand, AccessEvent, AccessRejection, Applicant, CaCertificates, Enrolment, Expiry, Grant,
     Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, Proof, Proved, Role, SecurityMode, User,
@@ -69,15 +72,16 @@ pub use model::log::{
 };
 pub use model::map::Map;
 pub use model::notify::{
-    EndedConcern, Ending, GroupFacts, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind, NotifyCommand,
-    NotifyEvent, NotifyRejection, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId, Subscription,
-    SubscriptionPatch, TaskFacts, Topic,
+    EndedConcern, Ending, GroupFacts, LostPart, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind,
+    NotifyCommand, NotifyEvent, NotifyRejection, OutageFacts, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId,
+    Subscription, SubscriptionPatch, TaskFacts, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{
     Amount, Closed, Day, FailureAction, Freeze, KeyTooNew, KillAction, Mode, OfflinePolicy, OnDemote, Openness, Order,
     Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, openness,
 };
+pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::state::{
     AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack, Group,
     GroupPatch, Health, HealthOverride, Hold, Instance, Lock, LockChange, LockClaim, LockPhase, LockProgress, Node,

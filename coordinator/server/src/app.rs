@@ -296,9 +296,9 @@ async fn once_running(
         spawn(stopping.clone().run_until_cancelled_owned(authority::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(store::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(outbound::keep_keys(consensus.clone())));
-        spawn(clock.follow(consensus.clone()));
+        spawn(clock.clone().follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, stopping.clone()));
-        leader::lead(consensus, stopping).await;
+        leader::lead(consensus, clock, stopping).await;
     }
 }
 

@@ -240,6 +240,7 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
                 None => ("rollout", id.to_string()),
             },
             Subject::Node(id) => ("node", state.nodes()[id].name.to_string()),
+            Subject::Problem(key) => ("problem", key.to_string()),
         };
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
     });

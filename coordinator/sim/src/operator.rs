@@ -236,7 +236,7 @@ impl Operator {
 
     /// Issues a command, and tells the witnesses whether it pauses or resumes `rollout`.
     async fn steer(&mut self, verb: Verb, rollout: &v1::Rollout) {
-        if matches!(verb, Verb::Resume | Verb::Retry | Verb::Abort | Verb::Promote) {
+        if matches!(verb, Verb::Resume | Verb::Retry | Verb::Abort | Verb::RollBack | Verb::Promote) {
             self.resume_requested(&rollout.rollout_id);
         }
         if let (Verb::Retry, Ok(id)) = (verb, rollout.rollout_id.parse()) {

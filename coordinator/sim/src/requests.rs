@@ -50,6 +50,10 @@ pub(crate) async fn ask(
             let request = v1::UndoRolloutRequest { group: group.name.to_owned(), options, ..Default::default() };
             RolloutServiceClient::new(channel).undo(request).await.map(|answer| answer.into_inner().revision)
         }
+        Verb::RollBack => {
+            let request = v1::RollBackRequest { group: group.name.to_owned(), options, ..Default::default() };
+            RolloutServiceClient::new(channel).roll_back(request).await.map(|answer| answer.into_inner().revision)
+        }
         Verb::Hold(node) => {
             let request = v1::HoldNodeRequest { node: node_name(node), options, ..Default::default() };
             NodeServiceClient::new(channel).hold(request).await.map(|answer| answer.into_inner().revision)

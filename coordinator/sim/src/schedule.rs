@@ -230,6 +230,8 @@ pub enum Verb {
     Abort,
     Retry,
     Undo,
+    /// Takes back the latest update, with those that it has replaced.
+    RollBack,
     Skip(usize),
     Hold(usize),
     Release(usize),

@@ -306,6 +306,7 @@ impl Setup {
             5..=7 => Verb::Pause,
             8..=10 => Verb::Resume,
             11 => Verb::Stop,
+            12 | 22 if node % 2 == 1 => Verb::RollBack,
             12 => Verb::Abort,
             13..=14 => Verb::Retry,
             15 => Verb::Skip(node),

@@ -44,6 +44,8 @@ pub enum Refusal {
     RolloutStopped { group: String, rollout: String, version: String },
     #[error("no version has run on all members of {other_group} for {min_age}")]
     NothingProven { other_group: String, min_age: Millis },
+    #[error("{other_group} proves no version: {missing}")]
+    Unproven { other_group: String, missing: String },
     #[error("{other_group} does not run the package {package}")]
     OtherPackage { other_group: String, package: String },
     #[error("these members of {group} would refuse the packages; nothing was changed{problems}")]

@@ -35,6 +35,7 @@ mod power_disk;
 mod power_machine;
 mod reboots;
 mod restarts;
+mod rollbacks;
 mod secure_clocks;
 mod secure_foreign_clients;
 mod secure_join;

@@ -185,6 +185,12 @@ features! {
         UnitChecks,
         /// A patch may remove old kernels, and its plans have removals and warnings.
         PatchRemovals,
+        /// One command takes back a group's latest update, with the unfinished ones that it has replaced.
+        WayBack,
+        /// A lost set or majority, work that stands still and a lasting error of `doctor` are concerns.
+        Vigilance,
+        /// A group remembers the group whose versions it takes.
+        FollowedGroups,
     }
 }
 

@@ -144,6 +144,12 @@ macro_rules! policy_keys {
             /// The systemd units without a group that its service needs. A patch drains it before it restarts one of them.
             43 needed_units: Vec<String> = Vec::new(), since OneTurn else Vec::<String>::new(),
                 file Vec<String>, api needed_units: Vec<String>;
+            /// The group whose versions `rollcall upgrade` takes, or empty.
+            44 upgrade_from: String = String::new(), since FollowedGroups else String::new(),
+                file String, api upgrade_from: String;
+            /// How long those versions must have run there.
+            45 upgrade_min_age: Millis = Millis(0), since FollowedGroups else Millis(0),
+                file Duration, api upgrade_min_age_ms: u64;
         }
     };
 }

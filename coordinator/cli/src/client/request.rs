@@ -64,6 +64,9 @@ reads! {
     WatchRolloutRequest,
 }
 
+reads! { PlanRollbackRequest }
+writes! { RollBackRequest }
+
 reads! { ListReceiversRequest, ViewRequest }
 writes! { AddReceiverRequest, ChangeReceiverRequest, RemoveReceiverRequest, SetProfileRequest }
 

@@ -130,8 +130,8 @@ async fn check_members(
 }
 
 /// A peer of version 0.2 would drop the limits of sets and failure domains, and apply the rest, such as a raised
-/// `max_unavailable`. One of 0.3 would drop the lists of alerts, and one of 0.4 `needed_units`. Their previews lack these keys. A newer peer refuses them
-/// itself until all peers are upgraded.
+/// `max_unavailable`. One of 0.3 would drop the lists of alerts, and one of 0.4 `needed_units` and the followed group. Their
+/// previews lack these keys. A newer peer refuses them itself until all peers are upgraded.
 async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -> Result<(), Failure> {
     let Some(policy) = &spec.policy else { return Ok(()) };
     let has_values = |list: &Option<v1::StringList>| list.as_ref().is_some_and(|list| !list.values.is_empty());
@@ -142,15 +142,24 @@ async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -
         ("alert_watch_time", policy.alert_watch_time_ms() > 0),
     ];
     let needs_alerts = of_alerts.iter().any(|(_, is_used)| *is_used);
-    let needs_units = has_values(&policy.needed_units);
+    let of_level_8 = [
+        ("needed_units", has_values(&policy.needed_units)),
+        ("upgrade_from", !policy.upgrade_from().is_empty()),
+        ("upgrade_min_age", policy.upgrade_min_age_ms() > 0),
+    ];
+    let needs_level_8 = of_level_8.iter().any(|(_, is_used)| *is_used);
     let keys = [
         ("max_unavailable_per_set", policy.max_unavailable_per_set.as_ref().is_some_and(|limit| limit != "none")),
         ("set_label", !policy.set_label().is_empty()),
         ("failure_domain", !policy.failure_domain().is_empty()),
         ("batch_per_domain", policy.batch_per_domain()),
-        ("needed_units", needs_units),
     ];
-    let used: Vec<_> = keys.into_iter().chain(of_alerts).filter_map(|(key, is_used)| is_used.then_some(key)).collect();
+    let used: Vec<_> = keys
+        .into_iter()
+        .chain(of_level_8)
+        .chain(of_alerts)
+        .filter_map(|(key, is_used)| is_used.then_some(key))
+        .collect();
     if used.is_empty() {
         return Ok(());
     }
@@ -161,7 +170,7 @@ async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -
     let knows_keys = |policy: &v1::Policy| {
         policy.max_unavailable_per_set.is_some()
             && (!needs_alerts || policy.hold_on_alerts.is_some())
-            && (!needs_units || policy.needed_units.is_some())
+            && (!needs_level_8 || policy.needed_units.is_some())
     };
     answered.filter(knows_keys).map(drop).ok_or_else(|| Failure::peer_too_old(&used.join(", ")))
 }

@@ -96,9 +96,9 @@ async fn await_undrained(
             return Err(Failure::Failed(format!("{} stays out: {}{advice}", node.name, blocked.text)));
         }
         let is_open = |link: &&v1::Explanation| link.advice.iter().all(|advice| advice.action != "none");
-        if let Some(cause) = chain.iter().rfind(is_open).filter(|cause| cause.reason != told) {
+        if let Some(cause) = chain.iter().rfind(is_open).filter(|cause| cause.text != told) {
             app.output.note(&format!("{}: {}", cause.subject, cause.text));
-            told.clone_from(&cause.reason);
+            told.clone_from(&cause.text);
         }
         Ok(ControlFlow::Continue(()))
     })

@@ -34,7 +34,7 @@ pub struct AddArgs {
     #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
     /// Any of needs_approval, paused, blocked, failed, stuck_lock, finished, group_down, agent_dead, quorum_lost,
-    /// drain_mismatch, missed_work [default: all]
+    /// drain_mismatch, missed_work, group_drained, stalled, problem, still_drained [default: all]
     #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
     kinds: Vec<String>,
     /// Send the secret header in this file (mode 0600), such as `Authorization: Bearer TOKEN`

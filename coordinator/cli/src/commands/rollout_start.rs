@@ -16,7 +16,7 @@ use crate::view::{At, StartedView};
 
 /// The rollout whose target `undo` returns to: `r42` or `42`.
 #[derive(Debug, Clone, Copy)]
-pub struct EarlierRollout(RolloutId);
+pub struct EarlierRollout(pub RolloutId);
 
 impl FromStr for EarlierRollout {
     type Err = String;
@@ -77,7 +77,7 @@ pub async fn restart(args: RestartArgs, reboot: bool, app: &App) -> Outcome {
     show_or_watch(response, &args.watch, app).await
 }
 
-/// The arguments of `rollout undo` and `rollback`.
+/// The arguments of `rollout undo`.
 #[derive(Debug, clap::Args)]
 pub struct UndoArgs {
     /// The group
@@ -109,10 +109,15 @@ pub async fn undo(args: UndoArgs, app: &App) -> Outcome {
         )),
         _ => failure,
     })?;
+    show_way_back(response, &watch, app).await
+}
+
+/// Shows a new rollout to an earlier release.
+pub async fn show_way_back(response: v1::StartRolloutResponse, watch: &WatchArgs, app: &App) -> Outcome {
     if let Some(rollout) = response.rollout.as_ref().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&format!("it goes back to {}", rollout.target));
     }
-    show_or_watch(response, &watch, app).await
+    show_or_watch(response, watch, app).await
 }
 
 /// Prints only the id on stdout, for `id=$(rollcall rollout start …)`. Details go to stderr.

@@ -59,7 +59,11 @@ impl Verb {
         };
         let response = app.client.call(request, async |channel, request| self.send(channel, request).await).await?;
         let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
-        let view = At { revision: response.revision, item: RolloutView::from(rollout) };
+        self.show_or_watch(At { revision: response.revision, item: RolloutView::from(rollout) }, watch, app).await
+    }
+
+    /// Shows the rollout as the verb has left it.
+    pub async fn show_or_watch(&self, view: At<RolloutView>, watch: Option<&WatchArgs>, app: &App) -> Outcome {
         if let Some(watch) = watch.filter(|watch| watch.watch) {
             return self.watch(&view, watch, app).await;
         }

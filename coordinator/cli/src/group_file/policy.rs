@@ -62,6 +62,7 @@ macro_rules! into_wire {
 into_wire! {
     bool as bool: |flag| flag;
     u32 as u32: |count| count;
+    String as String: |text| text;
     NonZeroU32 as u32: |count| count.get();
     Duration as u64: |duration| duration.0.0;
     PositiveDuration as u64: |duration| duration.0.0.0;

@@ -42,12 +42,17 @@ impl ConsentArgs {
         if !std::io::stdin().is_terminal() {
             return Err(Failure::Usage("there is no terminal to ask at; pass --yes to go ahead".to_owned()));
         }
-        write!(std::io::stderr(), "{question} [y/N] ")?;
-        let mut answer = String::new();
-        std::io::stdin().read_line(&mut answer)?;
-        match answer.trim().to_ascii_lowercase().as_str() {
-            "y" | "yes" => Ok(true),
-            _ => Err(Failure::Failed("not confirmed; nothing was changed".to_owned())),
-        }
+        confirm(question).map(|()| true)
+    }
+}
+
+/// Asks at the terminal. Any answer but yes is a failure.
+pub fn confirm(question: &str) -> Result<(), Failure> {
+    write!(std::io::stderr(), "{question} [y/N] ")?;
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer)?;
+    match answer.trim().to_ascii_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(Failure::Failed("not confirmed; nothing was changed".to_owned())),
     }
 }

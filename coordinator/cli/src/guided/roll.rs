@@ -1,7 +1,5 @@
 //! Takes a group to a release: plan, start and watch.
 
-use std::time::Duration;
-
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -12,7 +10,7 @@ use crate::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::client::{groups, rollouts};
 use crate::commands::{rollout, rollout_status};
 use crate::failure::{Failure, Outcome};
-use crate::live;
+use crate::live::{self, Patience};
 use crate::view::{At, PlanView, RolloutView, StartView};
 
 /// The options of a command that ends in a rollout.
@@ -101,11 +99,11 @@ impl Roll {
 
     /// Watches the rollout, if the options say so, and records its last state in `view`.
     pub async fn follow(&self, id: &str, view: &mut RollView, app: &App) -> Outcome {
-        self.follow_patiently(id, Duration::ZERO, view, app).await
+        self.follow_patiently(id, Patience::default(), view, app).await
     }
 
-    /// Like [`Self::follow`], but a node that refuses the release ends the watch only after `patience`.
-    pub async fn follow_patiently(&self, id: &str, patience: Duration, view: &mut RollView, app: &App) -> Outcome {
+    /// Like [`Self::follow`], with another patience.
+    pub async fn follow_patiently(&self, id: &str, patience: Patience, view: &mut RollView, app: &App) -> Outcome {
         let (outcome, last) = self.follow_to_end(id, patience, app).await;
         if let Some(last) = last {
             (view.revision, view.rollout) = (last.revision, Some(last.item));
@@ -114,7 +112,7 @@ impl Roll {
     }
 
     /// Watches the rollout, if the options say so. For JSON and YAML, it also returns the last state.
-    pub async fn follow_to_end(&self, id: &str, patience: Duration, app: &App) -> (Outcome, Option<At<RolloutView>>) {
+    pub async fn follow_to_end(&self, id: &str, patience: Patience, app: &App) -> (Outcome, Option<At<RolloutView>>) {
         let Ok(subject) = id.parse::<RolloutSubject>() else {
             return (Err(Failure::incomplete_answer("the rollout's id")), None);
         };

@@ -49,14 +49,23 @@ enum Screen<'a> {
     Nothing,
 }
 
+/// What a watch inside a command waits for.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Patience {
+    /// A failed prefetch counts only once the watch has lasted this long.
+    pub for_prefetch: Duration,
+    /// The watch ends with [`Failure::Postponed`] when the rollout waits for a window or for the end of a freeze.
+    pub ends_when_closed: bool,
+}
+
 /// Watches a rollout until it ends. The exit code is 0 only on success.
 pub async fn watch(subject: &RolloutSubject, fail_on_pause: bool, app: &App) -> Outcome {
-    watch_on(Screen::open(&app.output), JobOutput::new(true, app), subject, fail_on_pause, Duration::ZERO, app).await
+    watch_on(Screen::open(&app.output), JobOutput::new(true, app), subject, fail_on_pause, Patience::default(), app)
+        .await
 }
 
 /// Watches a rollout as the last part of a command, which fails if the rollout needs a person. Only tables show it.
-/// A failed prefetch counts only once the watch has lasted for `patience`.
-pub async fn watch_within_command(subject: &RolloutSubject, patience: Duration, app: &App) -> Outcome {
+pub async fn watch_within_command(subject: &RolloutSubject, patience: Patience, app: &App) -> Outcome {
     let screen = if app.output.format() == Format::Table { Screen::open(&app.output) } else { Screen::Nothing };
     watch_on(screen, JobOutput::new(false, app), subject, true, patience, app).await
 }
@@ -66,12 +75,21 @@ async fn watch_on<'a>(
     job_output: JobOutput<'a>,
     subject: &RolloutSubject,
     fail_on_pause: bool,
-    patience: Duration,
+    patience: Patience,
     app: &'a App,
 ) -> Outcome {
-    let patient_until = Instant::now() + patience;
-    let mut watch =
-        Watch { app, fail_on_pause, patient_until, subject: subject.clone(), screen, job_output, last: None };
+    let patient_until = Instant::now() + patience.for_prefetch;
+    let ends_when_closed = patience.ends_when_closed;
+    let mut watch = Watch {
+        app,
+        fail_on_pause,
+        patient_until,
+        ends_when_closed,
+        subject: subject.clone(),
+        screen,
+        job_output,
+        last: None,
+    };
     let limit = app.config.watch_timeout;
     let outcome = tokio::select! {
         biased;
@@ -98,6 +116,7 @@ struct Watch<'a> {
     subject: RolloutSubject,
     fail_on_pause: bool,
     patient_until: Instant,
+    ends_when_closed: bool,
     screen: Screen<'a>,
     job_output: JobOutput<'a>,
     last: Option<RolloutView>,
@@ -196,7 +215,13 @@ impl Watch<'_> {
     /// Fails if the last state needs a person.
     fn check_blocker(&self) -> Result<(), Failure> {
         let Some(rollout) = self.last.as_ref().filter(|_| self.fail_on_pause) else { return Ok(()) };
-        let Some(blocker) = rollout.blocker() else { return Ok(()) };
+        let Some(blocker) = rollout.blocker() else {
+            let is_closed = |on: &&WaitingOnView| matches!(on.reason.as_str(), "outside_window" | "frozen");
+            let closed = rollout.waiting_on.as_ref().filter(is_closed).filter(|_| self.ends_when_closed);
+            return closed.map_or(Ok(()), |on| {
+                Err(Failure::Postponed(format!("{} waits on {}", rollout.rollout_id, on.text())))
+            });
+        };
         let retry = match blocker.reason.as_str() {
             "prefetch_failed" if Instant::now() < self.patient_until => return Ok(()),
             "prefetch_failed" => "\n  the nodes try again at least once a minute",

@@ -36,6 +36,11 @@ pub struct GroupView {
     pub assignment: Option<AssignmentView>,
     /// An assignment that waits for its approval.
     pub proposed_assignment: Option<AssignmentView>,
+    /// Its outage, or a member that is unhealthy or away outside a turn.
+    pub trouble: Option<String>,
+    /// When its last outage ended.
+    pub outage_ended_at: Option<String>,
+    pub outage_ended_at_cluster_ms: Option<u64>,
 }
 
 /// A group with what only its nodes know.
@@ -153,6 +158,9 @@ impl From<v1::Group> for GroupView {
             typical_step_ms: group.typical_step_ms,
             assignment: group.assignment.map(Into::into),
             proposed_assignment: group.proposed_assignment.map(Into::into),
+            trouble: empty_as_none(group.trouble),
+            outage_ended_at: wall(group.outage_ended_at.as_ref()),
+            outage_ended_at_cluster_ms: cluster_ms(group.outage_ended_at.as_ref()),
         }
     }
 }

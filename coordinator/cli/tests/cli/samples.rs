@@ -57,6 +57,8 @@ pub fn member(name: &str, release: &str, health: Health, primary: bool) -> Membe
 
 pub fn group() -> Group {
     Group {
+        trouble: String::new(),
+        outage_ended_at: None,
         spec: Some(GroupSpec {
             config: Some(String::new()),
             name: "redis.default".to_owned(),

@@ -47,8 +47,8 @@ impl Transition<'_> {
             self.widen_subscriptions(current);
         }
         if level == Feature::OneTurn.level() {
-            self.index_set_members();
             self.begin_drain_records();
+            self.index_set_members();
             self.widen_subscriptions(current);
             self.state.locks.clone().keys().for_each(|node| self.refresh_lock(*node));
             self.widen_budgets_of_tasks();

@@ -14,6 +14,7 @@ use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernRecord, Sub
 use crate::model::disruption::Disruption;
 use crate::model::map::Map;
 use crate::model::notify::{EndedConcern, Ending, Notice, NoticeKind, Topic};
+use crate::model::problem::{Problem, ProblemKey};
 use crate::model::state::{Agenda, DeadlineKey, Group, Lock, Node, Rollout, State};
 use crate::model::task::Task;
 use crate::rules::concerns::{Assessment, is_checked_again};
@@ -29,6 +30,7 @@ pub(super) struct Sources {
     locks: Map<NodeId, Lock>,
     disruptions: Map<NodeId, Disruption>,
     deadlines: Agenda<ClusterTime, DeadlineKey>,
+    problems: Map<ProblemKey, Problem>,
 }
 
 impl Sources {
@@ -41,6 +43,7 @@ impl Sources {
             locks: state.locks.clone(),
             disruptions: state.disruptions.clone(),
             deadlines: state.deadlines.clone(),
+            problems: state.problems.clone(),
         }
     }
 
@@ -70,6 +73,9 @@ impl Sources {
             subjects.insert(Subject::Rollout(*id));
             has_other_pauses |= earlier.is_some_and(|it| Some(&it.pause_causes) != task.map(|it| &it.pause_causes));
         }
+        subjects.extend(changed(&self.problems, &state.problems).map(|key| Subject::Problem(Box::new(key.clone()))));
+        // Any turn can end a standstill, and so can its deadline.
+        subjects.extend(state.standstills.keys().copied().map(Subject::Rollout));
         // Any node or group can block a task.
         subjects.extend(state.open_tasks.keys().copied().map(Subject::Rollout));
         let active = groups.iter().filter_map(|name| state.groups.get(name)?.active_rollout);
@@ -101,6 +107,13 @@ impl Transition<'_> {
             None => &Sources::default(),
         };
         let (subjects, has_other_pauses) = before.changes_in(self.state);
+        for subject in &subjects {
+            match subject {
+                Subject::Rollout(id) => self.time_standstill(*id),
+                Subject::Group(name) => self.note_end_of_outage(name, before),
+                Subject::Node(_) | Subject::Problem(_) => {}
+            }
+        }
         let mut open = self.open_concerns_of(&subjects);
         let ended = self.ended_concerns_of(&subjects, &open);
         ended.iter().for_each(|key| self.close_concern(key, before));
@@ -119,6 +132,20 @@ impl Transition<'_> {
             open = self.open_concerns_of(&subjects);
         }
         open
+    }
+
+    /// Keeps the time at which a member last came back from an outage. The age of the group's versions counts from then.
+    fn note_end_of_outage(&mut self, name: &GroupName, before: &Sources) {
+        let Some((earlier, group)) = before.groups.get(name).zip(self.state.groups.get(name)) else { return };
+        if earlier.absences.members.len() <= group.absences.members.len() {
+            return;
+        }
+        let is_open = |kind| self.state.concerns.contains_key(&(Subject::Group(name.clone()), kind));
+        // A group's only member with a dead agent has another concern.
+        let was_empty = earlier.absences.members.len() + earlier.unprovisioned.len() >= earlier.members.len();
+        if was_empty || is_open(ConcernKind::GroupDown) || is_open(ConcernKind::GroupDrained) {
+            self.state.groups.get_mut(name).expect("looked up above").outage_ended_at = Some(self.now);
+        }
     }
 
     fn open_concerns_of(&self, subjects: &BTreeSet<Subject>) -> Vec<Concern> {
@@ -159,6 +186,12 @@ impl Transition<'_> {
                 ended.task = task.map(task_facts);
                 let of_task = task.into_iter().flat_map(|task| &task.machines.groups);
                 rollout.map(|rollout| &rollout.group).into_iter().chain(of_task).cloned().collect()
+            }
+            Subject::Problem(key) => {
+                let groups = before.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default();
+                let topic = Topic::ProblemEnded { problem: key.clone(), lasted };
+                let notice = Notice { kind: NoticeKind::Resolved, groups, topic };
+                return self.queue_notice_for(record.hearers.into_iter().collect(), notice);
             }
             Subject::Node(id) => {
                 let node = state.nodes.get(id);

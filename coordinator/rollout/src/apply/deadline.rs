@@ -51,6 +51,8 @@ impl Transition<'_> {
             DeadlineKey::AlertWatch(rollout) => {
                 self.touched.extend(self.state.rollouts.get(&rollout).map(|rollout| rollout.group.clone()));
             }
+            // Its absence opens the concern.
+            DeadlineKey::Standstill(_) => {}
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),

@@ -56,6 +56,7 @@ impl Transition<'_> {
         let earlier_policy = group.policy.clone();
         let policy = group.policy.patched(&patch.policy);
         policy.validate().map_err(|(field, problem)| invalid(field, problem))?;
+        self.check_followed(&patch.name, &policy).map_err(|problem| invalid("upgrade_from", problem.into()))?;
         group.places = policy.inventory.iter().cloned().zip(0..).collect();
         group.policy = Arc::new(policy);
         group.modified_revision = self.revision;
@@ -83,6 +84,21 @@ impl Transition<'_> {
             self.roll_config(&patch.name);
         }
         Ok(Reply::Done)
+    }
+
+    /// Refuses a followed group that follows this one, directly or through others. It need not exist yet.
+    fn check_followed(&self, name: &GroupName, policy: &Policy) -> Result<(), Cause> {
+        let mut chain = vec![name.as_str()];
+        let mut next = policy.upgrade_from.as_str();
+        while !next.is_empty() {
+            let followed: GroupName = next.parse().map_err(|_| Cause::NotAGroupName { text: next.to_owned() })?;
+            chain.push(next);
+            if followed == *name {
+                return Err(Cause::FollowsItself { groups: chain.join(" follows ") });
+            }
+            next = self.state.groups.get(&followed).map_or("", |group| &group.policy.upgrade_from);
+        }
+        Ok(())
     }
 
     /// Starts a rollout to the current target with the new configuration. If the last rollout ended early, nothing
@@ -148,6 +164,8 @@ impl Transition<'_> {
             broken_by_packages: Map::default(),
             set_members: Map::default(),
             former_hooks: None,
+            absences: Default::default(),
+            outage_ended_at: None,
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

@@ -42,6 +42,7 @@ mod placement;
 mod prefetch;
 mod preview;
 mod primaries;
+mod problems;
 mod profile;
 mod quarantine;
 mod receivers;
@@ -56,9 +57,11 @@ mod rollout;
 mod rollout_commands;
 mod session;
 mod shared_machines;
+mod standstills;
 mod step;
 mod step_report;
 mod store;
+mod take_back;
 mod task;
 mod turn;
 mod window;
@@ -270,6 +273,8 @@ impl Transition<'_> {
             Command::StartRestart { group, reboots } => self.start_restart(group, *reboots),
             Command::GrantLock { node } => self.grant_lock(*node),
             Command::UndoRollout { group, to } => self.undo_rollout(group, *to),
+            Command::TakeBack { group, update } => self.take_back(group, *update),
+            Command::NoteProblems(changes) => Ok(self.note_problems(changes)),
             Command::StartTask(request) => self.start_task(request),
             Command::Steer { rollout, verb } if self.state.tasks.contains_key(rollout) => {
                 self.steer_task(*rollout, verb)
@@ -353,5 +358,6 @@ fn may_emit_no_event(command: &Command) -> bool {
             | Command::OrphanSessions { .. }
             | Command::DescribePeer { .. }
             | Command::NotePeers { .. }
+            | Command::NoteProblems(_)
     )
 }

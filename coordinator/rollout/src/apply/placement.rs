@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::placement::{Lane, Lanes, Placed};
-use crate::model::state::Group;
+use crate::model::state::{Absent, Group};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::{has_lanes, obstacle};
 
@@ -42,7 +42,7 @@ impl Transition<'_> {
             now.iter().filter(|_| moves_unhealthy).for_each(|placed| lanes.wake(None, placed.sets.as_ref()));
         }
         if before == now {
-            return;
+            return self.index_absence(name, id, &[]);
         }
         for placed in [&before, &now].into_iter().flatten() {
             self.wake_lanes(name, rollout, placed);
@@ -52,8 +52,23 @@ impl Transition<'_> {
             self.move_between_sets(name, id, before, now);
         }
         if let Some(group) = self.state.groups.get_mut(name) {
-            group.layout.put(id, now);
+            group.layout.put(id, now.clone());
         }
+        let sets = [&before, &now].map(|placed| placed.as_ref().map_or(&[][..], Placed::set_names));
+        self.index_absence(name, id, if std::ptr::eq(sets[0], sets[1]) { &[] } else { &sets });
+    }
+
+    /// Updates the member's entry among those that don't serve. It has joined or left the `resized` sets.
+    pub(super) fn index_absence(&mut self, name: &GroupName, id: NodeId, resized: &[&[String]]) {
+        let group = &self.state.groups[name];
+        let (before, now) = (group.absences.members.get(&id).cloned(), Absent::of(self.state, group, id));
+        if before == now && (resized.is_empty() || group.absences.members.is_empty()) {
+            return;
+        }
+        let Some(Group { absences, layout, .. }) = self.state.groups.get_mut(name) else { return };
+        absences.put(id, now.clone());
+        let own = [&before, &now].into_iter().flatten().map(Absent::set_names);
+        own.chain(resized.iter().copied()).flatten().for_each(|set| absences.review_set(set, layout.member_count(set)));
     }
 
     /// Updates the index of each set's members. Both lists are sorted.
@@ -65,10 +80,11 @@ impl Transition<'_> {
         }
     }
 
-    /// Fills that index, when the feature level rises.
+    /// Fills that index and the one of absent members, when the feature level rises.
     pub(super) fn index_set_members(&mut self) {
         for (name, group) in self.state.groups.clone().iter() {
             group.layout.members().for_each(|(id, placed)| self.move_between_sets(name, *id, &[], placed.set_names()));
+            group.members.keys().for_each(|id| self.index_absence(name, *id, &[]));
         }
     }
 

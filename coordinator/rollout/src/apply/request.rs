@@ -87,6 +87,7 @@ fn is_urgent(command: &Command) -> bool {
         Command::Access(command) => {
             matches!(**command, RevokeKey(_) | RevokeInvitation(_) | RemoveUser(_) | SetRoles { .. })
         }
+        Command::TakeBack { .. } => true,
         _ => matches!(command, CreateFreeze { .. } | HoldNode { .. } | RemoveNode { .. } | RevokeToken { .. }),
     }
 }

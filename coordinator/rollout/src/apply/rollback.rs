@@ -72,7 +72,7 @@ impl Transition<'_> {
         }
     }
 
-    fn queue_rollback_step(&mut self, id: RolloutId, node: NodeId) {
+    pub(super) fn queue_rollback_step(&mut self, id: RolloutId, node: NodeId) {
         let Some(earlier) = self.state.rollouts.get(&id).and_then(|rollout| rollout.steps.get(&node)) else { return };
         let back = Step {
             way: Way::Back,

@@ -329,6 +329,7 @@ impl Transition<'_> {
         }
         if matches!(status, RolloutStatus::RolledBack | RolloutStatus::Denied) {
             self.restore_left_out(id, &name);
+            self.decline_replaced_head(&name);
             self.touch_all_members(&name);
         }
         self.touch(&name);

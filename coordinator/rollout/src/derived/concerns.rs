@@ -40,6 +40,13 @@ impl Concern {
                 (format!("rollout {id}"), state.rollouts.get(id).map(|it| it.group.clone()), Some(*id), None)
             }
             Subject::Node(id) => (format!("node {}", state.name_of(*id)), None, None, Some(state.name_of(*id))),
+            Subject::Problem(key) => {
+                let named = |kind: &str| key.subject.strip_prefix(kind);
+                let rollout = named("rollout ").and_then(|id| id.parse().ok());
+                let (group, node) =
+                    (named("group ").and_then(|it| it.parse().ok()), named("node ").and_then(|it| it.parse().ok()));
+                (key.subject.clone(), group, rollout, node)
+            }
         };
         let message = match notice.rollout() {
             Some(facts) => self.message_of_rollout(state, &notice, facts),
@@ -51,9 +58,10 @@ impl Concern {
     fn since(&self, state: &State) -> Option<Stamp> {
         let opened_at = state.concerns.get(&self.key()).map(|record| record.opened_at);
         match &self.subject {
-            Subject::Group(_) => opened_at,
+            Subject::Group(_) | Subject::Problem(_) => opened_at,
+            Subject::Rollout(id) if self.kind == ConcernKind::Stalled => state.standstills.get(id).map(|it| it.since),
             Subject::Rollout(id) => opened_at.or_else(|| Some(state.rollouts.get(id)?.waiting.as_ref()?.since)),
-            Subject::Node(_) if matches!(self.kind, ConcernKind::DrainMismatch | ConcernKind::MissedWork) => opened_at,
+            Subject::Node(_) if self.kind.is_of_drain() => opened_at,
             Subject::Node(id) => match (state.held_lock(*id), &state.nodes[id].presence) {
                 (Some(lock), _) => lock.grant.map(|(_, at)| at),
                 (None, Presence::Away { since } | Presence::Departed { since }) => Some(*since),

@@ -4,7 +4,7 @@ use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{
-    adoption_advice, advice_on, away_advice, down_advice, drain_advice, recovery_advice, task_advice,
+    adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice, task_advice,
 };
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
@@ -69,6 +69,24 @@ impl Notice {
                 let advice = group.and_then(|group| down_advice(state, group));
                 (facts.cause(), advice.unwrap_or_else(has_ended), self.group_names())
             }
+            Topic::Outage(facts) => {
+                let group = self.groups.first().and_then(|name| state.groups.get(name));
+                let advice = group.and_then(|group| outage_advice(state, group));
+                (facts.cause(), advice.unwrap_or_else(has_ended), self.group_names())
+            }
+            Topic::Problem(problem) => {
+                let advice = Advice::manual(problem.advice.clone()).or(Advice::see("rollcall doctor"));
+                let is_open = state.problems.contains_key(&problem.key);
+                (
+                    problem.text.clone(),
+                    if is_open { advice } else { has_ended().or(Advice::see("rollcall doctor")) },
+                    String::new(),
+                )
+            }
+            Topic::ProblemEnded { lasted, .. } => {
+                let advice = Advice::shown_by("rollcall status", "what still needs a person");
+                (format!("it needed a person for {}", rounded(*lasted)), advice.into(), String::new())
+            }
             Topic::Agent { node } => {
                 let dead = state.node_named(node).filter(|node| node.session().is_none());
                 let advice = dead.map_or_else(has_ended, |node| away_advice(state, node, None));
@@ -125,6 +143,7 @@ impl Notice {
             (_, Some(PauseCause::ProgressDeadline)) => {
                 format!("nothing has moved for progress_deadline; it waited on {waiting}")
             }
+            (NoticeKind::Stalled, None) => format!("it waits on {waiting}{detail}"),
             (_, None) => format!("it waits on {waiting}"),
         }
     }

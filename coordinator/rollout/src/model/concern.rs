@@ -6,6 +6,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, RolloutId, UserName};
 
 use crate::model::log::Stamp;
+use crate::model::problem::ProblemKey;
 
 /// What a concern or an explanation is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -16,13 +17,15 @@ pub enum Subject {
     Rollout(RolloutId),
     /// A node.
     Node(NodeId),
+    /// A lasting error of `doctor`. Since feature level 8.
+    Problem(Box<ProblemKey>),
 }
 
 /// Why a person is needed. Concerns of one severity are listed in this order. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum ConcernKind {
-    /// A group has more members down than its budget, or all of them.
+    /// A group has more members down than its budget, or has lost all of them, a whole set or its majority.
     GroupDown,
     /// A rollout is paused.
     Paused,
@@ -44,6 +47,14 @@ pub enum ConcernKind {
     DrainMismatch,
     /// A drained node stays out, because the work that it has missed can't begin.
     MissedWork,
+    /// Only drains keep a group, a whole set or a majority from serving.
+    GroupDrained,
+    /// A rollout or a task has not moved for `progress_deadline`.
+    Stalled,
+    /// An error of `doctor` lasts.
+    Problem,
+    /// A drained machine is running again.
+    StillDrained,
 }
 
 /// How severe a concern is. The names are part of the API.
@@ -80,7 +91,20 @@ pub(crate) struct ConcernRecord {
     pub hearers: BTreeSet<UserName>,
 }
 
+/// A rollout or a task that stands still. Its deadline says whether that is a concern yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Standstill {
+    pub since: Stamp,
+    /// Its progress at that time.
+    pub progress_mark: u64,
+}
+
 impl ConcernKind {
+    /// Whether it is about a drained node.
+    pub(crate) fn is_of_drain(self) -> bool {
+        matches!(self, Self::DrainMismatch | Self::MissedWork | Self::StillDrained)
+    }
+
     /// The lowest kind, for ranges of keys.
     pub(crate) const FIRST: Self = Self::GroupDown;
 }

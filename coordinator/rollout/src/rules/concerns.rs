@@ -23,7 +23,8 @@ use crate::model::state::{
     member_count,
 };
 use crate::rules::budget::provisioned_in;
-use crate::rules::drains::{blocked_return, drain_mismatch};
+use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
+use crate::rules::outage::outage_of;
 
 /// BOUND: a pause stands for a group that is down if it explains this many of the members that are down, or all of them.
 const MAX_COMPARED: usize = 16;
@@ -39,6 +40,7 @@ pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
             Subject::Group(group) => group.as_str(),
             Subject::Rollout(id) => state.rollouts.get(id).map_or("", |it| it.group.as_str()),
             Subject::Node(id) => state.nodes[id].name.as_str(),
+            Subject::Problem(key) => key.subject.as_str(),
         };
         (concern.severity, concern.kind, natural_key(name))
     });
@@ -57,6 +59,7 @@ impl State {
                 self.rollouts.get(id).map(of_rollout).or_else(of_task).unwrap_or_default()
             }
             Subject::Node(id) => self.group_names_of(*id),
+            Subject::Problem(key) => self.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default(),
         }
     }
 }
@@ -83,7 +86,8 @@ impl<'a> Assessment<'a> {
         let unusual = self.state.nodes.values().filter(is_unusual).map(|node| node.id);
         let nodes = unusual.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
         let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
-        subjects.chain(nodes.map(Subject::Node)).flat_map(|subject| self.open_of(&subject))
+        let problems = self.state.problems.keys().map(|key| Subject::Problem(Box::new(key.clone())));
+        subjects.chain(nodes.map(Subject::Node)).chain(problems).flat_map(|subject| self.open_of(&subject))
     }
 
     /// The open concerns of one subject. It need not exist.
@@ -98,6 +102,9 @@ impl<'a> Assessment<'a> {
             Subject::Node(id) => {
                 state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
             }
+            Subject::Problem(key) => {
+                [state.problems.contains_key(key).then_some((ConcernKind::Problem, ConcernSeverity::Error)), None]
+            }
         };
         let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };
         found.into_iter().flatten().map(concern).collect()
@@ -110,13 +117,15 @@ impl<'a> Assessment<'a> {
             (Subject::Group(name), ConcernKind::GroupDown) => {
                 let group = &state.groups[name];
                 let down = self.down_members(group);
-                !down.keys().take(MAX_COMPARED).all(|id| is_behind_pause(state, group, &state.nodes[id]))
+                let has_other_causes = !self.is_down(group) || group.absences.members.len() > down.len();
+                (has_other_causes && outage_of(state, group).is_some())
+                    || !down.keys().take(MAX_COMPARED).all(|id| is_behind_pause(state, group, &state.nodes[id]))
             }
             (Subject::Node(id), ConcernKind::AgentDead) => {
                 let node = &state.nodes[id];
                 let is_named_by = |group: &'a Group| {
                     is_behind_pause(state, group, node)
-                        || (self.is_down(group) && self.down_members(group).contains_key(id))
+                        || (self.is_in_outage(group) && self.down_members(group).contains_key(id))
                 };
                 let task = state.task_of(*id).map(|task| &state.tasks[&task]);
                 !task.is_some_and(|task| task.pause_causes.contains(&PauseCause::NodeAway))
@@ -127,10 +136,21 @@ impl<'a> Assessment<'a> {
     }
 
     fn of_group(&self, group: &'a Group) -> [Option<(ConcernKind, ConcernSeverity)>; 2] {
+        let is_drained = || outage_of(self.state, group).is_some_and(|outage| outage.is_only_drained);
+        let outage = self.is_in_outage(group).then_some((ConcernKind::GroupDown, ConcernSeverity::Error));
         [
-            self.is_down(group).then_some((ConcernKind::GroupDown, ConcernSeverity::Error)),
+            outage.or_else(|| is_drained().then_some((ConcernKind::GroupDrained, ConcernSeverity::Decision))),
             group.proposed_assignment.is_some().then_some((ConcernKind::Adoption, ConcernSeverity::Decision)),
         ]
+    }
+
+    /// Whether the group is down, or a failure has cost it a part. One dead agent is a concern of its own.
+    pub fn is_in_outage(&self, group: &'a Group) -> bool {
+        let absent = &group.absences.members;
+        let is_dead_agent = |id: &NodeId| self.state.nodes[id].is_departed() && group.down.contains_key(id);
+        let is_one_dead_agent = || absent.len() == 1 && absent.keys().all(is_dead_agent);
+        self.is_down(group)
+            || outage_of(self.state, group).is_some_and(|it| !it.is_only_drained && !is_one_dead_agent())
     }
 
     /// Whether more members are down than the budget allows, or all of them. One dead agent is a concern of its own.
@@ -159,8 +179,13 @@ impl<'a> Assessment<'a> {
             }
             RolloutStatus::Paused => decision(ConcernKind::Paused),
             RolloutStatus::Running | RolloutStatus::RollingBack if rollout.awaits_next() => decision(ConcernKind::Next),
+            RolloutStatus::Running | RolloutStatus::RollingBack if rollout.is_blocked(self.state) => {
+                Some((ConcernKind::Blocked, ConcernSeverity::Error))
+            }
             RolloutStatus::Running | RolloutStatus::RollingBack => {
-                rollout.is_blocked(self.state).then_some((ConcernKind::Blocked, ConcernSeverity::Error))
+                let is_overdue = || self.state.deadline(&DeadlineKey::Standstill(rollout.id)).is_none();
+                let is_stalled = self.state.standstills.contains_key(&rollout.id) && is_overdue();
+                is_stalled.then_some((ConcernKind::Stalled, ConcernSeverity::Error))
             }
             RolloutStatus::Succeeded
             | RolloutStatus::Stopped
@@ -174,6 +199,7 @@ impl<'a> Assessment<'a> {
         let mismatch = drain_mismatch(node).map(|_| (ConcernKind::DrainMismatch, ConcernSeverity::Error));
         mismatch
             .or_else(|| blocked_return(self.state, node).map(|_| (ConcernKind::MissedWork, ConcernSeverity::Decision)))
+            .or_else(|| runs_again(self.state, node).then_some((ConcernKind::StillDrained, ConcernSeverity::Decision)))
     }
 
     /// A node that is out raises nothing. One in its turn may be away: for `reboot_timeout` in a step, and for an hour

@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 use rollcall_ident::{Feature, NodeId, ReleaseIdent};
 
 use crate::model::answer::{Rejection, WaitingOn};
-use crate::model::state::{Group, PackageVersion, Phase, Restored, Service, State};
+use crate::model::state::{Group, PackageVersion, Phase, Restored, Rollout, RolloutKind, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::package_order::compare_versions;
@@ -121,6 +121,20 @@ pub(crate) fn check_way_back(state: &State, group: &Group, target: &ReleaseIdent
             group: group.name.clone(),
             target: target.clone(),
         }),
+        None => Ok(()),
+    }
+}
+
+/// Refuses to take back replaced rollouts if a member has taken one with `rollback = false`.
+pub(crate) fn check_replaced(state: &State, group: &Group, replaced: &[&Rollout]) -> Result<(), Rejection> {
+    let is_forbidden = |rollout: &&&Rollout| {
+        let is_known = group.releases.get(&rollout.target).is_some_and(|known| known.is_one_way);
+        let changes_release = rollout.previous.as_ref().is_none_or(|previous| previous.bare() != rollout.target.bare());
+        let runs_it = || state.members(group).any(|(_, service)| service.release.as_ref() == Some(&rollout.target));
+        rollout.kind == RolloutKind::Update && (!rollout.can_go_back() || (is_known && changes_release && runs_it()))
+    };
+    match replaced.iter().find(is_forbidden) {
+        Some(rollout) => Err(Rejection::RollbackForbidden { release: rollout.target.clone(), rollout: rollout.id }),
         None => Ok(()),
     }
 }

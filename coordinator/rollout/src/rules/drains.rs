@@ -1,6 +1,6 @@
 //! Compares a drained machine with its record, and finds the work that it must do before it is in again.
 
-use rollcall_ident::{NodeName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{Feature, NodeName, ReleaseIdent, Revision, RolloutId};
 
 use crate::model::answer::WaitingOn;
 use crate::model::state::{
@@ -23,6 +23,13 @@ pub(crate) fn drain_mismatch(node: &Node) -> Option<DrainProblem> {
             drain.undrained.contains(group).then(|| DrainProblem::NotDrained { group: group.clone() })
         }
     })
+}
+
+/// Whether a drained machine has come back, and nobody has brought it in.
+pub(crate) fn runs_again(state: &State, node: &Node) -> bool {
+    let since_drain = node.session().zip(node.out.as_ref());
+    let has_connected = since_drain.is_some_and(|(session, out)| session.opened_at.cluster_time > out.at.cluster_time);
+    has_connected && node.is_drained() && !node.is_returning() && state.has(Feature::Vigilance)
 }
 
 impl MissedWork {

@@ -83,6 +83,8 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,
         Command::TakeNodeOut { .. } | Command::BringNodeIn { .. } => Feature::NodesOut,
         Command::ForceNodeIn { .. } => Feature::DrainFacts,
+        Command::TakeBack { .. } => Feature::WayBack,
+        Command::NoteProblems(_) => Feature::Vigilance,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,

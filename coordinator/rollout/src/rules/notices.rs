@@ -4,11 +4,16 @@ use rollcall_ident::{GroupName, NodeId};
 
 use crate::model::answer::{Cause, NameList, Reason};
 use crate::model::concern::{Concern, ConcernKind, Subject};
-use crate::model::notify::{GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
-use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutOf, State, last_line_of, member_count};
+use crate::model::notify::{GroupFacts, Notice, NoticeKind, OutageFacts, RolloutFacts, TaskFacts, Topic};
+use crate::model::state::{
+    DrainProblem, Group, Node, PauseCause, Phase, Rollout, RolloutOf, State, last_line_of, member_count,
+};
 use crate::model::task::Task;
 use crate::rules::aftermath::machine_gone_bad;
+use crate::rules::concerns::Assessment;
 use crate::rules::drains::{blocked_return, drain_mismatch};
+use crate::rules::outage::{fails_undrain, outage_of};
+use crate::rules::pace::refusal_of_hook;
 use crate::rules::task_turns::task_wait_after_resume;
 use crate::rules::units::machine_with_broken_units;
 use crate::rules::waiting::{away_members, bad_members};
@@ -25,15 +30,24 @@ pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
             let proposed = state.groups[name].proposed_assignment.as_ref().expect("the concern is open");
             notice(NoticeKind::NeedsApproval, Topic::Adoption { by: proposed.assigned_by.clone() })
         }
+        Subject::Group(name) if concern.kind == ConcernKind::GroupDrained => {
+            let facts = outage_facts(state, &state.groups[name]).expect("the concern is open");
+            notice(NoticeKind::GroupDrained, Topic::Outage(Box::new(facts)))
+        }
+        Subject::Group(name) if !Assessment::new(state, state.clock()).is_down(&state.groups[name]) => {
+            let facts = outage_facts(state, &state.groups[name]).expect("the concern is open");
+            notice(NoticeKind::GroupDown, Topic::Outage(Box::new(facts)))
+        }
+        Subject::Problem(key) => notice(NoticeKind::Problem, Topic::Problem(Box::new(state.problems[&**key].clone()))),
         Subject::Group(name) => {
             let facts = group_facts(state, &state.groups[name]).expect("the concern is open");
             notice(NoticeKind::GroupDown, Topic::Group(Box::new(facts)))
         }
-        Subject::Node(id) if matches!(concern.kind, ConcernKind::DrainMismatch | ConcernKind::MissedWork) => {
+        Subject::Node(id) if concern.kind.is_of_drain() => {
             let node = &state.nodes[id];
             let mismatch = drain_mismatch(node).map(|problem| (NoticeKind::DrainMismatch, problem));
             let found = mismatch.or_else(|| Some((NoticeKind::MissedWork, blocked_return(state, node)?)));
-            let (kind, problem) = found.expect("the concern is open");
+            let (kind, problem) = found.unwrap_or((NoticeKind::StillDrained, DrainProblem::RunsAgain));
             notice(kind, Topic::Drain { node: node.name.clone(), problem: Box::new(problem) })
         }
         Subject::Node(id) => match state.held_lock(*id) {
@@ -49,10 +63,20 @@ fn notice_of_waiting(state: &State, rollout: &Rollout, kind: ConcernKind) -> Not
     let (kind, facts) = match (cause, kind) {
         (Some(cause), _) => (NoticeKind::Paused, pause_facts(state, rollout, *cause)),
         (None, ConcernKind::Blocked) => (NoticeKind::Blocked, rollout_facts(rollout)),
+        (None, ConcernKind::Stalled) => {
+            (NoticeKind::Stalled, RolloutFacts { detail: hook_detail(state, rollout), ..rollout_facts(rollout) })
+        }
         (None, ConcernKind::Approval) => (NoticeKind::NeedsApproval, approval_facts(rollout)),
         (None, _) => (NoticeKind::NeedsApproval, rollout_facts(rollout)),
     };
     rollout_notice(kind, rollout, facts)
+}
+
+/// What the step's own hook has said. The reason for a wait names only the hooks of other services.
+fn hook_detail(state: &State, rollout: &Rollout) -> Reason {
+    let is_own = |node: &&NodeId| state.disruptions.get(node).is_some_and(|open| open.awaited.is_none());
+    let said = rollout.in_flight.values().next().filter(is_own).and_then(|node| refusal_of_hook(state, *node));
+    said.map(Reason::from).unwrap_or_default()
 }
 
 fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Notice {
@@ -64,6 +88,7 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
     facts.pause = cause.copied();
     match (cause, &task.paused_by) {
         (None, _) if kind == ConcernKind::Blocked => return task_notice(NoticeKind::Blocked, task, facts),
+        (None, _) if kind == ConcernKind::Stalled => return task_notice(NoticeKind::Stalled, task, facts),
         (None, _) => {
             (facts.by, facts.reason) = (Some(task.started_by.clone()), task.reason.clone());
             return task_notice(NoticeKind::NeedsApproval, task, facts);
@@ -202,6 +227,26 @@ pub(crate) fn group_facts(state: &State, group: &Group) -> Option<GroupFacts> {
         node: example.name.clone(),
         health: (!example.is_departed()).then_some(health),
     })
+}
+
+/// `None` if the group has lost no part. It reads the members that don't serve.
+pub(crate) fn outage_facts(state: &State, group: &Group) -> Option<OutageFacts> {
+    let outage = outage_of(state, group)?;
+    let members = |is_drained: bool| {
+        let absent = group.absences.members.iter().filter(|(_, it)| it.is_drained == is_drained && outage.includes(it));
+        let mut nodes: Vec<&Node> = absent.map(|(id, _)| &state.nodes[id]).collect();
+        nodes.sort_by_cached_key(|node| rollcall_ident::natural_key(node.name.as_str()));
+        nodes
+    };
+    let (drained, failed) = (members(true), members(false));
+    let failure = failed.first().map(|node| match state.disruptions.get(&node.id) {
+        _ if node.session().is_none() => Cause::NodeAway.into(),
+        Some(open) if fails_undrain(state, group, node) => open.waits_for_service(node, &group.name),
+        _ => health_detail(state, &group.name, node.id),
+    });
+    let names = |nodes: &[&Node]| NameList::of(nodes.iter().map(|node| &node.name), nodes.len());
+    let (drained, failed, failure) = (names(&drained), names(&failed), failure.unwrap_or_default());
+    Some(OutageFacts { part: outage.part, drained, failed, failure })
 }
 
 /// A member's reported health, and the message of its check.

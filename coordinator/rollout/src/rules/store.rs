@@ -4,11 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Digest, NodeId, PackageName, ReleaseIdent};
+use rollcall_ident::{Digest, Feature, NodeId, PackageName, ReleaseIdent};
 
 use crate::model::state::{Group, State};
 use crate::model::store::Need;
 use crate::rules::members::has_say;
+use crate::rules::way_back::WayBack;
 
 impl State {
     /// The releases of `package` that something needs, stored or not. It reads all members of the package's groups.
@@ -28,6 +29,8 @@ impl State {
             add(Need::Target(name()), &mut group.target.iter());
             add(Need::Members(name()), &mut self.members(group).filter_map(|(_, service)| service.release.as_ref()));
             add(Need::WayBack(name()), &mut self.earlier_target(group).into_iter());
+            let way = WayBack::of(self, &group.name).ok().filter(|_| self.has(Feature::WayBack));
+            add(Need::WayBack(name()), &mut way.and_then(|way| way.earlier_target()).into_iter());
             add(Need::WayBack(name()), &mut group.adopted_releases());
             // The steps of a rollout that has ended may still be in flight.
             let rollouts = self.rollouts.values().filter(|it| it.group == group.name && !it.kind.is_restart());

@@ -40,6 +40,8 @@ pub struct Service {
     /// What an agent of version 0.3 finds out when it fetches a release.
     pub fetches: FetchFacts,
     pub facts: ServiceFacts,
+    /// The last "not yet" of a hook in its own step.
+    pub hook_says: String,
     /// The latest health check request that a passing check has answered.
     pub confirmed: Revision,
     /// `drain` has begun, and `undrain` has not succeeded since.
@@ -75,6 +77,7 @@ impl Service {
             can_prefetch: true,
             prefetch_failure: None,
             is_downloading: false,
+            hook_says: String::new(),
             fetches: FetchFacts { contents: Some(Digest([1; 32])), ..FetchFacts::default() },
             facts: ServiceFacts::default(),
             confirmed: Revision(0),

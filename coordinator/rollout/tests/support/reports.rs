@@ -31,7 +31,7 @@ impl World {
             return self.report(name, Report::Status(status));
         }
         let (confirmed, facts) = (Some(self.service(name).confirmed), self.service(name).facts.clone());
-        let checked = CheckedStatus { status, confirmed, hook_says: String::new() };
+        let checked = CheckedStatus { status, confirmed, hook_says: self.service(name).hook_says.clone() };
         let has_facts = facts != ServiceFacts::default();
         self.report(
             name,

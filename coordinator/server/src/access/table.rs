@@ -98,9 +98,9 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         // A receiver learns of every group, and makes the leader send requests.
         ("Notification", "Add" | "Change" | "List" | "Test" | "Remove") => (Admin, WhileOpen),
         ("Package", "List") => (Viewer, UntilFinished),
-        ("Rollout", "Plan" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
+        ("Rollout", "Plan" | "PlanRollback" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
         ("Rollout", "Start" | "Undo" | "Pause" | "Resume" | "Promote" | "Next") => (Operator, UntilFinished),
-        ("Rollout", "Stop" | "Abort" | "Retry" | "Skip" | "Restart") => (Operator, UntilFinished),
+        ("Rollout", "Stop" | "Abort" | "Retry" | "Skip" | "Restart" | "RollBack") => (Operator, UntilFinished),
         ("Rollout", "Approve" | "Deny") => (Approver, UntilFinished),
         // The service limits a node to the packages of its groups.
         ("Store", "List" | "Download") => (AnyKey, UntilFinished),

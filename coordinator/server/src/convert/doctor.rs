@@ -8,7 +8,7 @@ use crate::doctor::Diagnosis;
 
 /// Converts the findings, worst first, and the number of checks.
 pub fn diagnosis(diagnosis: Diagnosis) -> v1::DoctorResponse {
-    let Diagnosis { revision, findings, checks, peers_asked } = diagnosis;
+    let Diagnosis { revision, findings, checks, peers_asked, scan_time: _ } = diagnosis;
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     v1::DoctorResponse {
         revision: revision.0,

@@ -64,6 +64,8 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
         assignment: group.assignment.as_deref().map(assignment),
         proposed_assignment: group.proposed_assignment.as_deref().map(assignment),
         omitted_members: 0,
+        trouble: rollcall_rollout::trouble_in(state, group).unwrap_or_default(),
+        outage_ended_at: group.outage_ended_at.map(super::moment),
     }
 }
 

@@ -30,6 +30,7 @@ mod preview;
 pub mod profile;
 mod quarantine;
 pub mod receiver;
+mod rollback;
 mod rollout;
 mod started;
 mod status;
@@ -62,6 +63,7 @@ pub use patch::{parse_sets, patch_query, version_set};
 pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::quarantined;
+pub use rollback::rollback_preview;
 pub use rollout::{rollout_head, rollout_notes, rollout_or_task, step};
 pub use started::{started_rollout, started_task};
 pub use status::{

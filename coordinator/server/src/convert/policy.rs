@@ -170,6 +170,8 @@ mod tests {
             fail_on_alerts: vec!["job=redis".to_owned()],
             alert_watch_time: Millis(10),
             needed_units: vec!["app.service".to_owned()],
+            upgrade_from: "redis.staging".to_owned(),
+            upgrade_min_age: Millis(11),
             ..Policy::default_at(1)
         }
     }

@@ -35,6 +35,8 @@ pub struct Diagnosis {
     pub checks: usize,
     /// How many peers were asked.
     pub peers_asked: usize,
+    /// How long the checks took, without the wait for the peers.
+    pub scan_time: std::time::Duration,
 }
 
 /// Runs all checks. With `stale`, uses the local state without asking a majority.
@@ -62,6 +64,7 @@ pub async fn examine(
     let refused_clone =
         consensus.refused_clone().map(|(at, message)| (now.cluster_time.since(at), message.to_string()));
     // The checks visit every node, so they must not block the runtime.
+    let began_at = Instant::now();
     let looked = run_blocking(move || {
         let sessions = sessions_by_host(&view.state, &members);
         let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
@@ -86,6 +89,7 @@ pub async fn examine(
             + alerts::CHECK_COUNT
             + receivers::CHECK_COUNT,
         peers_asked,
+        scan_time: began_at.elapsed(),
     })
 }
 

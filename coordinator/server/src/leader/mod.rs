@@ -4,6 +4,7 @@
 //! - `ticker` fires deadlines and alarms.
 //! - `host_watch` closes the sessions of unresponsive peers.
 //! - `peer_watch` records the status of the voters.
+//! - `doctor_watch` records the lasting errors of `doctor`.
 //! - `level_watch` raises the feature level.
 //! - `rotate_after_removals` replaces the CA key that a removed peer has.
 //! - `hand_over` transfers leadership before the leader's machine is updated.
@@ -17,6 +18,7 @@
 //!   progress but cannot break safety.
 //! - An idle cluster writes nothing. Proposals result from changes and deadlines; none is periodic.
 
+mod doctor_watch;
 mod hand_over;
 mod host_watch;
 mod level_watch;
@@ -35,6 +37,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::authority::rotate_after_removals;
 use crate::raft::{Consensus, View, WriteOutcome};
+use crate::services::ClusterClock;
 
 /// Delay after a failed proposal. A leader that has lost its majority steps down within a second or two.
 pub const RETRY_DELAY: Duration = Duration::from_millis(250);
@@ -43,7 +46,7 @@ pub const RETRY_DELAY: Duration = Duration::from_millis(250);
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
-pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
+pub async fn lead(consensus: Consensus, clock: ClusterClock, stopping: CancellationToken) {
     let mut on_every_peer = JoinSet::new();
     on_every_peer.spawn(quorum_watch::run(consensus.clone()));
     let mut leadership = consensus.leadership();
@@ -58,6 +61,7 @@ pub async fn lead(consensus: Consensus, stopping: CancellationToken) {
                 ticker::run(consensus.clone()).boxed(),
                 host_watch::run(consensus.clone()).boxed(),
                 peer_watch::run(consensus.clone()).boxed(),
+                doctor_watch::run(consensus.clone(), clock.clone()).boxed(),
                 level_watch::run(consensus.clone()).boxed(),
                 rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),

@@ -79,6 +79,35 @@ impl RolloutService for Services {
         start_with(&self.api, &caller, limit, options, command).await
     }
 
+    async fn plan_rollback(
+        &self,
+        request: Request<v1::PlanRollbackRequest>,
+    ) -> Result<Response<v1::PlanRollbackResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::PlanRollbackRequest { group, to_rollout_id, options } = request.into_inner();
+        let (group, to) = (convert::required("group", &group)?, convert::optional("to_rollout_id", &to_rollout_id)?);
+        let view = self.api.read(&caller, options).await?;
+        // The preview touches every member, so it runs on a blocking thread.
+        let planning = run_blocking(move || {
+            let preview = rollcall_rollout::preview_rollback(&view.state, &group, to)?;
+            Ok(convert::rollback_preview(&view.state, view.revision, preview))
+        });
+        let plan = planning.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;
+        Ok(Response::new(plan.map_err(|rejection| convert::refused(&rejection))?))
+    }
+
+    async fn roll_back(&self, request: Request<v1::RollBackRequest>) -> Started {
+        let caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
+        let v1::RollBackRequest { group, rollout_id, options } = request.into_inner();
+        self.api.expect_feature(Feature::WayBack, "rollback")?;
+        let command = Command::TakeBack {
+            group: convert::required("group", &group)?,
+            update: convert::optional("rollout_id", &rollout_id)?,
+        };
+        start_with(&self.api, &caller, limit, options, command).await
+    }
+
     async fn get(&self, request: Request<v1::GetRolloutRequest>) -> Result<Response<v1::GetRolloutResponse>, Status> {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Job, JobKind, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets};
+use rollcall_rollout::{
+    Group, Job, JobKind, Node, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets, outage_in,
+    trouble_of_member,
+};
 use tonic::{Code, Status};
 
 use crate::convert::{self, FieldError};
@@ -40,7 +43,7 @@ pub(super) fn versions_like(
     let Some((task, Job::Patch(patch))) = task.map(|task| (task, &*task.target)) else {
         return Err(FieldError::new("like", format!("{id} is not a patch")).into());
     };
-    expect_success_before(task, Millis(min_age_ms), now)?;
+    expect_success_before(state, task, Millis(min_age_ms), now)?;
     let platforms = |is_wanted: fn(&Step) -> bool| -> BTreeSet<&str> {
         let steps = task.steps.values().filter(|step| is_wanted(step));
         steps.filter_map(|step| Some(&*step.machine().plan.as_ref()?.platform)).collect()
@@ -52,18 +55,45 @@ pub(super) fn versions_like(
     if sets.is_empty() {
         return Err(refusal("like_untried", format!("{id} has skipped all its machines, or one that had failed")));
     }
+    expect_health(state, task)?;
     Ok(sets)
 }
 
-fn expect_success_before(task: &Task, min_age: Millis, now: WallTime) -> Result<(), Status> {
+fn groups_of<'a>(state: &'a State, task: &'a Task) -> impl Iterator<Item = &'a Group> {
+    task.machines.groups.iter().filter_map(|name| state.groups().get(name))
+}
+
+/// The patch proves its versions only while the machines that took them are healthy.
+fn expect_health(state: &State, task: &Task) -> Result<(), Status> {
+    let patched = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
+    let patched: Vec<&Node> =
+        patched.filter_map(|step| state.nodes().get(&step.node)).filter(|it| it.out.is_none()).collect();
+    let trouble_of = |node: &&Node| {
+        let is_lost = node.is_departed().then(|| format!("{} is away", node.name));
+        groups_of(state, task).find_map(|group| trouble_of_member(state, group, node)).or(is_lost)
+    };
+    let trouble = groups_of(state, task)
+        .find_map(|group| outage_in(state, group))
+        .or_else(|| patched.iter().find_map(trouble_of));
+    let trouble = trouble.or_else(|| patched.is_empty().then(|| "its machines are out or were removed".to_owned()));
+    trouble
+        .map_or(Ok(()), |trouble| Err(refusal("like_unhealthy", format!("{} proves nothing now: {trouble}", task.id))))
+}
+
+fn expect_success_before(state: &State, task: &Task, min_age: Millis, now: WallTime) -> Result<(), Status> {
     let id = task.id;
     let Some(ended) = task.ended.as_ref().filter(|_| task.status == RolloutStatus::Succeeded) else {
         return Err(refusal("like_untried", format!("{id} has not succeeded; see `rollcall rollout status {id}`")));
     };
-    let age = Millis(now.0.saturating_sub(ended.at.wall_time.0));
+    let outages = groups_of(state, task).filter_map(|group| Some((group.outage_ended_at?.wall_time, &group.name)));
+    let (since, event) = match outages.max().filter(|(at, _)| *at > ended.at.wall_time) {
+        Some((at, group)) => (at, format!("counts from an outage of {group} that ended")),
+        None => (ended.at.wall_time, "succeeded".to_owned()),
+    };
+    let age = Millis(now.0.saturating_sub(since.0));
     if age < min_age {
         let [age, left] = [age.0 / 1000, (min_age.0 - age.0).div_ceil(1000)].map(|it| Millis(it.saturating_mul(1000)));
-        let message = format!("{id} succeeded {age} ago, and must be {min_age} old; try again in {left}");
+        let message = format!("{id} {event} {age} ago, and must be {min_age} old; try again in {left}");
         return Err(refusal("like_too_young", message));
     }
     Ok(())

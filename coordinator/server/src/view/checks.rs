@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rollcall_ident::Revision;
 use rollcall_proto::v1;
+use rollcall_rollout::{CHECKS_OF_CONCERNS, Finding};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
@@ -26,19 +27,6 @@ const FIRST_WAIT: Duration = Duration::from_millis(100);
 
 /// BOUND: findings in a view.
 const MAX_FINDINGS: usize = 30;
-
-/// The overview shows these from its own revision, with buttons.
-const SHOWN_AS_CONCERNS: [&str; 9] = [
-    "group_down",
-    "drain_mismatch",
-    "missed_work",
-    "rollout_paused",
-    "rollout_blocked",
-    "stuck_lock",
-    "node_departed",
-    "word_pending",
-    "adoption_awaits_approval",
-];
 
 struct Run {
     response: v1::DoctorResponse,
@@ -87,7 +75,11 @@ impl Run {
     async fn make(consensus: &Consensus, clock: &ClusterClock) -> Option<Self> {
         let began_at = Instant::now();
         let mut diagnosis = doctor::examine(consensus, clock, false).await.ok()?;
-        diagnosis.findings.retain(|finding| !SHOWN_AS_CONCERNS.contains(&finding.check));
+        // The overview shows the concerns from its own revision, with buttons.
+        let state = consensus.state().state;
+        let is_problem =
+            |it: &Finding| state.problems().keys().any(|key| key.check == it.check && key.subject == it.subject);
+        diagnosis.findings.retain(|finding| !CHECKS_OF_CONCERNS.contains(&finding.check) && !is_problem(finding));
         diagnosis.findings.truncate(MAX_FINDINGS);
         let pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
         Some(Self { response: convert::diagnosis(diagnosis), ended_at: Instant::now(), pause })

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, ReleaseIdent, Revision, RolloutId};
-use rollcall_rollout::{Event, Node, RolloutKind, State};
+use rollcall_rollout::{Event, Node, RolloutKind, RolloutStatus, State};
 
 use super::Violation;
 use crate::groups::Group;
@@ -23,6 +23,8 @@ pub struct Versions {
     rolling_back: BTreeSet<RolloutId>,
     /// The versions that the group has left.
     left: BTreeSet<usize>,
+    /// The versions whose rollouts have ended early since the last named one succeeded. A rollback may leave these too.
+    unfinished: BTreeSet<usize>,
     /// The first revision of a restored cluster.
     restored_at: Revision,
     /// The members' versions in its snapshot, until an operator names a target.
@@ -40,6 +42,7 @@ impl Versions {
             named: BTreeSet::new(),
             rolling_back: BTreeSet::new(),
             left: BTreeSet::new(),
+            unfinished: BTreeSet::new(),
             restored_at: Revision(0),
             saved: BTreeMap::new(),
             expected: BTreeMap::new(),
@@ -66,11 +69,20 @@ impl Versions {
                     self.leave_all_above(*rollout);
                 }
             }
-            // A member may have joined in the meantime.
-            Event::RolloutEnded { rollout, .. } if self.named.contains(rollout) => self.leave_all_above(*rollout),
+            Event::RolloutEnded { rollout, status, .. } if self.named.contains(rollout) => {
+                // A member may have joined in the meantime.
+                self.leave_all_above(*rollout);
+                match status {
+                    RolloutStatus::Superseded | RolloutStatus::Stopped => {
+                        self.unfinished.extend([self.targets[rollout]])
+                    }
+                    RolloutStatus::Succeeded => self.unfinished.clear(),
+                    _ => {}
+                }
+            }
             Event::RollbackBegun { rollout, .. } => {
                 self.rolling_back.insert(*rollout);
-                self.left.extend(self.targets.get(rollout));
+                self.left.extend(self.targets.get(rollout).into_iter().chain(&self.unfinished));
             }
             _ => {}
         }

@@ -1,6 +1,6 @@
 //! What earlier rollouts say about a version.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use rollcall_ident::{Millis, ReleaseIdent};
@@ -36,6 +36,25 @@ pub struct Record {
     pub has_failed: bool,
     /// The time since it ended.
     pub age: Millis,
+    /// The members that ran its target at its end.
+    pub reached_by: Vec<String>,
+    /// The members whose step has failed, and has not succeeded since.
+    pub failed_on: Vec<String>,
+}
+
+/// The group whose versions another one takes.
+#[derive(Debug, Clone, Default)]
+pub struct Source {
+    /// Its name.
+    pub group: String,
+    /// The names of its members.
+    pub members: Vec<String>,
+    /// The release that all its members began with, and its age.
+    pub adopted: Option<(ReleaseIdent, Millis)>,
+    /// Why it is not healthy now.
+    pub trouble: Option<String>,
+    /// The time since its last outage ended.
+    pub since_outage: Option<Millis>,
 }
 
 /// Where a rollout stands.
@@ -189,25 +208,24 @@ impl History {
         is_lower && !matches!(record.status, Status::Ended(_))
     }
 
-    /// The latest versions that all members of `group` have run for `min_age`, unless the group went back from them.
-    /// `adopted` is the release that all its members began with, and its age.
+    /// The latest versions that the source has run for `min_age` since its last outage, unless it went back from them.
     ///
     /// # Errors
-    /// There are no such versions.
-    pub fn proven_in(
-        &self,
-        group: &str,
-        adopted: Option<(ReleaseIdent, Millis)>,
-        min_age: Millis,
-        manager: Manager,
-    ) -> Result<Proven, Refusal> {
+    /// There are no such versions, no member has run them, a member has failed with them, or the source is not healthy.
+    pub fn proven_in(&self, source: &Source, min_age: Millis, manager: Manager) -> Result<Proven, Refusal> {
+        let group = &source.group;
+        let unproven = |missing: String| Refusal::Unproven { other_group: group.clone(), missing };
+        if let Some(trouble) = &source.trouble {
+            return Err(unproven(format!("it is not healthy now: {trouble}")));
+        }
         let is_reached =
-            |record: &&Record| record.group == group && record.is_update && record.status == Status::Succeeded;
-        let reached = self.records.iter().filter(is_reached).map(|record| (record.target.clone(), record.age));
+            |record: &&Record| record.group == *group && record.is_update && record.status == Status::Succeeded;
+        let reached =
+            self.records.iter().filter(is_reached).map(|record| (record.target.clone(), self.time_run(record)));
         // From the newest to the oldest. A change of settings does not end a run.
         let mut runs: Vec<(ReleaseIdent, Option<&Pins>, Millis)> = Vec::new();
-        for (release, age) in reached.chain(adopted) {
-            let pins = self.pins.get(&release);
+        for (release, age) in reached.chain(source.adopted.clone()) {
+            let (pins, age) = (self.pins.get(&release), source.since_outage.map_or(age, |since| since.min(age)));
             match runs.last_mut() {
                 Some((_, later, since)) if pins.is_some() && *later == pins => *since = age,
                 _ => runs.push((release, pins, age)),
@@ -220,11 +238,51 @@ impl History {
             let Some(pins) = pins.filter(|_| length >= min_age.0) else { continue };
             let younger = latest.filter(|(latest, _)| *latest != pins);
             if !younger.is_some_and(|(latest, _)| is_below(latest, pins, manager)) {
+                self.check_attempts(source, pins).map_err(unproven)?;
                 let younger = younger.map(|(latest, age)| (latest.clone(), age));
-                return Ok(Proven { group: group.to_owned(), release: release.clone(), pins: pins.clone(), younger });
+                return Ok(Proven { group: group.clone(), release: release.clone(), pins: pins.clone(), younger });
             }
         }
-        Err(Refusal::NothingProven { other_group: group.to_owned(), min_age })
+        Err(match source.since_outage.filter(|since| *since < min_age) {
+            Some(since) => {
+                let since = Millis::from_secs(since.0 / 1000);
+                unproven(format!(
+                    "its last outage ended {since} ago, and its versions must run for {min_age} after that"
+                ))
+            }
+            None => Refusal::NothingProven { other_group: group.clone(), min_age },
+        })
+    }
+
+    /// How long a member has run the rollout's target. If the rollout has skipped them all, a later one may have brought it.
+    fn time_run(&self, record: &Record) -> Millis {
+        let is_same =
+            |it: &&Record| it.group == record.group && self.pins.get(&it.target) == self.pins.get(&record.target);
+        let reached =
+            self.records.iter().filter(is_same).filter(|it| it.age <= record.age && !it.reached_by.is_empty());
+        reached.map(|it| it.age).max().unwrap_or(record.age)
+    }
+
+    /// Says what is missing, unless a member has run these versions and no member's latest attempt at them has failed.
+    fn check_attempts(&self, source: &Source, pins: &Pins) -> Result<(), String> {
+        let has_pins = |release: &ReleaseIdent| self.pins.get(release) == Some(pins);
+        let attempts: Vec<&Record> =
+            self.records.iter().filter(|it| it.group == source.group && has_pins(&it.target)).collect();
+        let version = pins.own.versions_text();
+        let mut is_decided = BTreeSet::new();
+        for record in &attempts {
+            let is_open = |member: &&String| !is_decided.contains(member) && source.members.contains(member);
+            if let Some(member) = record.failed_on.iter().find(is_open) {
+                return Err(format!("the latest attempt of {member} at {version} has failed, in {}", record.id));
+            }
+            is_decided.extend(&record.reached_by);
+        }
+        let was_adopted = source.adopted.as_ref().is_some_and(|(release, _)| has_pins(release));
+        if is_decided.is_empty() && !was_adopted {
+            Err(format!("none of its members has run {version}"))
+        } else {
+            Ok(())
+        }
     }
 }
 

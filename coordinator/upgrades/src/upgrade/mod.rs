@@ -8,8 +8,10 @@ mod choice;
 mod group;
 mod history;
 mod offers;
+mod order;
 mod versions;
 
 pub use choice::{Choice, Move, Request, Wish};
 pub use group::{Group, Machine, Member, Survey};
-pub use history::{Fate, History, Proven, Record, Status};
+pub use history::{Fate, History, Proven, Record, Source, Status};
+pub use order::Followed;

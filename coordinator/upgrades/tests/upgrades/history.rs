@@ -2,14 +2,15 @@
 
 use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_upgrades::Manager;
-use rollcall_upgrades::upgrade::{History, Move, Record, Status};
+use rollcall_upgrades::upgrade::{Followed, History, Move, Record, Source, Status};
 
 use crate::support::{Case, pins, release};
 
 const HOUR_MS: u64 = 3_600_000;
 
 /// The oldest first, each as `GROUP; FROM; TO; STATUS; HOURS AGO`. A `!` after the status marks a failure. Equal pins give
-/// the same release, unless a `+` after them marks other settings.
+/// the same release, unless a `+` after them marks other settings. A sixth field lists the members that have
+/// reached the target, as `+m1`, and those that have failed, as `-m2`.
 fn history(lines: &[&str]) -> History {
     let mut history = History::default();
     let mut known: Vec<String> = Vec::new();
@@ -23,6 +24,10 @@ fn history(lines: &[&str]) -> History {
             history.pins.insert(ident.clone(), pins);
             ident
         });
+        let members = |sign: char| {
+            let marked = fields.get(5)?.split(' ').filter_map(|member| member.strip_prefix(sign));
+            Some(marked.map(str::to_owned).collect())
+        };
         let record = Record {
             id: format!("r{}", index + 1),
             group: format!("web.{}", fields[0]),
@@ -37,6 +42,8 @@ fn history(lines: &[&str]) -> History {
             is_update: true,
             has_failed: fields[3].ends_with('!'),
             age: Millis(fields.get(4).map_or(0, |hours| hours.parse::<u64>().unwrap() * HOUR_MS)),
+            reached_by: members('+').unwrap_or_else(|| vec!["m1".to_owned()]),
+            failed_on: members('-').unwrap_or_default(),
         };
         history.records.insert(0, record);
     }
@@ -134,8 +141,20 @@ fn rollout_is_joined_but_neither_replaced_nor_finished_after_a_stop() {
 
 /// The version that has run for a day in a group that was adopted with version 1 a hundred hours ago.
 fn proven(lines: &[&str]) -> String {
-    let adopted = Some((release("1", 0), Millis(100 * HOUR_MS)));
-    match history(lines).proven_in("web.staging", adopted, Millis(24 * HOUR_MS), Manager::Apt) {
+    proven_in(&staging(), lines)
+}
+
+fn staging() -> Source {
+    Source {
+        group: "web.staging".to_owned(),
+        members: vec!["m1".to_owned(), "m2".to_owned()],
+        adopted: Some((release("1", 0), Millis(100 * HOUR_MS))),
+        ..Source::default()
+    }
+}
+
+fn proven_in(source: &Source, lines: &[&str]) -> String {
+    match history(lines).proven_in(source, Millis(24 * HOUR_MS), Manager::Apt) {
         Ok(proven) => proven.pins.own.version + if proven.younger.is_some() { ", not the latest" } else { "" },
         Err(refusal) => refusal.to_string(),
     }
@@ -154,4 +173,41 @@ fn proven_version_has_run_for_the_whole_time() {
     let hasty: Vec<String> = hasty.collect();
     let hasty: Vec<&str> = hasty.iter().map(String::as_str).collect();
     assert_eq!(proven(&hasty), "no version has run on all members of web.staging for 1d");
+}
+
+#[test]
+fn version_is_proven_only_by_a_member_that_ran_it_while_none_has_failed() {
+    let failed = "web.staging proves no version: the latest attempt of m2 at 2 has failed, in r1";
+    let one_failed = "staging; web=1; web=2; succeeded!; 30; +m1 -m2";
+    assert_eq!(proven(&[one_failed]), failed);
+    assert_eq!(proven(&["staging; web=1; web=2; succeeded!; 30; -m2"]), failed);
+    assert_eq!(
+        proven(&[one_failed, "staging; web=1; web=2; succeeded; 28; +m2"]),
+        "2",
+        "a later attempt has succeeded"
+    );
+    assert_eq!(proven(&["staging; web=1; web=2; succeeded!; 30; +m1 -m3"]), "2", "m3 has left the group");
+    let all_skipped = "staging; web=1; web=2; succeeded; 30; none";
+    assert_eq!(proven(&[all_skipped]), "web.staging proves no version: none of its members has run 2");
+    assert_eq!(proven(&[all_skipped, "staging; web=1; web=2; succeeded; 1"]), "1, not the latest");
+}
+
+#[test]
+fn source_must_be_healthy_now_and_an_outage_restarts_the_age() {
+    let lines = ["staging; web=1; web=2; succeeded; 30"];
+    let away = Source { trouble: Some("m1 is away".to_owned()), ..staging() };
+    assert_eq!(proven_in(&away, &lines), "web.staging proves no version: it is not healthy now: m1 is away");
+    let back_for = |hours: u64| Source { since_outage: Some(Millis(hours * HOUR_MS)), ..staging() };
+    assert!(proven_in(&back_for(2), &lines).contains("its last outage ended 2h ago"));
+    assert_eq!(proven_in(&back_for(25), &lines), "2");
+}
+
+#[test]
+fn followed_groups_go_first() {
+    let pairs = [("web.default", "web.staging"), ("web.staging", "web.test")];
+    let followed = Followed(pairs.into_iter().map(|(group, source)| (group.to_owned(), source.to_owned())).collect());
+    let mut groups = ["db.default", "web.default", "web.staging", "web.test"];
+    followed.sort(&mut groups);
+    assert_eq!(groups, ["db.default", "web.test", "web.staging", "web.default"]);
+    assert!(followed.are_ordered("web.test", "web.default") && !followed.are_ordered("db.default", "web.test"));
 }

@@ -101,3 +101,36 @@ fn status_answers_without_a_quorum_and_receivers_hear_of_the_loss_afterwards() {
     followers.iter().for_each(|index| cluster.peers.start(*index));
     assert_eq!(kinds(&receiver.await_requests(1))[0], "quorum_lost");
 }
+
+#[test]
+fn dead_peer_is_a_concern_of_the_cluster_until_it_is_back() {
+    let mut cluster = open_cluster(3, &[]);
+    let (receiver, _) = add(&cluster, "ops --kinds problem", &[]);
+    let follower = (cluster.leader() + 1) % 3;
+    cluster.peers.machines[follower].kill();
+    cluster.until("the peer is a concern", |cluster| listed(cluster, &[]) == ["problem"]);
+    let (answer, code) = status(&cluster, &[]);
+    assert_mentions(&answer["concerns"][0].to_string(), &["peer unreachable", "losing one more of the 3 voters"]);
+    assert_eq!((code, status(&cluster, &["web"]).1), (1, 0));
+
+    cluster.peers.start(follower);
+    assert_eq!(kinds(&receiver.await_requests(2)), ["problem", "resolved"]);
+    assert_eq!((cluster.events("problem_started").len(), cluster.events("problem_ended").len()), (1, 1));
+    assert_eq!(status(&cluster, &[]).1, 0);
+}
+
+#[test]
+fn hook_that_refuses_without_a_word_stalls_a_rollout() {
+    let policy = "healthy_deadline = '9s'\nprogress_deadline = '10s'";
+    let hooks = [("ready-to-update", "[ ! -e $SHARED/busy ] || exit 75")];
+    let mut cluster = TracedCluster::running(1, policy, "", &hooks);
+    cluster.touch("busy");
+    let id = cluster.cli("restart web").trim().to_owned();
+    cluster.until("the rollout has stalled", |cluster| listed(cluster, &[]) == ["stalled"]);
+    let (answer, code) = status(&cluster, &["web"]);
+    assert_mentions(&answer["concerns"][0].to_string(), &["ready-to-update"]);
+    assert_eq!((code, &cluster.status(&id)["status"]), (1, &json!("running")));
+    cluster.remove("busy");
+    cluster.until_status(&id, "succeeded");
+    assert_eq!(listed(&cluster, &[]), [""; 0]);
+}

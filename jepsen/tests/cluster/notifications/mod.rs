@@ -184,7 +184,8 @@ fn open_cluster_needs_the_same_key_file_on_every_peer() {
 #[test]
 fn doctor_names_the_messages_that_the_history_has_dropped() {
     let cluster = open_cluster(1, &["--history-revisions", "1"]);
-    let (receiver, _) = add(&cluster, "ops", &["503 Service Unavailable"; 999]);
+    // The receiver's own failure becomes a problem, whose message would stay in the queue.
+    let (receiver, _) = add(&cluster, "ops --kinds needs_approval,finished", &["503 Service Unavailable"; 999]);
     start_and_stop(&cluster);
     let mut number = 0;
     while cluster.run(&["events", "--since", "20", "--limit", "1"]).status.success() {

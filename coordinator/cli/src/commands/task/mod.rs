@@ -5,8 +5,6 @@ pub mod patch;
 pub mod run;
 mod script;
 
-use std::time::Duration;
-
 use rollcall_ident::{Millis, natural_key};
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -105,7 +103,7 @@ impl Task {
         let response = app.client.call(request, async |channel, request| tasks(channel).start(request).await).await?;
         self.revision = Some(response.revision);
         let started = announce(response, app)?;
-        let (outcome, last) = roll.follow_to_end(&started.rollout_id, Duration::ZERO, app).await;
+        let (outcome, last) = roll.follow_to_end(&started.rollout_id, crate::live::Patience::default(), app).await;
         self.rollout = Some(started);
         if let Some(last) = last {
             (self.revision, self.rollout) = (Some(last.revision), Some(last.item));

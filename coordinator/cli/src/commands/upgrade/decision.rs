@@ -47,7 +47,8 @@ impl Decision {
         survey.notes.iter().for_each(|note| app.output.note(note));
         let current = settings.pins(survey.first_package_beside(&settings.extra_packages()));
         let package = packages.first().unwrap_or(&current.own.package);
-        let wish = wish::resolve(args, &stored, package, survey.manager(), app).await?;
+        let origin = wish::Origin::of(args, &found.item, !values.is_empty());
+        let wish = wish::resolve(args, origin.as_ref(), &stored, package, survey.manager(), app).await?;
         values =
             wish::version_settings(&wish, &recipe, survey.manager(), app).await?.into_iter().chain(values).collect();
         recipe.set(&values)?;

@@ -48,6 +48,14 @@ fn record(rollout: &RolloutView, now_ms: u64) -> Option<Record> {
     let has_failed = |step: &StepView| {
         step.failure.as_ref().is_some_and(|failure| PHASES_WITH_TARGET.contains(&failure.phase.as_str()))
     };
+    let to_target = || rollout.steps.iter().filter(|step| bare_release(&step.to).as_ref() == Some(&target));
+    let name = |step: &StepView| step.node_name.clone();
+    let reached_by = to_target().filter(|step| step.phase == "succeeded").map(name);
+    let reached_by = reached_by.chain(rollout.unchanged_nodes.iter().cloned()).collect();
+    // A failure in a restart, or before the installation, says nothing about the versions.
+    let installs = !matches!(rollout.kind.as_str(), "restart" | "reboot");
+    let failed_on =
+        to_target().filter(|step| installs && step.phase != "succeeded" && has_failed(step)).map(name).collect();
     let is_unhealthy = rollout.pause_causes.iter().any(|cause| cause.contains("unhealthy"));
     let shown = rollout.shown_status().replace('_', " ");
     Some(Record {
@@ -64,5 +72,7 @@ fn record(rollout: &RolloutView, now_ms: u64) -> Option<Record> {
         is_update: matches!(rollout.kind.as_str(), "update" | "rollback"),
         has_failed: rollout.is_going_back() || is_unhealthy || rollout.steps.iter().any(has_failed),
         age: Millis(rollout.ended_at_cluster_ms.map_or(0, |ended_ms| now_ms.saturating_sub(ended_ms))),
+        reached_by,
+        failed_on,
     })
 }

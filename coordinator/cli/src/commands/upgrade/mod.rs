@@ -14,11 +14,12 @@ use std::time::Duration;
 use rollcall_ident::{GroupName, Millis};
 
 use self::prepared::Prepared;
-use self::view::{Ending, Summary};
+use self::view::{Ending, NothingToTake, Summary, SummaryRow};
 use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, SettingArgs};
+use crate::live::Patience;
 
 /// BOUND: how long the nodes may refuse one of several rollouts that go back together. They do so until they know of
 /// the others, and try again at least once a minute.
@@ -39,16 +40,16 @@ pub struct UpgradeArgs {
     /// The group; redis stands for redis.default. Several go in turn, or together with --to
     #[arg(value_name = "GROUP", value_parser = crate::args::parse_group, required_unless_present = "all")]
     groups: Vec<GroupName>,
-    /// Upgrade each adopted group in turn, and end with a summary
+    /// Upgrade each adopted group in turn, followed groups first, and end with a summary
     #[arg(long, conflicts_with_all = ["groups", "to", "from"], conflicts_with_all = SettingArgs::IDS)]
     all: bool,
     /// The package version, or its beginning; it may be an older one
     #[arg(long, value_name = "VERSION")]
     to: Option<String>,
-    /// Take the versions that have run in this group, and none of its settings
+    /// Take the versions that have run in this group, and none of its settings [default: the policy's upgrade_from]
     #[arg(long, value_name = "GROUP", value_parser = crate::args::parse_group, conflicts_with = "to")]
     from: Option<GroupName>,
-    /// With --from: how long the versions must have run there, like 24h
+    /// With --from: how long the versions must have run there, like 24h [default: the policy's upgrade_min_age]
     #[arg(long, value_name = "DURATION", requires = "from")]
     min_age: Option<Millis>,
     #[command(flatten)]
@@ -74,9 +75,17 @@ pub async fn run(mut args: UpgradeArgs, app: &App) -> Outcome {
     }
     let mut upgrades = Vec::new();
     for name in &args.groups {
-        upgrades.push(Prepared::make(name, &args, app).await?);
+        match Prepared::make(name, &args, app).await {
+            Ok(upgrade) => upgrades.push(upgrade),
+            Err(Failure::Postponed(why)) => {
+                let row = SummaryRow::waiting(name, &why);
+                return app.output.show_change(&NothingToTake::of(&row, &args), &row.detail).map(|()| Exit::Done);
+            }
+            Err(failure) => return Err(failure),
+        }
     }
-    let outcome = upgrade_together(&mut upgrades, &args, app).await;
+    let for_prefetch = if upgrades.len() > 1 { PREFETCH_PATIENCE } else { Duration::ZERO };
+    let outcome = upgrade_together(&mut upgrades, &args, Patience { for_prefetch, ends_when_closed: false }, app).await;
     let has_rollout = upgrades.iter().any(|upgrade| upgrade.view.roll.rollout.is_some());
     if app.output.format() != Format::Table && (outcome.is_ok() || has_rollout) {
         if is_single {
@@ -89,7 +98,7 @@ pub async fn run(mut args: UpgradeArgs, app: &App) -> Outcome {
 }
 
 /// Asks once, starts all rollouts, and then watches them.
-async fn upgrade_together(upgrades: &mut [Prepared], args: &UpgradeArgs, app: &App) -> Outcome {
+async fn upgrade_together(upgrades: &mut [Prepared], args: &UpgradeArgs, patience: Patience, app: &App) -> Outcome {
     let questions: Vec<String> = upgrades.iter().filter_map(Prepared::question).collect();
     if !questions.is_empty() && args.roll.consent.ask(&questions.join(" "))? {
         for upgrade in upgrades.iter_mut() {
@@ -99,11 +108,11 @@ async fn upgrade_together(upgrades: &mut [Prepared], args: &UpgradeArgs, app: &A
             upgrade.start(&args.roll, app).await?;
         }
     }
-    let patience = if upgrades.len() > 1 { PREFETCH_PATIENCE } else { Duration::ZERO };
     for upgrade in upgrades {
         match upgrade.finish(&args.roll, patience, app).await {
             Ok(Exit::Done) => {}
             Ok(exit) => return Ok(exit),
+            Err(failure @ Failure::Postponed(_)) => return Err(failure),
             Err(failure) => {
                 upgrade.ending = (Ending::Failed, failure.to_string());
                 return Err(failure);

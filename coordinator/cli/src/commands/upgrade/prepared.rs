@@ -1,7 +1,6 @@
 //! The upgrade of one group, from its plan to its end.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_upgrades::upgrade::Move;
@@ -17,6 +16,7 @@ use crate::commands::group;
 use crate::commands::pack::{Draft, Stored, warn_of_old_form};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, changes_text, say};
+use crate::live::Patience;
 use crate::store::upload;
 use crate::view::{At, PlanView};
 
@@ -154,8 +154,8 @@ impl Prepared {
         Ok(())
     }
 
-    /// Watches the rollout, or says why there is none. The nodes may refuse the release for `patience`.
-    pub async fn finish(&mut self, roll: &Roll, patience: Duration, app: &App) -> Outcome {
+    /// Watches the rollout, or says why there is none.
+    pub async fn finish(&mut self, roll: &Roll, patience: Patience, app: &App) -> Outcome {
         if let Some(plan) = self.plan.take() {
             let participle = if plan.item.downgrades() { "downgraded" } else { "rolled" };
             self.view.roll.plan = Some(plan.item);

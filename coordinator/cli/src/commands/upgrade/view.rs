@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::GroupName;
 use rollcall_upgrades::Pins;
 use rollcall_upgrades::upgrade::Survey;
 use serde::Serialize;
 
+use super::UpgradeArgs;
 use super::package_plans::PackagePlanView;
 use crate::guided::{RollView, SettingChangeView};
 use crate::output::{Page, Tone, View, cell, table, table_with_optional};
@@ -75,6 +77,36 @@ pub(super) enum Ending {
     Failed,
     /// The caller's key does not cover it.
     Skipped,
+    /// The group that it follows proves no version yet.
+    Waiting,
+}
+
+/// The result for a single group whose followed group proves no version yet.
+#[derive(Debug, Serialize)]
+pub(super) struct NothingToTake<'a> {
+    group: &'a str,
+    dry_run: bool,
+    changed: bool,
+    result: Ending,
+    detail: &'a str,
+}
+
+impl<'a> NothingToTake<'a> {
+    pub fn of(row: &'a SummaryRow, args: &UpgradeArgs) -> Self {
+        let dry_run = args.roll.consent.dry_run;
+        Self { group: &row.group, dry_run, changed: false, result: row.result, detail: &row.detail }
+    }
+}
+
+impl SummaryRow {
+    /// The row of a group that has no plan.
+    pub fn without_plan(group: &GroupName, result: Ending, detail: String) -> Self {
+        Self { group: group.to_string(), result, detail, upgrade: None }
+    }
+
+    pub fn waiting(group: &GroupName, why: &str) -> Self {
+        Self::without_plan(group, Ending::Waiting, format!("{group} has nothing to take: {why}"))
+    }
 }
 
 impl UpgradeView {
@@ -133,6 +165,7 @@ impl View for Summary {
                 Ending::Started => cell("started", Tone::Plain),
                 Ending::Upgraded => cell("upgraded", Tone::Good),
                 Ending::Failed => cell("failed", Tone::of("failed")),
+                Ending::Waiting => cell("waiting", Tone::Plain),
                 Ending::Skipped => cell("skipped", Tone::Dim),
             };
             let detail = row.detail.lines().next().unwrap_or_default().trim_start_matches("failed: ");

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, Millis};
-use rollcall_upgrades::upgrade::{Proven, Wish};
+use rollcall_upgrades::upgrade::{Proven, Source, Wish};
 use rollcall_upgrades::{Manager, is_named};
 
 use super::{UpgradeArgs, history};
@@ -13,20 +13,37 @@ use crate::commands::group;
 use crate::commands::pack::{PackRelease, Recipe, Stored, VERSION, Values, bare_release};
 use crate::failure::Failure;
 use crate::output::millis;
+use crate::view::{GroupView, MemberView};
+
+/// The group whose versions an upgrade takes.
+pub(super) struct Origin {
+    name: GroupName,
+    min_age: Millis,
+    /// The policy names it, and no `--from`.
+    is_remembered: bool,
+}
+
+impl Origin {
+    /// A named version and a change of settings don't wait for the followed group.
+    pub fn of(args: &UpgradeArgs, group: &GroupView, changes_settings: bool) -> Option<Self> {
+        let followed = group.policy.upgrade_from.as_ref().and_then(|name| name.parse::<GroupName>().ok());
+        let followed = followed.filter(|_| args.to.is_none() && !changes_settings);
+        let min_age = args.min_age.or(group.policy.upgrade_min_age_ms.map(Millis)).unwrap_or_default();
+        Some(Self { name: args.from.clone().or(followed)?, min_age, is_remembered: args.from.is_none() })
+    }
+}
 
 /// `package` is the group's own system package.
 pub(super) async fn resolve(
     args: &UpgradeArgs,
+    origin: Option<&Origin>,
     stored: &Stored,
     package: &str,
     manager: Manager,
     app: &App,
 ) -> Result<Wish, Failure> {
-    if let Some(other) = &args.from {
-        return proven_in(other, args.min_age.unwrap_or_default(), package, manager, app)
-            .await
-            .map(Box::new)
-            .map(Wish::Proven);
+    if let Some(origin) = origin {
+        return proven_in(origin, package, manager, app).await.map(Box::new).map(Wish::Proven);
     }
     let Some(version) = args.to.as_deref().map(str::trim) else { return Ok(Wish::Newest) };
     let without_epoch = version.rsplit(':').next().unwrap_or(version);
@@ -37,13 +54,8 @@ pub(super) async fn resolve(
     Ok(Wish::Named { version: version.to_owned(), earlier: earlier.filter(|pins| !pins.own.version.is_empty()) })
 }
 
-async fn proven_in(
-    name: &GroupName,
-    min_age: Millis,
-    package: &str,
-    manager: Manager,
-    app: &App,
-) -> Result<Proven, Failure> {
+async fn proven_in(origin: &Origin, package: &str, manager: Manager, app: &App) -> Result<Proven, Failure> {
+    let name = &origin.name;
     let group = group::fetch(name.as_str(), &ReadArgs::default(), app).await?.item;
     let stored = Stored::list(group.package.as_deref(), &ReadArgs::default(), app).await?;
     let (mut history, now_ms) = history::fetch(std::slice::from_ref(name), &stored, package, app).await?;
@@ -58,7 +70,19 @@ async fn proven_in(
         let uploaded_ms = stored.record(&release)?.uploaded_at.as_ref()?.cluster_time_ms;
         Some((release, Millis(now_ms.saturating_sub(uploaded_ms))))
     });
-    let proven = history.proven_in(name.as_str(), adopted, min_age, manager)?;
+    let is_healthy =
+        |member: &MemberView| member.presence == "present" && matches!(&*member.health, "healthy" | "warning");
+    let has_none = || (!group.members.iter().any(is_healthy)).then(|| "none of its members is healthy".to_owned());
+    let source = Source {
+        group: name.to_string(),
+        members: group.members.iter().map(|member| member.node_name.clone()).collect(),
+        adopted,
+        trouble: group.trouble.clone().or_else(has_none),
+        since_outage: group.outage_ended_at_cluster_ms.map(|ended_ms| Millis(now_ms.saturating_sub(ended_ms))),
+    };
+    let proven = history.proven_in(&source, origin.min_age, manager).map_err(|refusal| {
+        if origin.is_remembered { Failure::Postponed(refusal.to_string()) } else { refusal.into() }
+    })?;
     if let Some((pins, age)) = &proven.younger {
         let version = pins.own.versions_text();
         app.output

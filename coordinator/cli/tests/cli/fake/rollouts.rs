@@ -129,6 +129,14 @@ impl RolloutService for Service {
         self.write(request.options, StartRolloutResponse { revision: REVISION, rollout: Some(rollout), started: None })
     }
 
+    async fn plan_rollback(&self, _: Request<PlanRollbackRequest>) -> Result<Response<PlanRollbackResponse>, Status> {
+        Err(Status::unimplemented("a peer of version 0.4"))
+    }
+
+    async fn roll_back(&self, _: Request<RollBackRequest>) -> Result<Response<StartRolloutResponse>, Status> {
+        Err(Status::unimplemented("a peer of version 0.4"))
+    }
+
     async fn explain(&self, _: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
         self.answer(|script| {
             let ended = script.end.clone().map(|text| Explanation {

@@ -9,6 +9,14 @@ pub(super) fn group_down(context: &Context<'_>, found: &mut Findings) {
     report_all(context, ConcernKind::GroupDown, found);
 }
 
+pub(super) fn group_drained(context: &Context<'_>, found: &mut Findings) {
+    report_all(context, ConcernKind::GroupDrained, found);
+}
+
+pub(super) fn stalled(context: &Context<'_>, found: &mut Findings) {
+    report_all(context, ConcernKind::Stalled, found);
+}
+
 pub(super) fn drain_mismatch(context: &Context<'_>, found: &mut Findings) {
     report_all(context, ConcernKind::DrainMismatch, found);
 }

@@ -3,11 +3,16 @@
 use rollcall_ident::Feature;
 
 use super::{Context, Findings, Severity, few, of_node};
+use crate::derived::advice::Advice;
 use crate::derived::explain::{RepairCycle, recovery_advice};
 use crate::derived::status::lock_waits_for;
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::disruption::Stage;
-use crate::model::state::LONG_LOCK;
+use crate::model::policy::Policy;
+use crate::model::state::{LONG_LOCK, LockPhase};
+use crate::rules::gate::Point;
+use crate::rules::pace::{Pace, pace_of_wait};
+use crate::rules::waiter::Waiter;
 
 pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
     for (id, lock) in context.state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {
@@ -18,6 +23,33 @@ pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
                 format!("has held a lock for {lasts}, and waits for {}", lock_waits_for(context.state, node, lock));
             let advice = recovery_advice(context.state, node, &context.state.disruptions[id]);
             found.add(context.severity_of(ConcernKind::StuckLock, Subject::Node(*id)), of_node(node), text, advice);
+        }
+    }
+}
+
+/// Finds a lock that has waited for `progress_deadline`, and not for a window or for work that moves. The locks behind it
+/// in its queue are not named.
+pub(super) fn lock_stalled(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    for (id, lock) in
+        state.locks().iter().filter(|(_, lock)| matches!(lock.phase, LockPhase::Waiting | LockPhase::Preparing))
+    {
+        let node = &state.nodes[id];
+        let limit = state.groups_of(node).map(|(group, _)| group.policy.progress_deadline).max();
+        let limit = limit.unwrap_or_else(|| Policy::default().progress_deadline);
+        let is_first = lock.phase == LockPhase::Waiting && lock.place.as_ref().is_some_and(|it| it.is_first(state));
+        let stands = || {
+            let refusal = Waiter::Lock(state, node).admit(Point::Grant).err();
+            refusal.is_some_and(|on| pace_of_wait(state, &on) == Pace::Stands)
+        };
+        let is_refused_by_hook =
+            lock.not_ready_since.values().any(|since| context.now.cluster_time.since(*since) >= limit);
+        let is_late = context.since(lock.requested_at) >= limit && node.session().is_some();
+        if is_late && (is_refused_by_hook || (is_first && stands())) {
+            let (lasts, on) = (context.lasts(lock.requested_at), lock_waits_for(state, node, lock));
+            let text = format!("has wanted a lock for {:?} for {lasts}, and waits for {on}", lock.claim.purpose);
+            let advice = Advice::shown_by(format!("rollcall explain {}", node.name), "what ends that wait");
+            found.add(Severity::Error, of_node(node), text, advice);
         }
     }
 }

@@ -26,7 +26,10 @@ pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Finding
         let text =
             format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
         let advice = away_advice(context.state, first, None);
-        found.add(error_if_blocking(rollout), of_group(group), text, advice);
+        // A machine may be away in its turn. If that takes too long, the turn has its own error.
+        let has_turn =
+            |node: &&Node| context.state.disruptions.get(&node.id).is_some_and(|open| open.may_stop_services());
+        found.add(error_if_blocking(rollout.filter(|_| !departed.iter().all(has_turn))), of_group(group), text, advice);
     }
 }
 
@@ -56,7 +59,12 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
                 None => repair(group, node)
                     .or(Advice::run(Action::SetHealthy { node: name.clone() }).when("if its check is wrong,")),
             };
-            found.add(error_if_blocking(waits), of_node(node), text, advice);
+            found.add(
+                error_if_blocking(waits.filter(|_| !context.state.has_running_turn(node.id))),
+                of_node(node),
+                text,
+                advice,
+            );
         }
     }
 }

@@ -16,11 +16,14 @@ mod kept;
 mod nodes;
 mod peers;
 mod placement;
+mod problems;
 mod receivers;
 mod releases;
 mod rollouts;
 
 use std::collections::BTreeSet;
+
+pub use problems::{CHECKS_OF_CONCERNS, LastingErrors};
 
 use rollcall_ident::Millis;
 
@@ -68,17 +71,20 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 65] = [
+const CHECKS: [(&str, Check); 68] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
+    ("group_drained", concerns::group_drained),
     ("stuck_token", rollouts::stuck_token),
     ("stuck_lock", disruptions::stuck_lock),
+    ("lock_stalled", disruptions::lock_stalled),
     ("not_recovered", disruptions::not_recovered),
     ("drain_mismatch", concerns::drain_mismatch),
     ("missed_work", concerns::missed_work),
     ("repair_cycle", disruptions::repair_cycle),
     ("rollout_paused", rollouts::rollout_paused),
     ("rollout_blocked", concerns::rollout_blocked),
+    ("stalled", concerns::stalled),
     ("target_quarantined", rollouts::target_quarantined),
     ("release_not_fetched", rollouts::release_not_fetched),
     ("budget_used_by_departed", groups::budget_used_by_departed),

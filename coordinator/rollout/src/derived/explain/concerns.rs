@@ -2,15 +2,18 @@
 
 use rollcall_ident::{Millis, NodeId};
 
+use super::drain::out_advice;
 use super::logs::log_advice;
-use super::member::{away_advice, health_advice, start_advice};
-use super::{Chain, MAX_STEPS, adoption_advice, undo_advice};
+use super::member::{away_advice, health_advice, repair, start_advice};
+use super::{Chain, MAX_STEPS, adoption_advice, recovery_advice, undo_advice};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::log::Stamp;
+use crate::model::problem::Problem;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::concerns::Assessment;
-use crate::rules::notices::group_facts;
+use crate::rules::notices::{group_facts, outage_facts};
+use crate::rules::outage::fails_undrain;
 
 /// An update is the likely cause if a member fails within this time after it.
 const SOON_AFTER_UPDATE: Millis = Millis::from_secs(24 * 3600);
@@ -28,6 +31,22 @@ pub(crate) fn down_advice(state: &State, group: &Group) -> Option<AdviceList> {
     Some(AdviceList::from(undo).or(repair).or(start_advice(state, group, node)).or(log).accepted_by(state))
 }
 
+/// What brings the lost part of a group back. `None` if it has lost none.
+pub(crate) fn outage_advice(state: &State, group: &Group) -> Option<AdviceList> {
+    let facts = outage_facts(state, group)?;
+    let drained = facts.drained.named().first().map(|name| out_advice(state, name)).unwrap_or_default();
+    let failed = facts.failed.named().first().and_then(|name| state.node_named(name)).map(|node| {
+        match state.disruptions.get(&node.id) {
+            _ if node.session().is_none() => away_advice(state, node, None),
+            Some(open) if fails_undrain(state, group, node) => recovery_advice(state, node, open),
+            _ => repair(group, node).or(start_advice(state, group, node)).or(log_advice(&group.name, &node.name, None)),
+        }
+    });
+    // Taking one more member out does not help.
+    let failed = failed.unwrap_or_default().without(|it| matches!(it, Action::Wait | Action::Out { .. }));
+    Some(failed.or(drained).accepted_by(state))
+}
+
 fn undo_of_recent_update(state: &State, group: &Group, failed_at: Stamp) -> Option<Advice> {
     let mut own = state.rollouts.values().rev().filter(|it| it.group == group.name);
     let update = own.find(|it| it.kind != RolloutKind::CatchUp && !it.kind.is_restart());
@@ -42,12 +61,30 @@ impl Chain<'_> {
     pub(super) fn group_down(&mut self, group: &Group) {
         let state = self.state;
         if !Assessment::new(state, state.clock()).is_down(group) {
-            return;
+            return self.outage(group);
         }
         let Some((facts, advice)) = group_facts(state, group).zip(down_advice(state, group)) else { return };
         let text = format!("{} are down; {}", facts.share(), facts.cause());
         let since = self.opened_at(group, ConcernKind::GroupDown);
         self.link(0, format!("group {}", group.name), "group_down", text, since, advice);
+    }
+
+    /// Opens a group's chain if the group has lost a part.
+    fn outage(&mut self, group: &Group) {
+        let Some((facts, advice)) = outage_facts(self.state, group).zip(outage_advice(self.state, group)) else {
+            return;
+        };
+        let kind = if facts.failed.named().is_empty() { ConcernKind::GroupDrained } else { ConcernKind::GroupDown };
+        let text = format!("it {}; {}", facts.loss(), facts.cause());
+        self.link(0, format!("group {}", group.name), kind.into(), text, self.opened_at(group, kind), advice);
+    }
+
+    /// Adds a lasting error of `doctor`.
+    pub(super) fn problem(&mut self, problem: &Problem, depth: u32) {
+        let record = self.state.concerns.get(&(Subject::Problem(Box::new(problem.key.clone())), ConcernKind::Problem));
+        let since = record.map_or(self.state.now, |record| record.opened_at);
+        self.link(depth, problem.key.subject.clone(), "problem", problem.text.clone(), since, problem.advice.clone());
+        self.has_trouble = true;
     }
 
     /// Adds an adoption that waits for its approval.

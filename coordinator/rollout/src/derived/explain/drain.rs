@@ -7,7 +7,7 @@ use super::advice::freeze_advice;
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{DrainProblem, Node, Obstacle, State};
-use crate::rules::drains::{blocked_return, drain_mismatch};
+use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
 
 /// What to do about the problem.
 pub(crate) fn drain_advice(state: &State, node: &Node, problem: &DrainProblem) -> AdviceList {
@@ -16,6 +16,9 @@ pub(crate) fn drain_advice(state: &State, node: &Node, problem: &DrainProblem) -
     let DrainProblem::MissedWork { group, obstacle, .. } = problem else {
         if node.out.is_none() {
             return Advice::wait(format!("wait until the turn of {name} has ended; it is then taken out")).into();
+        }
+        if *problem == DrainProblem::RunsAgain {
+            return AdviceList::from(bring_in.when("if its repair is over,")).accepted_by(state);
         }
         let drain = Advice::run_line(format!("rollcall node drain {name}")).when("before you switch it off,");
         return drain.or(bring_in.when("if its repair is over,")).accepted_by(state);
@@ -62,6 +65,10 @@ impl Chain<'_> {
                 let text =
                     format!("it first does the {} {} of {}, which it has missed", work.kind, work.rollout, work.group);
                 ("returning", text, return_advice(state, node).unwrap_or_default())
+            }
+            (None, None, None) if runs_again(state, node) => {
+                let problem = DrainProblem::RunsAgain;
+                ("still_drained", problem.to_string(), drain_advice(state, node, &problem))
             }
             (None, None, None) => return false,
         };

@@ -23,7 +23,7 @@ pub(crate) use access::allow_operators;
 use advice::AVOID_KILLS;
 pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
 pub(crate) use alerts::{alert_advice, connection_advice};
-pub(crate) use concerns::down_advice;
+pub(crate) use concerns::{down_advice, outage_advice};
 pub(crate) use cycle::RepairCycle;
 pub(crate) use disruption::recovery_advice;
 pub(crate) use drain::drain_advice;
@@ -81,6 +81,7 @@ pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
             None => chain.rollout(state.rollouts.get(id)?, 0),
         },
         Subject::Node(id) => chain.node(state.nodes.get(id)?, 0),
+        Subject::Problem(key) => chain.problem(state.problems.get(key)?, 0),
     }
     chain.point_to_trouble();
     debug_assert!(!chain.links.is_empty(), "explain says nothing of {subject:?}");
@@ -142,6 +143,8 @@ impl Chain<'_> {
         self.adoption(group, 1);
         self.tasks_in_trouble(group, 1);
         self.members_in_trouble(group, 1);
+        let state = self.state;
+        state.problems.values().filter(|it| it.groups.contains(&group.name)).for_each(|it| self.problem(it, 1));
     }
 
     /// Adds the group's active rollout, or else how it stands to its target.

@@ -2,8 +2,10 @@
 
 mod disruption;
 pub(crate) mod lock;
+mod proof;
 mod redundancy;
 
 pub use disruption::{SequenceOrder, ServiceOrder};
 pub use lock::{LockOrder, lock_waits_for};
+pub use proof::{outage_in, trouble_in, trouble_of_member};
 pub use redundancy::{Redundancy, redundancy_without};

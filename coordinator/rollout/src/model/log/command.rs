@@ -324,6 +324,15 @@ pub enum Command {
         /// The node.
         node: NodeId,
     },
+    /// Takes back the group's latest update. Since feature level 8.
+    TakeBack {
+        /// The group.
+        group: GroupName,
+        /// The update that the caller expects to be the latest.
+        update: Option<RolloutId>,
+    },
+    /// Records the start and the end of lasting errors of `doctor`. Since feature level 8.
+    NoteProblems(Box<crate::model::problem::ProblemChanges>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

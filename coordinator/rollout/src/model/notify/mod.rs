@@ -23,7 +23,9 @@ use crate::model::map::Map;
 use crate::model::state::State;
 
 pub use command::{NotifyCommand, NotifyEvent, NotifyRejection, Refusal};
-pub use notice::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
+pub use notice::{
+    EndedConcern, Ending, GroupFacts, LostPart, Notice, NoticeKind, OutageFacts, RolloutFacts, TaskFacts, Topic,
+};
 
 /// BOUND: receivers. The leader runs one task for each.
 pub const MAX_RECEIVERS: usize = 64;

@@ -7,6 +7,7 @@ use strum::IntoEnumIterator as _;
 use crate::model::answer::{NameList, Reason, WaitingOn};
 use crate::model::concern::ConcernKind;
 use crate::model::log::Actor;
+use crate::model::problem::{Problem, ProblemKey};
 use crate::model::state::{DrainProblem, PauseCause, RolloutKind, RolloutStatus};
 use crate::model::task::JobKind;
 
@@ -62,6 +63,14 @@ pub enum NoticeKind {
     DrainMismatch,
     /// A drained node stays out, because the work that it has missed can't begin. Since feature level 8.
     MissedWork,
+    /// Only drains keep a group, a whole set or a majority from serving. Since feature level 8.
+    GroupDrained,
+    /// A rollout or a task has not moved for `progress_deadline`. Since feature level 8.
+    Stalled,
+    /// An error of `doctor` lasts. Since feature level 8.
+    Problem,
+    /// A drained machine is running again. Since feature level 8.
+    StillDrained,
 }
 
 impl NoticeKind {
@@ -73,6 +82,7 @@ impl NoticeKind {
             }
             Self::GroupDown | Self::AgentDead | Self::QuorumLost => Feature::Concerns.is_in(level),
             Self::DrainMismatch | Self::MissedWork => Feature::DrainFacts.is_in(level),
+            Self::GroupDrained | Self::Stalled | Self::Problem | Self::StillDrained => Feature::Vigilance.is_in(level),
             Self::Resolved => false,
         })
     }
@@ -91,6 +101,38 @@ pub enum Topic {
     Ended(Box<EndedConcern>),
     Task(Box<TaskFacts>),
     Drain { node: NodeName, problem: Box<DrainProblem> },
+    Outage(Box<OutageFacts>),
+    Problem(Box<Problem>),
+    ProblemEnded { problem: Box<ProblemKey>, lasted: Millis },
+}
+
+/// The part of a group that has stopped serving.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum LostPart {
+    /// All its members.
+    Group,
+    /// The majority of its voters.
+    Majority {
+        /// The voters that are left.
+        serving: u32,
+        /// All voters.
+        votes: u32,
+    },
+    /// This replica set.
+    Set(String),
+}
+
+/// A group that has lost a part, whatever its policy allows.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct OutageFacts {
+    /// The part.
+    pub part: LostPart,
+    /// Its members that an operator has drained.
+    pub drained: NameList,
+    /// Its other members that don't serve.
+    pub failed: NameList,
+    /// Why the first of those doesn't.
+    pub failure: Reason,
 }
 
 /// A group with members that are down.
@@ -181,6 +223,9 @@ impl Notice {
             | Topic::Agent { .. }
             | Topic::Task(_)
             | Topic::Drain { .. }
+            | Topic::Outage(_)
+            | Topic::Problem(_)
+            | Topic::ProblemEnded { .. }
             | Topic::Quorum { .. } => None,
         }
     }
@@ -209,7 +254,12 @@ impl Notice {
             Topic::Task(facts) => facts.node.as_ref(),
             Topic::Lock { node, .. } | Topic::Agent { node } | Topic::Drain { node, .. } => Some(node),
             Topic::Ended(ended) => ended.node.as_ref(),
-            Topic::Adoption { .. } | Topic::Group(_) | Topic::Quorum { .. } => None,
+            Topic::Adoption { .. }
+            | Topic::Group(_)
+            | Topic::Quorum { .. }
+            | Topic::Outage(_)
+            | Topic::Problem(_)
+            | Topic::ProblemEnded { .. } => None,
         }
     }
 
@@ -221,6 +271,7 @@ impl Notice {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => Some(ConcernKind::Promotion),
             (NoticeKind::NeedsApproval, _) => Some(ConcernKind::Next),
             (NoticeKind::Paused, _) => Some(ConcernKind::Paused),
+            (NoticeKind::Stalled, _) => Some(ConcernKind::Stalled),
             (kind, _) => (kind == NoticeKind::Blocked).then_some(ConcernKind::Blocked),
         };
         match &self.topic {
@@ -228,7 +279,10 @@ impl Notice {
             Topic::Task(facts) => of_rollout(facts.status),
             Topic::Adoption { .. } => Some(ConcernKind::Adoption),
             Topic::Lock { .. } => Some(ConcernKind::StuckLock),
-            Topic::Group(_) => Some(ConcernKind::GroupDown),
+            Topic::Outage(_) if self.kind == NoticeKind::GroupDrained => Some(ConcernKind::GroupDrained),
+            Topic::Group(_) | Topic::Outage(_) => Some(ConcernKind::GroupDown),
+            Topic::Problem(_) | Topic::ProblemEnded { .. } => Some(ConcernKind::Problem),
+            Topic::Drain { .. } if self.kind == NoticeKind::StillDrained => Some(ConcernKind::StillDrained),
             Topic::Agent { .. } => Some(ConcernKind::AgentDead),
             Topic::Drain { .. } if self.kind == NoticeKind::MissedWork => Some(ConcernKind::MissedWork),
             Topic::Drain { .. } => Some(ConcernKind::DrainMismatch),

@@ -1,6 +1,8 @@
 //! A notice in one line. Its event prints this line, and its message begins with it.
 
-use super::{EndedConcern, Ending, GroupFacts, Notice, NoticeKind, RolloutFacts, TaskFacts, Topic};
+use super::{
+    EndedConcern, Ending, GroupFacts, LostPart, Notice, NoticeKind, OutageFacts, RolloutFacts, TaskFacts, Topic,
+};
 use crate::model::concern::ConcernKind;
 use crate::model::state::RolloutStatus;
 
@@ -12,6 +14,9 @@ impl Notice {
             Topic::Adoption { .. } => return format!("an adoption by {} needs an approval", self.group_names()),
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
+            Topic::Outage(facts) => return format!("{} {}", self.group_names(), facts.loss()),
+            Topic::Problem(problem) => return problem.key.to_string(),
+            Topic::ProblemEnded { problem, .. } => return format!("a problem has ended: {problem}"),
             Topic::Agent { node } => return format!("the agent of {node} is dead"),
             Topic::Drain { node, problem } => return problem.summary(node),
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
@@ -22,6 +27,7 @@ impl Notice {
             (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
+            (NoticeKind::Stalled, _) => "has not moved for progress_deadline",
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
             (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
@@ -38,13 +44,22 @@ impl Notice {
         let rollout = rollout.unwrap_or_else(|| format!("the rollout of {group}"));
         let node = ended.node.as_ref().map(ToString::to_string).unwrap_or_default();
         match (ended.kind, ended.why) {
-            (ConcernKind::GroupDown, Ending::Removed) => format!("{group} was deleted"),
+            (ConcernKind::GroupDown | ConcernKind::GroupDrained, Ending::Removed) => format!("{group} was deleted"),
             (ConcernKind::GroupDown, _) => format!("{group} no longer has too many members down"),
             (
-                ConcernKind::AgentDead | ConcernKind::StuckLock | ConcernKind::DrainMismatch | ConcernKind::MissedWork,
+                ConcernKind::AgentDead
+                | ConcernKind::StuckLock
+                | ConcernKind::DrainMismatch
+                | ConcernKind::MissedWork
+                | ConcernKind::StillDrained,
                 Ending::Removed,
             ) => format!("{node} was removed"),
-            (ConcernKind::DrainMismatch, _) => format!("the drain of {node} no longer needs a person"),
+            (ConcernKind::GroupDrained, _) => format!("the drains in {group} no longer need a person"),
+            (ConcernKind::Stalled, _) => format!("{rollout} is no longer stalled"),
+            (ConcernKind::Problem, _) => "a problem has ended".to_owned(),
+            (ConcernKind::DrainMismatch | ConcernKind::StillDrained, _) => {
+                format!("the drain of {node} no longer needs a person")
+            }
             (ConcernKind::MissedWork, _) => format!("the return of {node} is no longer blocked"),
             (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::TakenOut) => format!("{node} was taken out"),
             (ConcernKind::AgentDead, Ending::Recovered) => format!("the agent of {node} is back"),
@@ -90,5 +105,26 @@ impl GroupFacts {
     pub(crate) fn cause(&self) -> String {
         let why = self.health.as_ref().map_or_else(|| "the agent is dead".to_owned(), ToString::to_string);
         format!("max_unavailable is {}; down: {}; on {}: {why}", self.budget, self.down, self.node)
+    }
+}
+
+impl OutageFacts {
+    /// It completes a sentence about the group.
+    pub(crate) fn loss(&self) -> String {
+        match &self.part {
+            LostPart::Group => "has no member that serves".to_owned(),
+            LostPart::Majority { serving, votes } => {
+                format!("has lost its majority: {serving} of {votes} voters serve")
+            }
+            LostPart::Set(name) => format!("has no member that serves in the set {name}"),
+        }
+    }
+
+    /// Which members don't serve, and why.
+    pub(crate) fn cause(&self) -> String {
+        let failed =
+            self.failed.named().first().map(|first| format!("down: {}; on {first}: {}", self.failed, self.failure));
+        let drained = self.drained.named().first().map(|_| format!("drained: {}", self.drained));
+        drained.into_iter().chain(failed).collect::<Vec<_>>().join("; ")
     }
 }

@@ -42,6 +42,8 @@ pub enum DeadlineKey {
     Rechecks(NodeId),
     /// The finished machines of the patch have not answered about their units. Since feature level 8.
     UnitChecks(RolloutId),
+    /// The rollout or the task has stood still for `progress_deadline`. Since feature level 8.
+    Standstill(RolloutId),
 }
 
 impl DeadlineKey {

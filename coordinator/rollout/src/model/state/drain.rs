@@ -60,6 +60,8 @@ pub enum DrainProblem {
     Unrecorded,
     /// The node was brought in, and the work that it has missed can't begin.
     MissedWork { group: GroupName, kind: RolloutKind, rollout: RolloutId, obstacle: Obstacle },
+    /// Its agent has connected again since the drain, as after the end of a repair.
+    RunsAgain,
 }
 
 /// Why missed work can't begin.
@@ -83,6 +85,7 @@ impl DrainProblem {
         match self {
             Self::Promoted { .. } | Self::NotDrained { .. } => format!("{node} is out, but is not drained any more"),
             Self::Unrecorded => format!("{node} is drained, and the restored cluster did not know that"),
+            Self::RunsAgain => format!("{node} is running, and is still drained"),
             Self::MissedWork { kind, .. } => {
                 format!("{node} stays out, because a {kind} that it has missed can't begin")
             }
@@ -96,6 +99,9 @@ impl fmt::Display for DrainProblem {
             Self::Promoted { group } => write!(f, "{group} has become a primary since its drain"),
             Self::NotDrained { group } => write!(f, "{group} runs, and its agent has no record of a drain"),
             Self::Unrecorded => f.write_str("the restore has lost its `node drain`; its services stay drained"),
+            Self::RunsAgain => {
+                f.write_str("its agent has connected since its `node drain`, and its services take no work")
+            }
             Self::MissedWork { group, kind, rollout, obstacle } => {
                 write!(f, "it has missed the {kind} {rollout} of {group}, and {obstacle}")
             }

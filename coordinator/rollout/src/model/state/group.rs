@@ -7,9 +7,10 @@ use rollcall_ident::{
     WindowId,
 };
 
-use super::{PackageChange, ReleaseHistory};
+use super::{Absences, PackageChange, ReleaseHistory};
 use crate::model::access::Patterns;
 use crate::model::assignment::Assignment;
+use crate::model::log::Stamp;
 use crate::model::map::Map;
 use crate::model::placement::Layout;
 use crate::model::policy::{Closed, Policy, PolicyPatch, UpdateCondition, Window};
@@ -75,6 +76,10 @@ pub struct Group {
     pub(crate) former_hooks: Option<ReleaseIdent>,
     /// The members of each set in the layout. Since feature level 8.
     pub(crate) set_members: Map<(Arc<str>, NodeId), ()>,
+    /// The members that don't serve. Since feature level 8.
+    pub(crate) absences: Absences,
+    /// When its last outage ended. Since feature level 8.
+    pub outage_ended_at: Option<Stamp>,
     /// Provisioned members of which a majority must stay up.
     pub(crate) voters: Map<NodeId, ()>,
     /// A release, and the contents of the first copy of it that a member was told to install.

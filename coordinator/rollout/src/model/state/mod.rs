@@ -1,5 +1,6 @@
 //! The replicated state: what every peer holds in memory, and every snapshot on disk.
 
+mod absences;
 mod agenda;
 mod channel;
 mod course;
@@ -25,6 +26,7 @@ mod step;
 mod step_set;
 mod tally;
 
+pub(crate) use absences::{Absences, Absent, AbsentCount};
 pub(crate) use agenda::Agenda;
 pub use channel::{Channel, ChannelRelease};
 pub use course::{OfGroup, RolloutOf};
@@ -71,13 +73,14 @@ use rollcall_ident::{
 use crate::legacy;
 use crate::model::access::Access;
 use crate::model::alerts::Alerting;
-use crate::model::concern::{ConcernKey, ConcernRecord};
+use crate::model::concern::{ConcernKey, ConcernRecord, Standstill};
 use crate::model::disruption::Disruption;
 use crate::model::history::ChainHead;
 use crate::model::log::Stamp;
 use crate::model::map::Map;
 use crate::model::notify::Notifications;
 use crate::model::policy::{Freeze, Openness, covering, openness};
+use crate::model::problem::{Problem, ProblemKey};
 use crate::model::store::Store;
 use crate::model::task::Task;
 
@@ -139,6 +142,10 @@ pub struct State {
     pub(crate) notifications: Notifications,
     /// The open concerns, also those for which another one stands. Since feature level 7.
     pub(crate) concerns: Map<ConcernKey, ConcernRecord>,
+    /// The lasting errors of `doctor`, as the leader has found them. Since feature level 8.
+    pub(crate) problems: Map<ProblemKey, Problem>,
+    /// The rollouts and tasks that stand still. Since feature level 8.
+    pub(crate) standstills: Map<RolloutId, Standstill>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }
@@ -204,6 +211,12 @@ impl State {
     #[must_use]
     pub fn leader(&self) -> Option<PeerId> {
         self.leader
+    }
+
+    /// The lasting errors of `doctor` that are concerns.
+    #[must_use]
+    pub fn problems(&self) -> &Map<ProblemKey, Problem> {
+        &self.problems
     }
 
     /// The registered nodes.

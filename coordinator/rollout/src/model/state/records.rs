@@ -24,6 +24,7 @@ record! { State {
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
         33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
+        40 problems, 41 standstills,
     ],
 }}
 
@@ -40,7 +41,7 @@ record! { Group {
         18 latest_rollout, 19 typical_step, 20 open, 21 voters, 22 contents, 23 digests, 24 target_limit,
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
-        36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks,
+        36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
     ],
 }}
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId, natural_key,
+    ChannelName, ClusterTime, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId,
+    natural_key,
 };
 
 use super::{
@@ -137,6 +138,13 @@ pub struct EndRequest {
     pub at: Stamp,
     /// The operator's reason.
     pub reason: Option<String>,
+}
+
+impl<Of: RolloutOf> Rollout<Of> {
+    /// Sorts rollouts by their start. The id alone does not, because the further rollouts of one entry have high ones.
+    pub(crate) fn start_order(&self) -> (ClusterTime, RolloutId) {
+        (self.started_at.cluster_time, self.id)
+    }
 }
 
 impl Rollout {

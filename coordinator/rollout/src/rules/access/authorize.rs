@@ -69,6 +69,7 @@ impl Rules<'_> {
             | Command::Reports { .. }
             | Command::DescribePeer { .. }
             | Command::NotePeers { .. }
+            | Command::NoteProblems(_)
             | Command::RaiseFeatureLevel { .. }
             | Command::Proved(_) => Err(AccessRejection::CoordinatorOnly.into()),
             #[cfg(debug_assertions)]
@@ -124,6 +125,8 @@ impl Rules<'_> {
             // A group could otherwise be deleted and declared again without approval.
             Command::DeleteGroup { group } => self.may_operate([group]).and_then(|()| self.may_drop_approval(group)),
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
+            // An abort needs the same rights.
+            Command::TakeBack { group, .. } => self.may_start(group),
             Command::StartUpgrade(upgrade) => self.may_start(&upgrade.group),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
             Command::StartTask(request) => self.may_start_task(request.job.kind(), &request.nodes),

@@ -345,6 +345,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::Silence(node, fence) => state.alerting.silences.contains_key(&(node, fence)),
             DeadlineKey::UnitChecks(id) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
+            DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }

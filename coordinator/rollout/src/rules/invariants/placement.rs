@@ -6,7 +6,7 @@ use rollcall_ident::{Feature, GroupName, NodeId};
 
 use super::Findings;
 use crate::model::placement::{Lanes, Layout, Placed};
-use crate::model::state::{Group, Rollout, State};
+use crate::model::state::{Absences, Absent, Group, Rollout, State};
 use crate::rules::candidate::Candidate;
 use crate::rules::lanes::{has_lanes, obstacle};
 
@@ -24,6 +24,14 @@ pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {
     let expected: BTreeSet<(&str, NodeId)> = sets.filter(|_| state.has(Feature::Rechecks)).collect();
     found.require("I-06", group.set_members.keys().map(|(set, id)| (&**set, *id)).eq(expected), || {
         format!("the members of the sets of {} are out of date", group.name)
+    });
+    let mut absences = Absences::default();
+    group.members.keys().for_each(|id| absences.put(*id, Absent::of(state, group, *id)));
+    for set in absences.members.clone().values().flat_map(Absent::set_names) {
+        absences.review_set(set, built.member_count(set));
+    }
+    found.require("I-06", absences == group.absences, || {
+        format!("{} has the absences {:?} instead of {absences:?}", group.name, group.absences)
     });
 }
 

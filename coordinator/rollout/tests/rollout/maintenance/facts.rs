@@ -22,7 +22,7 @@ impl Fleet {
     }
 
     fn says(&mut self, name: &str, key: &str, value: String) -> Result<(), Rejection> {
-        let Service { facts, primary, .. } = self.world.service(name);
+        let Service { facts, primary, hook_says, .. } = self.world.service(name);
         match key {
             "primary" => *primary = value.parse().unwrap(),
             "sets" if value.is_empty() => facts.sets = SetReport::Missing,
@@ -31,6 +31,7 @@ impl Fleet {
             "cannot_drain" => facts.cannot_drain = value,
             "stale" => facts.stale_units = value.split_whitespace().map(str::to_owned).collect(),
             "borrowed_hooks" => facts.has_borrowed_hooks = true,
+            "hook" => *hook_says = value,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),

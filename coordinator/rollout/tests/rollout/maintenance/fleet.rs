@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 
 use rollcall_ident::{Digest, GroupName, Millis, ReleaseIdent};
 use rollcall_rollout::{
-    Command, Health, LockClaim, LockOrder, LockPhase, LockProgress, Phase, PlannedRound, Rejection, Report,
-    RolloutKind, Stage, StepEvent, Subject, known_level, orders_for, preview, redundancy_without,
+    Command, Health, LastingErrors, LockClaim, LockOrder, LockPhase, LockProgress, Phase, PlannedRound, Rejection,
+    Report, RolloutKind, Stage, StepEvent, Subject, diagnose, known_level, orders_for, preview, preview_rollback,
+    redundancy_without,
 };
 
 use super::tasks::Host;
@@ -27,6 +28,8 @@ pub struct Fleet {
     pub hosts: BTreeMap<String, Host>,
     /// The reboot command of an upgraded agent only schedules the reboot.
     delays_reboots: bool,
+    /// What the leader remembers of its runs of `doctor`.
+    errors: LastingErrors,
 }
 
 /// What an agent knows about its lock.
@@ -41,6 +44,23 @@ pub fn groups() -> [GroupName; 2] {
     [group(), etcd()]
 }
 
+/// Like `aborts [ab 2 → 1] later 0`.
+fn rollback_in_words(world: &World) -> String {
+    let preview = preview_rollback(&world.state, &world.group, None).unwrap();
+    let moves = preview.moves.iter().map(|it| {
+        let names: String = it.nodes.named().iter().map(|name| name.as_str()).collect();
+        format!("{names} {} → {}", it.from.as_ref().unwrap().version(), it.to.version())
+    });
+    let how = if preview.aborts {
+        "aborts"
+    } else if preview.continues {
+        "continues"
+    } else {
+        "starts"
+    };
+    format!("{how} [{}] later {}", moves.collect::<Vec<_>>().join(", "), preview.later_tasks.len())
+}
+
 impl Fleet {
     pub fn new() -> Self {
         Self::at_level(known_level())
@@ -48,7 +68,13 @@ impl Fleet {
 
     pub fn at_level(level: u32) -> Self {
         let world = shared_machines::populate(World::at_level(level), &NAMES, Default::default());
-        let mut fleet = Self { world, jobs: BTreeMap::new(), hosts: BTreeMap::new(), delays_reboots: false };
+        let mut fleet = Self {
+            world,
+            jobs: BTreeMap::new(),
+            hosts: BTreeMap::new(),
+            delays_reboots: false,
+            errors: LastingErrors::default(),
+        };
         fleet.world.confirms = true;
         fleet.expect("start 1; claim a; claim b; claim c; claim d");
         fleet
@@ -88,6 +114,11 @@ impl Fleet {
             ["act", name] => drop(self.act(name)),
             ["until", name, phase] => self.act_until(name, phase.parse().unwrap()),
             ["run"] => self.run(),
+            ["examine"] => {
+                let state = &self.world.state;
+                let changes = self.errors.follow(state, state.clock(), &diagnose(state, state.now()));
+                return self.world.propose(Command::NoteProblems(Box::new(changes))).outcome.map(drop);
+            }
             ["run-all"] => self.world.run_to_end(true),
             ["settle"] => self.settle(),
             ["says" | "fetches" | "downloads", ..] => return self.perform_fact(&words),
@@ -261,6 +292,10 @@ impl Fleet {
                     state.rollouts().values().filter(|it| it.group == world.group && it.target == rollout().target);
                 own.filter_map(|it| it.steps.get(&world.id(name))).map(|step| step.attempt).sum::<u32>().to_string()
             }
+            ("rollback", _) => rollback_in_words(world),
+            ("outage", _) => state.groups()[&world.group]
+                .outage_ended_at
+                .map_or("none".to_owned(), |at| format!("ended {} ago", state.clock().since(at.cluster_time))),
             ("blocked", _) => rollout().is_blocked(state).to_string(),
             ("concerns", _) => super::concerns::listed(state),
             ("concern", _) => super::concerns::first_in_words(state),

@@ -40,6 +40,8 @@ const RECEIVERS: &str = include_str!("../../maintenance/receivers.txt");
 const NOTIFY_AT_LEVEL_6: &str = include_str!("../../maintenance/notify_level_6.txt");
 const CONCERNS: &str = include_str!("../../maintenance/concerns.txt");
 const CONCERN_MESSAGES: &str = include_str!("../../maintenance/concern_messages.txt");
+const VIGILANCE: &str = include_str!("../../maintenance/vigilance.txt");
+const WAY_BACK: &str = include_str!("../../maintenance/way_back.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
@@ -78,13 +80,24 @@ pub fn logs() -> Vec<Log> {
     let turns = [run(UNLIMITED, CONDITIONS), run(UNLIMITED, QUEUE), run(UNLIMITED, UNDRAINABLE)].concat();
     let messages = [run(SUBSCRIBED, NOTIFY), run(SUBSCRIBED, RECEIVERS)].concat();
     let concerns = [run(SUBSCRIBED, CONCERN_MESSAGES), vec![concerns_at_the_raise()]].concat();
-    let later = [packages::logs(), tasks::logs(), alerts::logs()].concat();
+    let later =
+        [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
     [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later].concat()
 }
 
 #[test]
 fn receiver_scenarios_hold() {
     run(SUBSCRIBED, RECEIVERS);
+}
+
+#[test]
+fn scenarios_with_outages_standstills_and_problems_hold() {
+    run(SUBSCRIBED, VIGILANCE);
+}
+
+#[test]
+fn rollback_scenarios_hold() {
+    run(UPGRADE, WAY_BACK);
 }
 
 #[test]

@@ -155,8 +155,10 @@ impl Engine {
     /// Publishes how a hook that will be called again has ended, for `status` and `explain`.
     pub(super) fn publish_setback(&self, call: Option<(Hook, &HookEnd)>) {
         let is_own = self.open_step().is_some_and(|step| !step.opened.reason.is_passive());
-        let line = call.filter(|_| is_own).and_then(|(_, end)| end.last_line()).unwrap_or_default();
-        self.publish_hook_says(line);
+        // The cluster must also hear of a hook that refuses without a word.
+        let line =
+            call.filter(|_| is_own).map(|(hook, end)| end.last_line().map_or_else(|| end.summary(hook), str::to_owned));
+        self.publish_hook_says(&line.unwrap_or_default());
         let left = call.filter(|_| self.open_step().is_none());
         let remark = left.map(|(hook, end)| format!("{STILL_DRAINED}: {}", end.summary(hook))).unwrap_or_default();
         self.still_drained.send_if_modified(|published| std::mem::replace(published, remark) != *published);

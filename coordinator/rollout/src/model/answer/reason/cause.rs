@@ -247,6 +247,20 @@ causes! {
 
     // Units
     137 UnitsUnknown => "its agent has not said whether the units that ran before the patch still run";
+
+    // Rollbacks
+    138 TakingBack { rollout: RolloutId, group: GroupName } =>
+        "{rollout} is taking {group} back; `rollcall rollout status {rollout} --watch` watches it";
+    139 TakenBack { rollout: RolloutId, group: GroupName } =>
+        "{rollout} has taken {group} back; to go on, pass --to-revision with a rollout from `rollcall rollout history {group}`";
+    140 OtherUpdateIsLatest { latest: RolloutId, expected: RolloutId } =>
+        "its latest update is now {latest}, and no longer {expected}; look again";
+    143 ReplacedIsForgotten { rollout: RolloutId } =>
+        "{rollout} has replaced an unfinished rollout that the history has lost; name a good release with `rollcall rollout start`";
+
+    // Followed groups
+    141 NotAGroupName { text: String } => "{text:?} is not the name of a group; write it like web.staging";
+    142 FollowsItself { groups: String } => "the group would follow itself: {groups}";
 }
 
 fn except(skipped: u64) -> String {

@@ -65,6 +65,7 @@ impl Event {
             | Self::PeerRemoved { .. }
             | Self::PeerDescribed { .. }
             | Self::PeerStandingChanged { .. }
+            | Self::Problem(_)
             | Self::LeaderChanged { .. }
             | Self::PeerMoved { .. }
             | Self::FeatureLevelRaised { .. }
@@ -200,5 +201,16 @@ impl Event {
             Self::Task(event) => event.failure().map_or("", |failure| &failure.output),
             _ => "",
         }
+    }
+}
+
+impl super::HistoryRecord {
+    /// For the record of a recovery: the last revision before the gap that it created.
+    #[must_use]
+    pub fn recovered_from(&self) -> Option<rollcall_ident::Revision> {
+        self.events.iter().find_map(|event| match event {
+            Event::ClusterRecovered { former_revision, .. } => Some(*former_revision),
+            _ => None,
+        })
     }
 }

@@ -463,22 +463,13 @@ pub enum Event {
         group: GroupName,
         kind: RolloutKind,
     },
+    /// Since feature level 8.
+    Problem(Box<crate::model::problem::ProblemEvent>),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
         level: crate::model::testing::next_release::NewLevel,
     },
-}
-
-impl HistoryRecord {
-    /// For the record of a recovery: the last revision before the gap that it created.
-    #[must_use]
-    pub fn recovered_from(&self) -> Option<Revision> {
-        self.events.iter().find_map(|event| match event {
-            Event::ClusterRecovered { former_revision, .. } => Some(*former_revision),
-            _ => None,
-        })
-    }
 }
 
 impl Event {
@@ -492,6 +483,7 @@ impl Event {
             Self::Lock { change, .. } => change.name(),
             Self::Task(event) => event.name(),
             Self::Alerts(event) => (&**event).into(),
+            Self::Problem(event) => (&**event).into(),
             other => other.into(),
         }
     }

@@ -46,6 +46,7 @@ impl fmt::Display for Event {
                 write!(f, "peer {peer} runs version {version} on machine {machine_id}")
             }
             Self::PeerStandingChanged { peer, standing } => write!(f, "peer {peer} is {}", in_words(*standing)),
+            Self::Problem(event) => event.fmt(f),
             Self::LeaderChanged { peer } => write!(f, "peer {peer} leads"),
             Self::GroupApplied { group } => write!(f, "{group} declared"),
             Self::GroupDeleted { group } => write!(f, "{group} deleted"),

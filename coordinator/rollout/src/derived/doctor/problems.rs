@@ -1,0 +1,120 @@
+//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them.
+
+use std::collections::BTreeMap;
+
+use rollcall_ident::{ClusterTime, GroupName, Millis, PeerId};
+
+use super::{Finding, Severity};
+use crate::model::concern::{ConcernSeverity, Subject};
+use crate::model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey};
+use crate::model::state::State;
+use crate::rules::concerns::concerns;
+use crate::rules::quorum::nodes_of;
+
+/// A shorter error is no concern, such as that of a peer that restarts.
+const SHORTEST_PROBLEM: Millis = Millis::from_secs(20);
+
+/// BOUND: the characters of a problem's text, and of its advice.
+const MAX_TEXT: usize = 600;
+
+/// The checks whose errors are concerns of their own kinds.
+pub const CHECKS_OF_CONCERNS: [&str; 11] = [
+    "group_down",
+    "group_drained",
+    "drain_mismatch",
+    "missed_work",
+    "rollout_paused",
+    "rollout_blocked",
+    "stalled",
+    "stuck_lock",
+    "node_departed",
+    "word_pending",
+    "adoption_awaits_approval",
+];
+
+/// The checks that describe why a group or its work is in trouble. A concern of that group covers them.
+const CHECKS_OF_CAUSES: [&str; 9] = [
+    "stuck_token",
+    "lock_stalled",
+    "not_recovered",
+    "target_quarantined",
+    "release_not_fetched",
+    "budget_used_by_departed",
+    "member_unhealthy",
+    "every_member_held",
+    "alerts_unknown",
+];
+
+/// Follows the findings of one leader from one run of `doctor` to the next.
+#[derive(Debug, Clone, Default)]
+pub struct LastingErrors {
+    /// The errors that nothing covers, and when each was first found.
+    found_at: BTreeMap<ProblemKey, ClusterTime>,
+}
+
+impl LastingErrors {
+    /// The problems that have started or ended, by the findings of a run at `now`.
+    pub fn follow(&mut self, state: &State, now: ClusterTime, findings: &[Finding]) -> ProblemChanges {
+        // Without a leader nothing is logged, and `status` says that itself.
+        let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
+        let errors: Vec<&Finding> =
+            findings.iter().filter(|it| it.severity == Severity::Error && !is_own(it.check)).collect();
+        let is_silent = |subject: &str| errors.iter().any(|it| it.check == "peer_unreachable" && it.subject == subject);
+        // Nobody knows whether the disk of a silent peer is still full.
+        let has_ended = |key: &&ProblemKey| errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject);
+        let ended: Vec<ProblemKey> = state.problems.keys().filter(has_ended).cloned().collect();
+
+        let troubled = if errors.is_empty() { Vec::new() } else { troubled_groups(state, now) };
+        let uncovered = errors.iter().filter(|it| !is_covered(state, it, &errors, &troubled));
+        let uncovered: BTreeMap<ProblemKey, &Finding> = uncovered.map(|it| (key_of(it), *it)).collect();
+        self.found_at = uncovered.keys().map(|key| (key.clone(), *self.found_at.get(key).unwrap_or(&now))).collect();
+        let is_new =
+            |key: &ProblemKey| now.since(self.found_at[key]) >= SHORTEST_PROBLEM && !state.problems.contains_key(key);
+        let room = (MAX_PROBLEMS + ended.len()).saturating_sub(state.problems.len());
+        let started = uncovered.iter().filter(|(key, _)| is_new(key)).take(room);
+        ProblemChanges { started: started.map(|(_, finding)| problem_of(state, finding, &errors)).collect(), ended }
+    }
+}
+
+fn key_of(finding: &Finding) -> ProblemKey {
+    ProblemKey { check: finding.check.to_owned(), subject: finding.subject.clone() }
+}
+
+/// The groups with an error that is no problem.
+fn troubled_groups(state: &State, now: ClusterTime) -> Vec<GroupName> {
+    let errors = concerns(state, now).into_iter().filter(|it| it.severity == ConcernSeverity::Error);
+    let own = errors.filter(|it| !matches!(it.subject, Subject::Problem(_)));
+    own.flat_map(|concern| state.groups_behind(&concern.subject)).collect()
+}
+
+fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &[GroupName]) -> bool {
+    let has_turn = |peer: PeerId| {
+        let is_in_turn = |node| state.disruptions.get(&node).is_some_and(|open| open.may_stop_services());
+        nodes_of(state, peer).any(is_in_turn)
+    };
+    match finding.check {
+        // A turn that takes too long has a concern of its own.
+        "peer_unreachable" => state.peers.keys().any(|id| finding.subject == format!("peer {id}") && has_turn(*id)),
+        "quorum" => errors.iter().any(|other| other.check == "peer_unreachable"),
+        check => CHECKS_OF_CAUSES.contains(&check) && groups_of(state, finding).iter().any(|it| troubled.contains(it)),
+    }
+}
+
+fn groups_of(state: &State, finding: &Finding) -> Vec<GroupName> {
+    let subject = match finding.subject.split_once(' ') {
+        Some(("group", name)) => name.parse().ok().map(Subject::Group),
+        Some(("rollout", id)) => id.parse().ok().map(Subject::Rollout),
+        Some(("node", name)) => {
+            name.parse().ok().and_then(|name| state.node_names.get(&name).copied()).map(Subject::Node)
+        }
+        _ => None,
+    };
+    subject.map(|subject| state.groups_behind(&subject)).unwrap_or_default()
+}
+
+fn problem_of(state: &State, finding: &Finding, errors: &[&Finding]) -> Problem {
+    let quorum = errors.iter().find(|other| other.check == "quorum" && finding.check == "peer_unreachable");
+    let text = quorum.map_or_else(|| finding.text.clone(), |quorum| format!("{}; {}", finding.text, quorum.text));
+    let [text, advice] = [text, finding.advice.to_string()].map(|text| text.chars().take(MAX_TEXT).collect());
+    Problem { key: key_of(finding), groups: groups_of(state, finding), text, advice }
+}

@@ -1,0 +1,67 @@
+//! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
+//! peer's full disk, so it logs the start and the end of each.
+
+use std::fmt;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::GroupName;
+
+/// BOUND: the problems in the state. A further one starts when another has ended.
+pub const MAX_PROBLEMS: usize = 64;
+
+/// Names a problem from its start to its end.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct ProblemKey {
+    /// The check of `doctor`.
+    pub check: String,
+    /// The subject of its finding, such as `peer 5`.
+    pub subject: String,
+}
+
+/// A problem as it was at its start.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct Problem {
+    /// Its name.
+    pub key: ProblemKey,
+    /// The groups that it concerns.
+    pub groups: Vec<GroupName>,
+    /// The text of the finding.
+    pub text: String,
+    /// The advice of the finding.
+    pub advice: String,
+}
+
+/// What has changed since the leader last looked.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub struct ProblemChanges {
+    /// The new problems.
+    pub started: Vec<Problem>,
+    /// Those that `doctor` no longer finds.
+    pub ended: Vec<ProblemKey>,
+}
+
+impl fmt::Display for ProblemKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.subject, self.check.replace('_', " "))
+    }
+}
+
+/// The start or the end of a problem.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
+pub enum ProblemEvent {
+    /// An error of `doctor` has lasted.
+    #[strum(serialize = "problem_started")]
+    Started(Problem),
+    /// `doctor` no longer finds it.
+    #[strum(serialize = "problem_ended")]
+    Ended(ProblemKey),
+}
+
+impl fmt::Display for ProblemEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Started(problem) => write!(f, "a problem has begun: {}: {}", problem.key, problem.text),
+            Self::Ended(key) => write!(f, "a problem has ended: {key}"),
+        }
+    }
+}
