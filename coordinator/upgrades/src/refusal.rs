@@ -42,8 +42,11 @@ pub enum Refusal {
          finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollout undo {group}`"
     )]
     RolloutStopped { group: String, rollout: String, version: String },
-    #[error("no version has run on all members of {other_group} for {min_age}")]
-    NothingProven { other_group: String, min_age: Millis },
+    #[error(
+        "no version has run on all members of {other_group} for {min_age}{}",
+        since_outage.map(|since| format!(" since its last outage ended {since} ago")).unwrap_or_default()
+    )]
+    NothingProven { other_group: String, min_age: Millis, since_outage: Option<Millis> },
     #[error("{other_group} proves no version: {missing}")]
     Unproven { other_group: String, missing: String },
     #[error("{other_group} does not run the package {package}")]

@@ -101,7 +101,12 @@ fn node_in_does_a_missed_rollback_before_it_undrains() {
     cluster.roll("web", 2);
     drain(&cluster);
     cluster.cli("rollout undo web.default --watch");
-    assert_mentions(&cluster.cli("node in node-2"), &["verified and undrained"]);
+    // The freeze keeps a catch-up from winning a race with `undrain`.
+    let freeze = cluster.json("freeze create --reason audit")["freeze_id"].as_str().unwrap().to_owned();
+    assert_mentions(&fails(&cluster.run(&["node", "in", "node-2"]), 1), &["has missed the rollback"]);
+    cluster.cli(&format!("freeze lift {freeze}"));
+    cluster.until_traced("node-2 web undrain");
+    until_undrained(&mut cluster);
     let undrains = cluster.trace("node-2 web undrain");
     assert!(!undrains.is_empty() && undrains.iter().all(|line| line.contains("undrain 1")), "{undrains:?}");
 }

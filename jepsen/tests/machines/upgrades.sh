@@ -68,6 +68,11 @@ stopped_first_upgrade_is_undone() {
     expect_installed tinyd 1 1 1
 }
 
+# follow GROUP MIN_AGE: sets the group that `web` follows.
+follow() {
+    printf '[group]\nname = "web.default"\n[policy]\nupgrade_from = "%s"\nupgrade_min_age = "%s"\n' "$1" "$2" | rollcall group apply -f -
+}
+
 staging_decides_for_production() {
     local staged
     publish_tiny tinyd 3 '' ExecStartPre=/bin/false
@@ -82,6 +87,13 @@ staging_decides_for_production() {
     staged=$(rollcall group get web.staging -o json | jq -r .target)
     answers 10 'replaces these settings of web.default: check_command: "test -d /etc" → "true"' rollout plan web --to "$staged"
     answers 1 "no version has run on all members of web.staging for 1d" upgrade web --from web.staging --min-age 24h --yes
+    follow web.staging 24h
+    answers 0 "web.default has nothing to take: no version has run" upgrade web --yes
+    follow "" 0s
+    stop_agent m3
+    eventually answers 1 "web.staging proves no version: it is not healthy now: m3 is away" upgrade web --from web.staging --dry-run
+    start_agent m3
+    eventually answers 0 "dry run" upgrade web --from web.staging --package tinyd,module --dry-run
     answers 0 'extra_packages: not set → "module"*succeeded' upgrade web --from web.staging --package tinyd,module --yes
     expect_installed tinyd 4 4 4
     answers 0 "check_command = test -d /etc*extra_packages = module=1" group get web

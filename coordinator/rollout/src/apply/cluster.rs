@@ -49,7 +49,6 @@ impl Transition<'_> {
         if level == Feature::OneTurn.level() {
             self.begin_drain_records();
             self.index_set_members();
-            self.widen_subscriptions(current);
             self.state.locks.clone().keys().for_each(|node| self.refresh_lock(*node));
             self.widen_budgets_of_tasks();
         }

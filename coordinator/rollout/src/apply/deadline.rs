@@ -81,6 +81,7 @@ impl Transition<'_> {
         let Some(node) = self.state.nodes.get_mut(&id) else { return };
         let Presence::Away { since } = node.presence else { return };
         node.presence = Presence::Departed { since };
+        node.drain.iter_mut().for_each(|drain| drain.has_departed = true);
         self.emit(Event::NodeDeparted { node: id, name: self.state.name_of(id) });
         self.note_departure(id);
         self.touch_services(id);

@@ -199,7 +199,7 @@ impl<'a> Assessment<'a> {
         let mismatch = drain_mismatch(node).map(|_| (ConcernKind::DrainMismatch, ConcernSeverity::Error));
         mismatch
             .or_else(|| blocked_return(self.state, node).map(|_| (ConcernKind::MissedWork, ConcernSeverity::Decision)))
-            .or_else(|| runs_again(self.state, node).then_some((ConcernKind::StillDrained, ConcernSeverity::Decision)))
+            .or_else(|| runs_again(node).then_some((ConcernKind::StillDrained, ConcernSeverity::Decision)))
     }
 
     /// A node that is out raises nothing. One in its turn may be away: for `reboot_timeout` in a step, and for an hour

@@ -1,6 +1,6 @@
 //! Compares a drained machine with its record, and finds the work that it must do before it is in again.
 
-use rollcall_ident::{Feature, NodeName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{NodeName, ReleaseIdent, Revision, RolloutId};
 
 use crate::model::answer::WaitingOn;
 use crate::model::state::{
@@ -26,10 +26,9 @@ pub(crate) fn drain_mismatch(node: &Node) -> Option<DrainProblem> {
 }
 
 /// Whether a drained machine has come back, and nobody has brought it in.
-pub(crate) fn runs_again(state: &State, node: &Node) -> bool {
-    let since_drain = node.session().zip(node.out.as_ref());
-    let has_connected = since_drain.is_some_and(|(session, out)| session.opened_at.cluster_time > out.at.cluster_time);
-    has_connected && node.is_drained() && !node.is_returning() && state.has(Feature::Vigilance)
+pub(crate) fn runs_again(node: &Node) -> bool {
+    let was_off = node.drain.as_ref().is_some_and(|drain| drain.has_departed || drain.booted_at > Revision(0));
+    was_off && node.session().is_some() && node.is_drained() && !node.is_returning()
 }
 
 impl MissedWork {

@@ -243,15 +243,9 @@ impl History {
                 return Ok(Proven { group: group.clone(), release: release.clone(), pins: pins.clone(), younger });
             }
         }
-        Err(match source.since_outage.filter(|since| *since < min_age) {
-            Some(since) => {
-                let since = Millis::from_secs(since.0 / 1000);
-                unproven(format!(
-                    "its last outage ended {since} ago, and its versions must run for {min_age} after that"
-                ))
-            }
-            None => Refusal::NothingProven { other_group: group.clone(), min_age },
-        })
+        let since_outage = source.since_outage.filter(|since| *since < min_age);
+        let since_outage = since_outage.map(|since| Millis::from_secs(since.0 / 1000));
+        Err(Refusal::NothingProven { other_group: group.clone(), min_age, since_outage })
     }
 
     /// How long a member has run the rollout's target. If the rollout has skipped them all, a later one may have brought it.

@@ -66,7 +66,7 @@ impl Chain<'_> {
                     format!("it first does the {} {} of {}, which it has missed", work.kind, work.rollout, work.group);
                 ("returning", text, return_advice(state, node).unwrap_or_default())
             }
-            (None, None, None) if runs_again(state, node) => {
+            (None, None, None) if runs_again(node) => {
                 let problem = DrainProblem::RunsAgain;
                 ("still_drained", problem.to_string(), drain_advice(state, node, &problem))
             }

@@ -156,7 +156,13 @@ impl Subscription {
     pub(crate) fn wants(&self, notice: &Notice) -> bool {
         let is_of_its_groups = notice.kind == NoticeKind::QuorumLost
             || notice.groups.iter().any(|group| self.groups.allow(group.as_str()));
-        self.kinds.contains(&notice.kind) && (is_of_its_groups || self.groups.allow_all())
+        self.has_kind(notice.kind) && (is_of_its_groups || self.groups.allow_all())
+    }
+
+    /// A receiver of all kinds of feature level 7 also gets the later ones. Its list stays as it was, for those who compare it.
+    fn has_kind(&self, kind: NoticeKind) -> bool {
+        let of_level_7 = || NoticeKind::choices(rollcall_ident::Feature::Concerns.level());
+        self.kinds.contains(&kind) || (kind != NoticeKind::Resolved && of_level_7().all(|it| self.kinds.contains(&it)))
     }
 }
 

@@ -31,6 +31,8 @@ pub(crate) struct DrainRecord {
     pub missed: Vec<MissedWork>,
     /// It was brought in, and stays out until `missed` is done.
     pub is_returning: bool,
+    /// Its agent has been away for `lost_after` since the drain.
+    pub has_departed: bool,
 }
 
 /// A rollback, a reboot or a restart that has not reached a member, because its node was drained.
@@ -60,7 +62,7 @@ pub enum DrainProblem {
     Unrecorded,
     /// The node was brought in, and the work that it has missed can't begin.
     MissedWork { group: GroupName, kind: RolloutKind, rollout: RolloutId, obstacle: Obstacle },
-    /// Its agent has connected again since the drain, as after the end of a repair.
+    /// It has booted or was away since the drain, and is back.
     RunsAgain,
 }
 
@@ -99,9 +101,7 @@ impl fmt::Display for DrainProblem {
             Self::Promoted { group } => write!(f, "{group} has become a primary since its drain"),
             Self::NotDrained { group } => write!(f, "{group} runs, and its agent has no record of a drain"),
             Self::Unrecorded => f.write_str("the restore has lost its `node drain`; its services stay drained"),
-            Self::RunsAgain => {
-                f.write_str("its agent has connected since its `node drain`, and its services take no work")
-            }
+            Self::RunsAgain => f.write_str("it is back after its `node drain`, and its services take no work"),
             Self::MissedWork { group, kind, rollout, obstacle } => {
                 write!(f, "it has missed the {kind} {rollout} of {group}, and {obstacle}")
             }

@@ -101,7 +101,7 @@ record! { DrainRecord {
     required: [],
     optional: [
         1 has_skipped_hooks, 2 is_unconfirmed, 3 promoted, 4 undrained, 5 processes, 6 booted_at, 7 missed,
-        8 is_returning, 9 fence,
+        8 is_returning, 9 fence, 10 has_departed,
     ],
 }}
 

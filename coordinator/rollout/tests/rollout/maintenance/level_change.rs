@@ -91,3 +91,13 @@ fn open_work_continues_in_every_phase_with_either_agent() {
         }
     }
 }
+
+#[test]
+fn receiver_of_all_kinds_keeps_its_list_at_level_8_and_gets_the_new_kinds() {
+    let mut fleet = Fleet::at_level(7);
+    fleet.expect("upgrade a b c d; receiver ops; receiver pager * paused; says a sets one");
+    let before = fleet.world.state.receivers().clone();
+    fleet.world.raise_level();
+    assert_eq!(*fleet.world.state.receivers(), before);
+    fleet.expect("task drain a; settle; ? queue ops => group_drained; ? queue pager => []");
+}
