@@ -155,7 +155,7 @@ fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
 #[test]
 fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
     let full = queued_machine_tests("ROLLCALL_FULL=1 ROLLCALL_SHARE=1");
-    let shares = [1, 2, 3, 4, 5, 6].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
+    let shares = [1, 2, 3, 4, 5, 6, 7, 8].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
     let table = output_of("grep '^[^#]' scripts/test.d/slow-tests.txt");
     assert_eq!(full.len(), table.lines().count() + 1);
     for row in table.lines().chain(["0 machines::new"]) {
@@ -169,13 +169,13 @@ fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
 fn commit_decides_the_share() {
     let of_commit = |commit| queued_machine_tests(&format!("git() {{ echo commit {commit}; }}"));
     assert_eq!(of_commit(1), of_commit(1));
-    assert_eq!((1..=60).map(of_commit).collect::<BTreeSet<_>>().len(), 6);
+    assert_eq!((1..=60).map(of_commit).collect::<BTreeSet<_>>().len(), 8);
 }
 
 #[test]
 fn filter_that_names_tests_reaches_all_shares() {
     let all: BTreeMap<_, _> =
-        (1..=6).flat_map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}"))).collect();
+        (1..=8).flat_map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}"))).collect();
     assert_eq!(queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other machines::)"), all);
     assert_eq!(
         queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other)"),
@@ -185,9 +185,9 @@ fn filter_that_names_tests_reaches_all_shares() {
 
 #[test]
 fn unknown_share_is_refused() {
-    let (code, message) = bash("ROLLCALL_SHARE=7 scripts/test --system manual 2>&1");
+    let (code, message) = bash("ROLLCALL_SHARE=9 scripts/test --system manual 2>&1");
     assert_eq!(code, 2, "{message}");
-    assert!(message.contains("one of 1 2 3 4 5 6"), "{message}");
+    assert!(message.contains("one of 1 2 3 4 5 6 7 8"), "{message}");
 }
 
 #[test]

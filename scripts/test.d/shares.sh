@@ -5,7 +5,7 @@
 # A test that the table lacks runs on every commit, and `each_test_on_machines_has_one_row` fails until it has a row.
 
 SLOW_TESTS=scripts/test.d/slow-tests.txt
-SHARES=(1 2 3 4 5 6)
+SHARES=(1 2 3 4 5 6 7 8)
 # A quicker test is in no share, and runs on every commit.
 SLOW_SECONDS=40
 

@@ -12,8 +12,9 @@ use anyhow::{Context, Result, ensure};
 use crate::binaries::Binaries;
 
 /// BOUND: the longest that one script may take on a busy machine. A full run has more cases, and the default soaks.
+/// It is below the limit of a job in `scripts/test`, so that a test which hangs still prints the machines' logs.
 fn script_timeout() -> &'static str {
-    if std::env::var_os("ROLLCALL_FULL").is_some() { "45m" } else { "15m" }
+    if std::env::var_os("ROLLCALL_FULL").is_some() { "45m" } else { "23m" }
 }
 
 /// Dropping it removes the machines.

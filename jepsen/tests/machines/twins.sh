@@ -117,7 +117,7 @@ patch_agrees_after_a_fault() {
     free_localtime m2
     eventually expect_nodes 2
     patch=$(rollcall patch --nodes m2 --yes --reboot never --no-watch -o json | jq -r .rollout.rollout_id)
-    timeout 300 head -n "$moment" <(tail -n +1 -f "$SITE/m2/var/log/dpkg.log") >/dev/null
+    timeout 600 head -n "$moment" <(tail -n +1 -f "$SITE/m2/var/log/dpkg.log") >/dev/null
     if (($1 % 2)); then
         cut_power m2
         boot m2

@@ -6,7 +6,7 @@
 use super::words::plain;
 
 /// The reasons of failures, pauses and skips, and the statuses of rollouts.
-const CODES: [(&str, &str); 43] = [
+const CODES: [(&str, &str); 44] = [
     ("agent_too_old", "its agent is too old"),
     ("alert_firing", "an alert has begun to fire"),
     ("awaiting_approval", "awaiting approval"),
@@ -24,6 +24,7 @@ const CODES: [(&str, &str); 43] = [
     ("journal_behind", "the agent's journal is behind"),
     ("member_unhealthy", "an updated member is unhealthy"),
     ("neighbour_unhealthy", "another service on the machine is unhealthy"),
+    ("neighbour_was_unhealthy", "another service on the machine was unhealthy before"),
     ("no_way_back", "a member could not be rolled back"),
     ("node_away", "a node is away"),
     ("not_begun", "it had not begun"),

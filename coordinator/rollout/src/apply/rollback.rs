@@ -8,7 +8,8 @@ use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::policy::FailureAction;
 use crate::model::state::{
-    DeadlineKey, GoingBack, PauseCause, Phase, Rollout, RolloutStatus, SkipCause, Step, StepFailure, StepSet, Turn, Way,
+    DeadlineKey, GoingBack, NEIGHBOUR_WAS_UNHEALTHY, PauseCause, Phase, Rollout, RolloutStatus, SkipCause, Step,
+    StepFailure, StepSet, Turn, Way,
 };
 use crate::rules::waiting::bad_members;
 
@@ -165,6 +166,7 @@ impl Transition<'_> {
     /// Whether a failure counts against the release: it was started and did not become healthy.
     pub(super) fn blames_release(&self, failure: Option<&StepFailure>) -> bool {
         let was_started = |failure: &StepFailure| matches!(failure.phase, Phase::Starting | Phase::Verifying);
+        let failure = failure.filter(|failure| failure.reason != NEIGHBOUR_WAS_UNHEALTHY);
         failure.is_some_and(|failure| !self.state.has(Feature::QuarantineOnlyStarted) || was_started(failure))
     }
 }

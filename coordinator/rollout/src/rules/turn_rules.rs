@@ -66,6 +66,8 @@ pub enum TurnRule {
     RecordsDrains,
     /// The units that no group covers must still run afterwards. Only a patch disturbs them all without being told to.
     ChecksUnits,
+    /// The release is not blamed for another service in the scope that was unhealthy before. Only a step has a release.
+    ExcusesEarlierFault,
 }
 
 /// A cell of the table.
@@ -102,6 +104,7 @@ impl TurnRule {
             Self::RechecksOthers => [Since(F::Rechecks); 5],
             Self::NeedsHooks | Self::RecordsDrains => [Since(F::DrainFacts); 5],
             Self::ChecksUnits => [Never, Never, Since(F::UnitChecks), Never, Never],
+            Self::ExcusesEarlierFault => [Since(F::OneTurn), Never, Never, Never, Never],
         }
     }
 

@@ -8,7 +8,7 @@ use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Soak, Stage};
 use crate::model::history::Event;
-use crate::model::state::{LockPhase, NEIGHBOUR_UNHEALTHY, PackageChange};
+use crate::model::state::{LockPhase, NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, PackageChange};
 use crate::rules::turn_rules::TurnRule;
 
 /// The failure reason of a turn whose service is not verified and undrained in time.
@@ -126,6 +126,8 @@ impl Transition<'_> {
         let is_neighbour = is_back || (is_step && self.has_broken_neighbour(id, node, group));
         let (reason, detail) = if is_neighbour {
             (NEIGHBOUR_UNHEALTHY, self.neighbour_problem(id, member, group))
+        } else if is_step && self.is_held_by_earlier_fault(id, node, group) {
+            (NEIGHBOUR_WAS_UNHEALTHY, self.problem_of_late_step(id, node, group))
         } else if is_step {
             (HEALTHY_DEADLINE, self.problem_of_late_step(id, node, group))
         } else {
@@ -144,6 +146,14 @@ impl Transition<'_> {
             self.note_breaking_changes(node, group, changes);
         }
         self.end_turn(owner, node, Outcome::Failed(Failure { reason: reason.to_owned(), detail, output }));
+    }
+
+    /// Whether the step's own service has passed its soak, and that of `group` was unhealthy before the first attempt.
+    fn is_held_by_earlier_fault(&self, id: RolloutId, node: NodeId, group: &GroupName) -> bool {
+        let (services, earlier) = (&self.state.disruptions[&node].services, &self.step(id, node).failure);
+        services[group].was_unhealthy
+            && services[&self.state.rollouts[&id].group].soak.has_passed()
+            && earlier.as_ref().is_none_or(|failure| failure.reason == NEIGHBOUR_WAS_UNHEALTHY)
     }
 
     /// Copies the process and the start of its soak into the step, which outlives the record.

@@ -9,7 +9,7 @@ use crate::model::history::Event;
 use crate::model::state::{DeadlineKey, LockChange, Node};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::turn_rules::{TurnRule, WorkKind};
 use crate::rules::waiter::Waiter;
 
 impl Transition<'_> {
@@ -35,6 +35,18 @@ impl Transition<'_> {
         fence
     }
 
+    /// The machine's unhealthy services, if `stage` is the first in which a step touches any.
+    fn unhealthy_before_step(&self, id: NodeId, stage: Stage) -> Vec<GroupName> {
+        let (open, node) = (&self.state.disruptions[&id], &self.state.nodes[&id]);
+        let is_first = open.stage == Stage::Ready && matches!(stage, Stage::Drain | Stage::Act);
+        let is_step = matches!(open.work, Work::Step(..));
+        if !is_first || !is_step || !self.state.follows(WorkKind::Step, TurnRule::ExcusesEarlierFault) {
+            return Vec::new();
+        }
+        let others = node.services.keys().filter(|group| !open.updates(group));
+        others.filter(|group| !self.is_healthy(node, group)).cloned().collect()
+    }
+
     /// Moves the record to `stage`, and notes what that stage does to the services in its scope.
     pub(crate) fn enter_stage(&mut self, id: NodeId, stage: Stage) {
         let is_new = self.state.disruptions.get(&id).is_some_and(|open| open.stage != stage);
@@ -45,6 +57,7 @@ impl Transition<'_> {
         let has_run_hooks = stage == Stage::Act
             && self.state.all_turns_follow(TurnRule::RecordsDrains)
             && Waiter::in_turn(self.state, id).is_some_and(|waiter| !waiter.skips_drain());
+        let unhealthy = self.unhealthy_before_step(id, stage);
         let (node, Some(open)) = (&self.state.nodes[&id], self.state.disruptions.get_mut(&id)) else { return };
         let left = std::mem::replace(&mut open.stage, stage);
         open.promoted.clear();
@@ -62,6 +75,7 @@ impl Transition<'_> {
             }
             let affected = open.services.entry(group.clone()).or_default();
             affected.is_drained |= left < Stage::Verify;
+            affected.was_unhealthy |= unhealthy.contains(group);
             affected.was_down = !is_own && !is_command && (node.is_down(group) || node.is_returning());
             if has_run_hooks && left == Stage::Drain && !is_own && service.instance.is_some() {
                 affected.drained_under = open.fence;

@@ -132,9 +132,13 @@ pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
         context.groups().filter(|(group, rollout)| rollout.is_none() && !group.settled && !group.astray.is_empty());
     for (group, target) in half_way.filter_map(|(group, _)| Some((group, group.target.as_ref()?))) {
         let (astray, all) = (group.astray.len(), group.members.len());
-        let text = format!(
-            "its last rollout, to {target}, ended before {astray} of {all} members ran it; no rollout starts automatically"
-        );
+        let last = context.state.latest_rollout(&group.name).filter(|last| !last.kind.is_restart());
+        let problem = if last.is_some_and(|last| last.target != *target) {
+            format!("its last rollout has gone back, and {astray} of {all} members don't run its target, {target}")
+        } else {
+            format!("its last rollout, to {target}, ended before {astray} of {all} members ran it")
+        };
+        let text = format!("{problem}; no rollout starts automatically");
         let advice = AdviceList::from(undo_advice(context.state, group)).or(Advice::run(any_release(group)));
         findings.add(Severity::Warning, of_group(group), text, advice);
     }

@@ -199,7 +199,8 @@ impl Chain<'_> {
                 let last = last.and_then(|last| Some((last, last.ended.as_ref()?)));
                 let how =
                     last.map_or_else(|| "did not finish".to_owned(), |(_, ended)| format!("has ended: {}", ended.why));
-                let text = format!("its last rollout, to {target}, {how}; no rollout starts automatically");
+                let last_target = last.map_or(target, |(last, _)| &last.target);
+                let text = format!("its last rollout, to {last_target}, {how}; no rollout starts automatically");
                 let since = last.map_or(now, |(_, ended)| ended.at);
                 let by = start.or(undo_advice(self.state, group));
                 self.link(0, subject, "not_settled", text, since, by);

@@ -116,6 +116,8 @@ pub(crate) struct Affected {
     pub undrain_fails: bool,
     /// The grant under which it was drained for other work, or zero. Since feature level 8.
     pub drained_under: Fence,
+    /// It was unhealthy before another service's step took it down. Since feature level 8.
+    pub was_unhealthy: bool,
 }
 
 /// How far an agent is with a [`ServiceOrder`](crate::ServiceOrder).

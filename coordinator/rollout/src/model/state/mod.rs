@@ -57,7 +57,7 @@ pub use releases::{PackageManager, PackageVersion, Upgrade};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
-pub(crate) use step::{NEIGHBOUR_UNHEALTHY, Replaced, last_line_of};
+pub(crate) use step::{NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, Replaced, last_line_of};
 pub use step::{RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
 pub(crate) use step_set::{StepIndex, StepSet};
 pub use tally::Tally;

@@ -180,7 +180,7 @@ record! { Affected {
     required: [],
     optional: [
         1 soak, 2 instance, 3 confirmed, 4 due, 5 is_drained, 6 undrain_says, 7 undrain_fails, 8 was_down,
-        9 drained_under,
+        9 drained_under, 10 was_unhealthy,
     ],
 }}
 

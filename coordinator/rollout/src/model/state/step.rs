@@ -18,6 +18,9 @@ const MAX_HISTORY: usize = 64;
 /// The failure reason of a step whose system packages or command have broken another service on its machine.
 pub(crate) const NEIGHBOUR_UNHEALTHY: &str = "neighbour_unhealthy";
 
+/// The failure reason of a step that has waited in vain for another service, which was unhealthy before the step.
+pub(crate) const NEIGHBOUR_WAS_UNHEALTHY: &str = "neighbour_was_unhealthy";
+
 /// One node's part of a rollout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
