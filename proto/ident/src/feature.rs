@@ -181,6 +181,8 @@ features! {
         /// No turn takes a member down without hooks. A drained machine is compared with its record, can be drained again,
         /// and does the work that it has missed before it is in again.
         DrainFacts,
+        /// A member that names no sets may share one with a member that names some, if either is out.
+        UnnamedSetsBesideOut,
         /// A patch checks the units that no group covers, in each turn, before the next one and at its end.
         UnitChecks,
         /// A patch may remove old kernels, and its plans have removals and warnings.

@@ -52,9 +52,8 @@ impl<'a> Candidate<'a> {
     }
 
     pub fn urgency(&self) -> Urgency {
-        // The others may need it back for their majority.
         if self.node.returns_for(&self.group.name) {
-            return Urgency::Broken;
+            return Urgency::Returning;
         }
         if !self.is_repair() {
             return Urgency::Healthy;

@@ -43,15 +43,18 @@ pub(crate) enum Urgency {
     Healthy,
     Critical,
     Warning,
+    /// It is drained and owes this step. It needs no budget, and a broken member may need it for a majority.
+    Returning,
 }
 
 impl Ord for Urgency {
     fn cmp(&self, other: &Self) -> Ordering {
         let position = |urgency: &Self| match urgency {
-            Self::Broken => 0,
-            Self::Critical => 1,
-            Self::Warning => 2,
-            Self::Healthy => 3,
+            Self::Returning => 0,
+            Self::Broken => 1,
+            Self::Critical => 2,
+            Self::Warning => 3,
+            Self::Healthy => 4,
         };
         position(self).cmp(&position(other))
     }
@@ -84,7 +87,7 @@ impl Rank {
         Self {
             is_held: false,
             is_new: false,
-            urgency: Urgency::Broken,
+            urgency: Urgency::Returning,
             is_primary: false,
             hosts_leader: false,
             place: 0,

@@ -29,7 +29,7 @@ pub(crate) fn check_member(member: &Member<'_>) -> Result<(), WaitingOn> {
     other_domains_are_up(member)?;
     unknown_sets_are_up(member)?;
     majority_stays_beside_out(member, None)?;
-    sets_beside_out_are_readable(member)?;
+    sets_beside_out_are_known(member)?;
     let layout = &member.group.layout;
     let Some(sets) = layout.sets_of(member.node.id) else { return Ok(()) };
     layout.sets_in_use(sets).try_for_each(|set| check_set(member, set))
@@ -211,19 +211,22 @@ fn majority_stays_beside_out(member: &Member<'_>, set: Option<&str>) -> Result<(
     })
 }
 
-/// Keeps I-45 in a group without a budget for sets. If the sets of the member or of one that is out are unreadable, the
+/// Keeps I-45 in a group without a budget for sets. If the sets of the member or of one that is out are unknown, the
 /// two may share a set whose majority needs this member.
-fn sets_beside_out_are_readable(member: &Member<'_>) -> Result<(), WaitingOn> {
+fn sets_beside_out_are_known(member: &Member<'_>) -> Result<(), WaitingOn> {
     let Member { state, group, node, .. } = *member;
     if group.guarded.is_empty() || group.policy.limits_sets() || !state.has(Feature::UnreadableSetsBesideOut) {
         return Ok(());
     }
     let is_unreadable =
         |id: NodeId| matches!(state.nodes[&id].services[&group.name].facts.sets, SetReport::Unreadable(_));
-    let may_have_sets =
-        |id: NodeId| is_unreadable(id) || group.layout.sets_of(id).is_some_and(|sets| !sets.as_slice().is_empty());
+    let names_sets = |id: NodeId| group.layout.sets_of(id).is_some_and(|sets| !sets.as_slice().is_empty());
+    let may_have_sets = |id: NodeId| is_unreadable(id) || names_sets(id);
+    let counts_silence = state.has(Feature::UnnamedSetsBesideOut);
+    let is_unknown = |id: NodeId| is_unreadable(id) || (counts_silence && group.layout.sets_of(id).is_none());
+    // In a group without sets, no member names any.
     let may_share_a_set = |id: NodeId| {
-        id != node.id && [id, node.id].into_iter().all(may_have_sets) && [id, node.id].into_iter().any(is_unreadable)
+        id != node.id && ((is_unknown(id) && may_have_sets(node.id)) || (is_unknown(node.id) && may_have_sets(id)))
     };
     let budget = Budget {
         limit: 1,
@@ -233,7 +236,7 @@ fn sets_beside_out_are_readable(member: &Member<'_>) -> Result<(), WaitingOn> {
         overdraft: Overdraft::AmongSharers,
     };
     budget.check(member).map_err(|users| {
-        let unknown = [&node].into_iter().chain(&users.named).find(|named| is_unreadable(named.id)).unwrap_or(&node);
+        let unknown = [&node].into_iter().chain(&users.named).find(|named| is_unknown(named.id)).unwrap_or(&node);
         WaitingOn::SetsUnknown { node: unknown.name.clone(), nodes: users.names() }
     })
 }
