@@ -16,6 +16,7 @@ const WITH_EQ_AND_HASH: &[&str] = &[
     "Explanation",
     "Finding",
     "Follower",
+    "Installation",
     "InventoryQuery",
     "MachineOrders",
     "MachineReport",

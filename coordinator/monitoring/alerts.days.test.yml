@@ -10,6 +10,9 @@ tests:
       - {series: 'rollcall_node_security_updates{job="a", instance="p2", node="m1"}', values: 1x25 3x25}
       - {series: 'rollcall_node_security_updates{job="a", instance="p1", node="m2"}', values: 2x23 0x27}
       - {series: 'rollcall_node_package_lists_timestamp_seconds{job="a", instance="p1", node="m2"}', values: 0x50}
+      - {series: 'rollcall_node_left_out_security_updates{job="a", instance="p1", node="m5"}', values: 1x50}
+      - {series: 'rollcall_node_left_out_security_updates{job="a", instance="p1", node="m2"}', values: 0x50}
+      - {series: 'rollcall_node_updates_unknown{job="a", instance="p1", node="m6"}', values: 1x50}
       - {series: 'rollcall_node_reboot_due{job="a", instance="p1", node="m1"}', values: 1x50}
       - {series: 'rollcall_node_unclassified_updates{job="a", instance="p1", node="m3"}', values: 4x50}
       - series: 'rollcall_node_package_lists_timestamp_seconds{job="a", instance="p1", node="m4"}'
@@ -24,6 +27,16 @@ tests:
               summary: Machine m1 in a has needed security updates for two days.
               description: >-
                 Run `rollcall patch --dry-run --nodes m1`. It shows what a patch would do, and what it leaves out.
+          - exp_labels: {severity: warning, job: a, node: m5, need: security updates}
+            exp_annotations:
+              summary: Machine m5 in a has needed security updates for two days.
+              description: >-
+                Run `rollcall patch --dry-run --nodes m5`. It shows what a patch would do, and what it leaves out.
+          - exp_labels: {severity: warning, job: a, node: m6, need: a check for updates}
+            exp_annotations:
+              summary: Machine m6 in a has needed a check for updates for two days.
+              description: >-
+                Run `rollcall patch --dry-run --nodes m6`. It shows what a patch would do, and what it leaves out.
           - exp_labels: {severity: warning, job: a, node: m1, need: a reboot}
             exp_annotations:
               summary: Machine m1 in a has needed a reboot for two days.

@@ -201,7 +201,9 @@ groups:
         expr: |
           max by (job, node, need) (
             label_replace(rollcall_node_security_updates > 0, "need", "security updates", "", "")
+            or label_replace(rollcall_node_left_out_security_updates > 0, "need", "security updates", "", "")
             or label_replace(rollcall_node_unclassified_updates > 0, "need", "unclassified updates", "", "")
+            or label_replace(rollcall_node_updates_unknown > 0, "need", "a check for updates", "", "")
             or label_replace(rollcall_node_reboot_due > 0, "need", "a reboot", "", "")
             or label_replace(
               time() - rollcall_node_package_lists_timestamp_seconds > 7 * 86400, "need", "new package lists", "", ""

@@ -32,10 +32,12 @@ DASHBOARD = MONITORING / "grafana.json"
 
 # Only agents that systemd runs report pending updates. The server suite checks that the peers then export these.
 PENDING_METRICS = {
+    "rollcall_node_left_out_security_updates",
     "rollcall_node_package_lists_timestamp_seconds",
     "rollcall_node_reboot_due",
     "rollcall_node_security_updates",
     "rollcall_node_unclassified_updates",
+    "rollcall_node_updates_unknown",
 }
 GROUP = "hello.default"
 GOOD_RELEASE = "demo/hello/1.1.0/20260201000000"

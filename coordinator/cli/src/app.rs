@@ -118,6 +118,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
         Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
         Command::Patch(args) => commands::task::patch::run(args, app).await,
+        Command::Updates(args) => commands::updates::run(args, app).await,
         Command::Run(args) => commands::task::run::run(args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,
         Command::Restart(args) => commands::rollout_start::restart(args, false, app).await,

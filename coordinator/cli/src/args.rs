@@ -104,6 +104,8 @@ pub enum OutputChoice {
     Json,
     /// The same as json, as YAML.
     Yaml,
+    /// For spreadsheets. Only `updates` has it.
+    Csv,
 }
 
 /// The output format. A wide table is a table without a width limit.
@@ -132,6 +134,7 @@ pub enum Command {
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
     Patch(commands::task::patch::PatchArgs),
+    Updates(commands::updates::UpdatesArgs),
     Run(commands::task::run::RunArgs),
     Deploy(commands::deploy::DeployArgs),
     /// Restart a group's members in turn, with the release that they run

@@ -36,6 +36,7 @@ pub struct Config {
     pub has_request_id: bool,
     pub format: Format,
     pub is_wide: bool,
+    pub is_csv: bool,
     /// The limit for one call, including all retries.
     pub timeout: Duration,
     /// The limit for a watch. Only the command line sets it.
@@ -105,6 +106,11 @@ impl Config {
         let (transport, stored) = Transport::choose(&options, &endpoints);
         let chosen = [endpoints.clone(), stored].into_iter().find(|list| !list.is_empty());
         let output = args.output.or(file.output).unwrap_or(OutputChoice::Table);
+        if output == OutputChoice::Csv && matches.subcommand_name() != Some("updates") {
+            return Err(Failure::Usage(
+                "-o csv: only `rollcall updates` has it; use table, wide, json or yaml".to_owned(),
+            ));
+        }
         let typed_timeout = args.timeout.filter(|_| is_on_command_line(matches, "timeout"));
         let job_timeout = typed_timeout.filter(|_| matches!(matches.subcommand_name(), Some("patch" | "run")));
         let given_timeout = args.timeout.filter(|_| job_timeout.is_none());
@@ -124,11 +130,12 @@ impl Config {
             wait_for_peers: args.wait_for_peers,
             has_request_id: is_on_command_line(matches, "request_id"),
             format: match output {
-                OutputChoice::Table | OutputChoice::Wide => Format::Table,
+                OutputChoice::Table | OutputChoice::Wide | OutputChoice::Csv => Format::Table,
                 OutputChoice::Json => Format::Json,
                 OutputChoice::Yaml => Format::Yaml,
             },
             is_wide: output == OutputChoice::Wide,
+            is_csv: output == OutputChoice::Csv,
             timeout: Duration::from_millis(timeout.0),
             watch_timeout: typed_timeout.and(given_timeout).map(|limit| Duration::from_millis(limit.0)),
             job_timeout,

@@ -65,6 +65,10 @@ impl FromStr for Since {
 pub struct Past(Timestamp);
 
 impl Past {
+    pub fn time(self) -> Timestamp {
+        self.0
+    }
+
     /// Converts it for a request.
     pub fn into_wire(self) -> prost_types::Timestamp {
         When(self.0.max(Timestamp::UNIX_EPOCH)).into_wire()
@@ -80,7 +84,7 @@ impl FromStr for Past {
         }
         // Tables print UTC without an offset, and such a time can be pasted here.
         let in_utc = |_| jiff::tz::Offset::UTC.to_timestamp(text.trim_end_matches(" UTC").parse()?);
-        let expected = "expected a duration like 10m, or a time like 2026-12-01T02:00:00Z";
+        let expected = "expected a duration like 10m, a date like 2026-12-01, or a time like 2026-12-01T02:00:00Z";
         text.parse().or_else(in_utc).map(Self).map_err(|_| expected.to_owned())
     }
 }

@@ -7,6 +7,9 @@ use tonic_types::StatusExt as _;
 /// The answers of `ViewService.Watch`.
 pub type ViewStream = tonic::Streaming<v1::View>;
 
+/// The answers of `ViewService.Updates`.
+pub type UpdatesStream = tonic::Streaming<v1::NodeUpdates>;
+
 /// Calls the gRPC API with the rights of the person who looks at the page.
 #[tonic::async_trait]
 pub trait Api: Send + Sync {
@@ -15,6 +18,9 @@ pub trait Api: Send + Sync {
 
     /// `ViewService.Watch`
     async fn watch(&self, request: v1::ViewRequest) -> Result<ViewStream, Problem>;
+
+    /// `ViewService.Updates`
+    async fn updates(&self, request: v1::UpdatesRequest) -> Result<UpdatesStream, Problem>;
 
     /// Adds a request id to the write, and sends it.
     async fn write(&self, write: Write) -> Result<(), Problem>;
@@ -88,7 +94,7 @@ impl Problem {
     pub fn refusal(reason: &str, text: String) -> Self {
         let kind = match reason {
             "not_initialized" => ProblemKind::NoCluster,
-            "unknown_group" | "unknown_rollout" | "unknown_node" => ProblemKind::NotFound,
+            "unknown_group" | "unknown_rollout" | "unknown_node" | "no_machine" => ProblemKind::NotFound,
             "invalid_argument" | "invalid_time" => ProblemKind::Invalid,
             "role_missing" | "group_not_allowed" | "group_hosts_peer" => ProblemKind::Denied,
             "revision_moved" => ProblemKind::Outdated,

@@ -16,9 +16,13 @@ mod live;
 mod parts;
 mod route;
 mod site;
+mod updates;
 mod views;
 
-pub use api::{Api, Problem, ProblemKind, Verb, ViewStream, Write};
+pub use api::{Api, Problem, ProblemKind, UpdatesStream, Verb, ViewStream, Write};
 pub use link::LinkTarget;
 pub use site::{SECURITY_HEADERS, Site, serves};
+pub use updates::{
+    Doubt, MachineUpdates, OLD_LISTS_SECONDS, PackageRow, UpdateReport, classes_in_words, csv_line, pending_in_words,
+};
 pub use views::standalone;

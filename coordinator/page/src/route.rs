@@ -16,10 +16,11 @@ pub enum ViewName {
     Nodes,
     Node,
     History,
+    Updates,
 }
 
 impl ViewName {
-    pub const ALL: [Self; 5] = [Self::Overview, Self::Rollout, Self::Nodes, Self::Node, Self::History];
+    pub const ALL: [Self; 6] = [Self::Overview, Self::Rollout, Self::Nodes, Self::Node, Self::History, Self::Updates];
 
     /// Relative to the page's base.
     pub fn path(self) -> &'static str {
@@ -29,6 +30,7 @@ impl ViewName {
             Self::Nodes => "nodes",
             Self::Node => "node",
             Self::History => "history",
+            Self::Updates => "updates",
         }
     }
 }
@@ -47,7 +49,7 @@ macro_rules! route {
     };
 }
 
-route! { id, group, name, node, rollout, by, standing, condition, kind, people, from, before }
+route! { id, group, name, node, rollout, by, standing, condition, kind, people, package, label, from, before }
 
 impl Route {
     pub fn to(view: ViewName) -> Self {
@@ -72,7 +74,7 @@ impl Route {
             .map_err(|error| Problem::new(ProblemKind::Invalid, format!("the address: {error}")))
     }
 
-    fn filters(&self) -> String {
+    pub fn filters(&self) -> String {
         serde_urlencoded::to_string(self).expect("every field is text")
     }
 
@@ -88,6 +90,18 @@ impl Route {
         format!("{view}&{}", self.filters())
     }
 
+    /// The request behind [`ViewName::Updates`].
+    pub fn updates_request(&self, counts_only: bool) -> Result<v1::UpdatesRequest, Problem> {
+        let words = |text: &str| Vec::from_iter(text.split([',', ' ']).filter(|it| !it.is_empty()).map(str::to_owned));
+        let label = |text: String| {
+            let invalid = || Problem::new(ProblemKind::Invalid, format!("label: {text:?} is not KEY=VALUE"));
+            text.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned())).ok_or_else(invalid)
+        };
+        let query = Some(v1::UpdatesQuery { packages: words(&self.package), security: !self.kind.is_empty() });
+        let labels = words(&self.label).into_iter().map(label).collect::<Result<_, _>>()?;
+        Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only })
+    }
+
     pub fn query(&self) -> Result<Query, Problem> {
         let Self { id, group, name, node, rollout, by, standing, condition, kind, .. } = self.clone();
         let from = number("from", &self.from)?;
@@ -95,6 +109,8 @@ impl Route {
             ViewName::Overview => Query::Overview(v1::OverviewQuery { name, from, ..Default::default() }),
             ViewName::Rollout => Query::Rollout(v1::RolloutQuery { rollout_id: id, group, by, standing, name, from }),
             ViewName::Nodes => Query::Nodes(v1::NodesQuery { name, group, condition, from }),
+            // The agents' answers are no view. This one only gives the page its frame.
+            ViewName::Updates => Query::Nodes(v1::NodesQuery::default()),
             ViewName::Node => Query::Node(v1::NodeQuery { node: name }),
             ViewName::History => Query::History(v1::HistoryQuery {
                 group,

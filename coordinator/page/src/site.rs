@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
@@ -9,8 +10,8 @@ use rollcall_proto::v1;
 
 use crate::action::Submission;
 use crate::route::{Route, ViewName};
-use crate::views::{self, STYLE};
-use crate::{Api, Problem, ProblemKind, live};
+use crate::views::{self, STYLE, UPDATES_DOWNLOAD};
+use crate::{Api, Problem, ProblemKind, UpdateReport, live};
 
 /// The headers of every answer. With `no-referrer`, browsers would send no usable `Origin` with a form.
 pub const SECURITY_HEADERS: [(&str, &str); 5] = [
@@ -43,7 +44,7 @@ const MAX_FORM_BYTES: usize = 16 << 10;
 #[must_use]
 pub fn serves(path: &str) -> bool {
     let views = ViewName::ALL.map(ViewName::path);
-    let mut known = views.into_iter().chain(ASSETS.map(|(path, ..)| path)).chain(["live", "act"]);
+    let mut known = views.into_iter().chain(ASSETS.map(|(path, ..)| path)).chain(["live", "act", UPDATES_DOWNLOAD]);
     path.strip_prefix('/').is_some_and(|path| known.any(|known| known == path))
 }
 
@@ -81,6 +82,13 @@ impl Site {
                 Ok((request, route)) => live::events(self.clone(), route, request),
                 Err(problem) => (StatusCode::BAD_REQUEST, problem.text).into_response(),
             },
+            (UPDATES_DOWNLOAD, ..) | (_, Some(ViewName::Updates), _) => match route {
+                Ok(route) => {
+                    let route = Route { view: ViewName::Updates, ..route };
+                    self.updates(&route, view.is_none()).await.unwrap_or_else(|problem| failed(&route, &problem, None))
+                }
+                Err(problem) => failed(&Route::to(ViewName::Updates), &problem, None),
+            },
             (_, Some(view), _) => match route {
                 Ok(route) => self.show(&Route { view, ..route }, None).await,
                 Err(problem) => failed(&Route::to(view), &problem, None),
@@ -109,6 +117,30 @@ impl Site {
             Ok(view) => Html(views::document(route, &view, self.has_actions(), outcome)).into_response(),
             Err(problem) => failed(route, &problem, outcome),
         }
+    }
+
+    /// Everybody who reaches a read-only page shares its rights, so it gets only the counts.
+    async fn updates(&self, route: &Route, is_download: bool) -> Result<Response, Problem> {
+        let request = route.updates_request(!self.has_actions())?;
+        let patterns = request.query.clone().unwrap_or_default().packages;
+        let view = self.api.get(self.request(route)?).await?;
+        let now = view.now.and_then(|now| now.wall_time).unwrap_or_default().seconds;
+        let (mut answers, mut report) = (self.api.updates(request).await?, UpdateReport::default());
+        while let Some(answer) = answers.message().await? {
+            report.add(answer, now);
+        }
+        report.sort();
+        if !is_download {
+            return Ok(Html(views::updates(route, &view, &report, &patterns, self.has_actions())?).into_response());
+        }
+        let lines = async_stream::stream! {
+            for lines in report.csv() {
+                yield Ok::<String, std::convert::Infallible>(lines);
+            }
+        };
+        let disposition = format!("attachment; filename=\"{UPDATES_DOWNLOAD}\"");
+        let headers = [(header::CONTENT_TYPE, "text/csv; charset=utf-8"), (header::CONTENT_DISPOSITION, &disposition)];
+        Ok((headers, Body::from_stream(lines)).into_response())
     }
 
     async fn act(&self, request: Request) -> Response {

@@ -96,9 +96,9 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Job, JobKind, LeftOutPackage, MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan,
-    PatchRules, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Task, TaskChange, TaskEvent, TaskFailure,
-    TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
+    DrainJob, Installation, Job, JobKind, LastPatch, LeftOutPackage, MachineStep, Machines, OfMachines, PatchChange,
+    PatchJob, PatchPlan, PatchRules, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Task, TaskChange,
+    TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};

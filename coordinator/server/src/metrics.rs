@@ -182,7 +182,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         health.values.extend(counted(
             name(),
             "health",
-            state.members(group).map(|(node, service)| node.health_of(service).to_string()),
+            state.members(group).map(|(node, service)| node.shown_health_of(service).to_string()),
         ));
         down.values.push((vec![name()], i64::try_from(state.down_members(group).len()).unwrap_or(i64::MAX)));
         let Some(rollout) = state.latest_rollout(&group.name) else { continue };
@@ -227,6 +227,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     [states, steps, durations, paused, waiting, blocked, health, down, tokens, of_concerns(state, now)]
         .into_iter()
         .chain(of_pending_updates(state))
+        .chain([of_unknown_updates(state)])
         .chain(of_receivers(state))
         .collect()
 }
@@ -247,8 +248,17 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
 }
 
+fn of_unknown_updates(state: &State) -> Family {
+    let values = state.nodes().values().filter_map(|node| {
+        let is_unknown = !node.pending.as_deref()?.problem.is_empty() || node.session().is_none();
+        Some((vec![("node", node.name.to_string())], i64::from(is_unknown)))
+    });
+    let help = "1 if the agent could not look for updates, or is away";
+    Family { name: "rollcall_node_updates_unknown", help, values: values.collect() }
+}
+
 /// A node whose agent could not look has no series, because a 0 would call it patched.
-fn of_pending_updates(state: &State) -> [Family; 6] {
+fn of_pending_updates(state: &State) -> [Family; 8] {
     let reports = state.nodes().values().filter_map(|node| Some((&node.name, node.pending.as_deref()?)));
     let reports: Vec<_> = reports.filter(|(_, pending)| pending.problem.is_empty()).collect();
     let family = |name, help, value: fn(&PendingUpdates) -> u64| {
@@ -261,6 +271,12 @@ fn of_pending_updates(state: &State) -> [Family; 6] {
         family("rollcall_node_updates", "Pending updates of system packages", |it| it.update_count.into()),
         family("rollcall_node_security_updates", "The security updates among them", |it| it.security_count.into()),
         family("rollcall_node_unclassified_updates", "Those of unknown class", |it| it.unclassified_count.into()),
+        family("rollcall_node_left_out_updates", "Updates that are held, phased or blocked", |it| {
+            it.left_out_count().into()
+        }),
+        family("rollcall_node_left_out_security_updates", "The security updates among those", |it| {
+            it.left_out_security_count.into()
+        }),
         family("rollcall_node_stale_units", "Units that still use replaced files", |it| {
             it.stale_units.len() as u64 + u64::from(it.more_stale_unit_count)
         }),

@@ -37,3 +37,4 @@ pub mod setup;
 pub mod shrink;
 pub mod tasks;
 pub mod trace;
+pub mod unattended;

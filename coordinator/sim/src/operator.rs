@@ -7,6 +7,7 @@ mod backup;
 mod placement;
 mod recovery;
 mod tasks;
+mod unattended;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -22,7 +23,7 @@ use crate::call::{self, Caller, Outcome};
 use crate::groups::GROUPS;
 use crate::judge::Judge;
 use crate::peer::address;
-use crate::schedule::Verb;
+use crate::schedule::{Fault, Verb};
 use crate::setup::Setup;
 
 /// The stage of a run.
@@ -44,6 +45,8 @@ pub struct Control {
     pub stage: Cell<Stage>,
     /// The commands to issue, each with its group.
     pub commands: RefCell<VecDeque<(usize, Verb)>>,
+    /// The faults that the run must inject.
+    pub faults: RefCell<Vec<Fault>>,
     /// The peers whose disks the run must wipe.
     pub emptied: RefCell<Vec<usize>>,
     /// The snapshot that the run must restore.
@@ -63,6 +66,7 @@ impl Default for Control {
         Self {
             stage: Cell::new(Stage::Setup),
             commands: RefCell::default(),
+            faults: RefCell::default(),
             emptied: RefCell::default(),
             restores: Cell::new(None),
             absent: Cell::new(None),
@@ -72,6 +76,9 @@ impl Default for Control {
         }
     }
 }
+
+/// The policy's `ready_timeout` and `drain_timeout`.
+const HOOK_TIMEOUT_MS: u64 = 20_000;
 
 /// The operator's polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -128,8 +135,8 @@ impl Operator {
             max_parallel: Some(self.setup.max_parallel.to_string()),
             max_unavailable: Some(self.setup.max_unavailable.to_string()),
             healthy_deadline_ms: Some(20_000),
-            ready_timeout_ms: Some(20_000),
-            drain_timeout_ms: Some(20_000),
+            ready_timeout_ms: Some(HOOK_TIMEOUT_MS),
+            drain_timeout_ms: Some(HOOK_TIMEOUT_MS),
             reboot_timeout_ms: Some(30_000),
             progress_deadline_ms: Some(90_000),
             stale_after_ms: Some(self.setup.lost_after_ms / 3),

@@ -25,6 +25,7 @@ use crate::operator::{self, Control, Stage};
 use crate::schedule::{Event, Fault, Verb};
 use crate::setup::{Setup, stream};
 use crate::trace::Trace;
+use crate::unattended::AWAY_MS;
 use crate::{clock, disk, faults, panics, peer, restore};
 
 /// BOUND: the time to create the cluster and connect the nodes, without faults.
@@ -194,6 +195,7 @@ impl Run<'_> {
                     }
                 }
                 (Stage::Recovery, since) => {
+                    self.judge.look_for_needs();
                     let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + self.recovery_ms();
                     if now_ms > end_ms {
                         let waits = self.control.waits_for.borrow().clone();
@@ -208,7 +210,8 @@ impl Run<'_> {
 
     fn recovery_ms(&self) -> u64 {
         let starts_task = |event: &&Event| matches!(event.fault, Fault::Command(_, Verb::StartTask(_)));
-        RECOVERY_MS + RECOVERY_MS_PER_TASK * self.setup.schedule.iter().filter(starts_task).count() as u64
+        let away_ms = if self.setup.unattended.is_some() { AWAY_MS + RECOVERY_MS } else { 0 };
+        away_ms + RECOVERY_MS + RECOVERY_MS_PER_TASK * self.setup.schedule.iter().filter(starts_task).count() as u64
     }
 
     fn report_timeout(&self, what: &str) {
@@ -250,6 +253,7 @@ impl Run<'_> {
             faults::trigger(self, &name, hook);
         }
         self.follow_absence();
+        self.control.faults.take().into_iter().for_each(|fault| faults::inject(self, fault));
         if let Some((node, group)) = self.control.repaired.take() {
             self.nodes[node].borrow().services[group].borrow_mut().broken_in = None;
         }

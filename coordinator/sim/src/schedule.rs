@@ -53,6 +53,7 @@ pub enum Kind {
     Alerts,
     Silence,
     Journals,
+    Unattended,
     /// The kinds that the seed chooses.
     Drawn,
 }

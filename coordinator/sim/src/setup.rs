@@ -17,6 +17,7 @@ use crate::node::HookRates;
 use crate::placement::{self, Placement};
 use crate::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
 use crate::tasks::{self, Tasks};
+use crate::unattended::Unattended;
 
 /// The releases that the schedule rolls out. The last release is reserved for the final rollout.
 const STARTED: std::ops::Range<usize> = 1..LAST_RELEASE;
@@ -67,6 +68,8 @@ pub struct Setup {
     pub tasks: Option<Tasks>,
     /// Present if the first group has silences and lists of alerts.
     pub alerts: Option<Alerts>,
+    /// Present if the operator is away for a while after the faults.
+    pub unattended: Option<Unattended>,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
@@ -134,6 +137,7 @@ impl Setup {
             kinds.extend(changes::draw_kinds(seed, size));
             kinds.extend(tasks::draw_kinds(seed));
             kinds.extend((!is_wide && seed % 11 == 7).then_some(Kind::Alerts));
+            kinds.extend(Unattended::draw_kind(seed, size));
         }
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
         // A restore leaves one peer, and no Alertmanager. A simulated cluster has no CA key.
@@ -186,6 +190,7 @@ impl Setup {
             placement: Placement::draw(seed, nodes, &kinds),
             tasks,
             alerts: Alerts::draw(seed, peers, &kinds),
+            unattended: Unattended::draw(seed, nodes, &kinds),
             groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages { 2 } else { 1 },
             is_secure: kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3)),
             repairs_by_hand: stream(seed, "repairs").random(),
@@ -257,7 +262,7 @@ impl Setup {
             events.push((1, Fault::Command(0, Verb::Restart { reboots: true })));
         }
         let is_scheduled = |kind: &&Kind| {
-            !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots)
+            !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots | Kind::Unattended)
                 && !matches!(kind, Kind::Dependents | Kind::Majority | Kind::Packages | Kind::Alerts)
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
@@ -394,6 +399,7 @@ impl Setup {
             | Kind::Labels
             | Kind::Restores
             | Kind::Packages
+            | Kind::Unattended
             | Kind::Patches
             | Kind::Runs
             | Kind::Drains

@@ -103,6 +103,8 @@ canaries! {
     no_rechecks in quick under "silence" from 1 => "its group misses",
     drains_unrecorded in quick under "drains,journals" from 1 => "R13|its group misses",
     units_unchecked in quick under "patches" from 1 => "I-65",
+    outages_unreported in wide under "unattended,sets" from 8 => "does not serve, and nothing needs a person",
+    standstills_unreported in quick under "unattended,runs" from 16 => "stands still, and nothing needs a person",
     sets_ignored in wide under "sets,moves" from 1 => "its set misses",
     domains_ignored in wide under "domains" from 1 => "I-44",
     out_majority_ignored in wide under "out" from 1 => "I-45",

@@ -64,6 +64,8 @@ pub enum Part {
     /// Size and speed of the web page, and the number of notifications, in a rollout over many nodes.
     #[value(name = "P12", alias = "web")]
     Web,
+    /// `rollcall updates` over many machines.
+    Updates,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
     /// A patch of nine machines under load, compared with Ansible. Needs root.

@@ -33,6 +33,7 @@ mod summary;
 mod system;
 mod times;
 mod turns;
+mod updates;
 mod web;
 mod writes;
 
@@ -122,6 +123,7 @@ async fn measure(part: Part, conditions: Conditions) -> Result<Findings> {
         Part::Idle => idle::measure(quick).await,
         Part::Store => store::measure(quick).await,
         Part::Shards => shards::measure(conditions).await,
+        Part::Updates => updates::measure().await,
         Part::Web => web::measure(quick).await,
     }
 }

@@ -220,7 +220,7 @@ security_patch_lists_what_it_leaves_out() {
         [ $version = 2 ] || install_shipped "$MEMBERS" libfixed libfeature
     done
     mark_as_security libfixed 2
-    answers 0 "libfixed*(security)*libfeature: no*security*succeeded" patch --yes --security
+    answers 0 "libfixed*(security)*libfeature: no*security update*succeeded" patch --yes --security
     expect_package m2 libfixed 2
     expect_package m2 libfeature 1
     answers 0 "libfeature: *exclude*nothing to patch" patch --yes --exclude 'libfeat*'

@@ -25,9 +25,13 @@ refresh_lists() {
 # declare_security_update NAME VERSION
 declare_security_update() {
     if [ "$MANAGER" = apt ]; then
-        mkdir "$SITE/apt/test-security"
-        sed -n "/^Package: $1\$/,/^\$/p" "$SITE/apt/Packages" >"$SITE/apt/test-security/Packages"
-        echo 'deb [trusted=yes] file:/srv/apt test-security/' >>"$SITE/m1/etc/apt/sources.list"
+        # Only its Release file says what this mirror is.
+        local list=$SITE/apt/mirror/Packages
+        mkdir "${list%/*}"
+        sed -n "/^Package: $1\$/,/^\$/p" "$SITE/apt/Packages" >"$list"
+        printf 'Label: Debian-Security\nDate: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" \
+            "$(sha256sum <"$list" | cut -d ' ' -f 1)" "$(stat -c %s "$list")" >"${list%/*}/Release"
+        echo 'deb [trusted=yes] file:/srv/apt mirror/' >>"$SITE/m1/etc/apt/sources.list"
     else
         cat >"$SITE/shared/updateinfo.xml" <<END
 <updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title><pkglist><collection>
@@ -54,9 +58,23 @@ refresh_shows_the_updates_and_their_class() {
     fi
     declare_security_update tools 2
     refresh_lists
-    expect_counts "2 1 0"
+    # apt's other source has no Release file.
+    if [ "$MANAGER" = apt ]; then unclassified=1; else unclassified=0; fi
+    expect_counts "2 1 $unclassified"
     [ "$(date -d "$(pending .lists_refreshed_at)" +%s)" -ge "$began" ]
-    answers 0 "2 updates (1 security)" node get m1
+    answers 0 "2 updates (1 security" node get m1
+}
+
+updates_are_named_and_a_held_one_counts_apart() {
+    answers 0 "tools 1* 2* security pending m1" updates --security
+    answers 1 "no machine that has answered has a package tols" updates tols
+    [ "$MANAGER" = apt ] || return 0
+    answers 0 "warning: --security leaves out slow*tools 1 → 2 (security)*slow: not known to be" patch --security --dry-run
+    on m1 apt-mark hold tools
+    answers 0 "tools 1 2 security held m1" updates TOOLS
+    eventually expect "1 0 1 1" pending '"\(.updates) \(.security) \(.held) \(.left_out_security)"'
+    answers 0 "1 with security updates" status
+    on m1 apt-mark unhold tools
 }
 
 # A patch would only list docker.service, so it comes last.
@@ -65,7 +83,8 @@ installation_by_hand_shows_the_units_on_replaced_files() {
     on m1 systemctl start user docker
     install_update tools
     expect_stale_units "user.service docker.service"
-    expect_counts "1 0 0"
+    expect_counts "1 0 $unclassified"
+    answers 0 "tools 2* old_running m1: docker.service user.service" updates tools
 }
 
 install_update() {
@@ -80,6 +99,19 @@ restart_shows_while_another_program_has_the_lock() {
     rm "$SITE/shared/locked"
     wait $!
     expect_counts "0 0 0"
+}
+
+patch_leaves_evidence_and_a_blocked_update() {
+    local began
+    began=$(date -u +%FT%TZ)
+    package slow 3 && ship
+    if [ "$MANAGER" = apt ]; then package tools 3 missing && ship; fi
+    index_packages
+    answers 0 succeeded patch --yes --reboot never
+    answers 0 "Z,m1,r*,,slow,2*,3*,succeeded" updates --installed --since "$began" -o csv
+    answers 1 "slow 2* 3* m1 incomplete: the history*starts" updates --installed --since 2020-01-01
+    expect "r*" jq -r .last_patch.rollout_id <(rollcall node get m1 -o json)
+    [ "$MANAGER" != apt ] || answers 0 "tools 2 3 unclassified blocked m1" updates
 }
 
 due_reboot_and_other_updaters_show() {
@@ -113,5 +145,6 @@ idle_agent_does_not_look() {
     eventually starts_no_child
 }
 
-PENDING_CASES="refresh_shows_the_updates_and_their_class installation_by_hand_shows_the_units_on_replaced_files
-    restart_shows_while_another_program_has_the_lock due_reboot_and_other_updaters_show idle_agent_does_not_look"
+PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a_held_one_counts_apart
+    installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
+    patch_leaves_evidence_and_a_blocked_update due_reboot_and_other_updaters_show idle_agent_does_not_look"

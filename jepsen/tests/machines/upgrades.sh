@@ -42,6 +42,7 @@ upgrade_with_settings_and_history() {
     all_groups_go_in_turn
     old_process_is_replaced
     unreadable_source_is_named
+    followed_group_goes_first_and_a_closed_window_holds_up_no_other
 }
 
 # The drain leaves a process behind, and waits while its machine has a file.
@@ -130,4 +131,23 @@ unreadable_source_is_named() {
     answers 1 "may lack a newer version m3: can't read a source of tinyd" upgrade web.staging --yes
     answers 0 succeeded upgrade web.staging --to 4 --yes
     expect 4 installed_version m3 tinyd
+}
+
+# By name, the order would be pool.default, web.default, web.staging.
+followed_group_goes_first_and_a_closed_window_holds_up_no_other() {
+    local output=$SITE/shared/all-groups upgrade
+    mv "$OWN_SOURCE"{.down,}
+    rm "$OWN_SOURCE/Release"
+    publish_tiny tinyd 6
+    publish_tiny poold 3
+    follow web.staging 0s
+    rollcall window add pool --start "$(date -ud '6 hours' +%H:%M)" --length 1h
+    rollcall upgrade --all --yes >"$output" 2>&1 &
+    upgrade=$!
+    eventually expect 6 installed_version m3 tinyd
+    eventually expect_installed tinyd 6 6 6
+    expect 2 installed_version m3 poold
+    rollcall window remove pool "$(rollcall window list pool -o json | jq -r '.. | .window_id? // empty')"
+    wait "$upgrade"
+    expect '*web.staging upgraded tinyd 6 web.default upgraded tinyd 6*pool.default upgraded*' eval "tr -s ' \n' ' ' <$output"
 }

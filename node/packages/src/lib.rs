@@ -13,6 +13,7 @@
 mod apt;
 mod dnf;
 mod error;
+mod evidence;
 mod history;
 mod known_sources;
 mod manager;
@@ -36,11 +37,12 @@ mod updates;
 mod versions;
 
 pub use error::{Error, retry_while_busy};
+pub use evidence::Installation;
 pub use history::Occasion;
 pub use manager::{Lock, Manager, Offer};
 pub use patch::{
     Adopted, CheckTime, LeftOut, Matter, Omission, PatchCheck, PatchPlan, PatchWish, Pending, RebootCause,
-    RestartRules, UnitVerdict, Updater, Urgency, Warning, pending, pending_inputs,
+    RestartRules, UnitVerdict, Update, UpdateStatus, Updater, Urgency, Warning, pending, pending_inputs,
 };
 pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};

@@ -1,6 +1,6 @@
 //! The interface of apt and dnf.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -25,6 +25,14 @@ pub struct Package {
     /// False after a failed or interrupted installation.
     pub is_complete: bool,
     pub is_held: bool,
+}
+
+impl Package {
+    /// The name of its source package. With dnf, `source` begins with the file of that.
+    pub fn source_name(&self) -> &str {
+        let file = self.source.split_once(".rpm").map(|(file, _)| file);
+        file.and_then(|file| file.rsplitn(3, '-').nth(2)).or(self.source.split('/').next()).unwrap_or_default()
+    }
 }
 
 /// The machine's packages, by name. With dnf, an older version that stays beside the newest is called `NAME-VERSION`.
@@ -93,6 +101,9 @@ pub trait Manager {
 
     /// The newer versions of all installed packages, in the present lists.
     fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates>;
+
+    /// The packages that the manager's own upgrade would move without a removal. `None` if it can't tell without its lock.
+    fn upgradable(&self) -> Result<Option<BTreeSet<String>>>;
 
     /// For each installed package that another makes obsolete, that successor.
     fn successors(&self, asker: Asker) -> Result<BTreeMap<String, Pin>>;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result, retry_while_busy};
+use crate::evidence::{Baseline, or_log};
 use crate::history::{History, Occasion};
 use crate::manager::{Installed, Lock, Manager, Scripts, detect};
 use crate::patch::Owed;
@@ -22,6 +23,9 @@ use crate::unit_guard::{Bypass, GuardedUnits, Notes};
 use crate::units::Units;
 
 pub(crate) const PLAN_FILE: &str = "plan.json";
+
+/// Takes the place of a group for the machine's patches. No group's name has a leading dot.
+const PATCHES: &str = ".patch";
 
 /// BOUND: the part of the log that is shown. It fits into a pipe that nobody reads.
 const LOG_END_BYTES: usize = 3000;
@@ -42,6 +46,9 @@ pub struct Folders {
     pub records: PathBuf,
     /// Those of the machine's other services.
     pub other_records: Vec<PathBuf>,
+    /// Gets the machine's [`Installation`](crate::Installation)s.
+    #[serde(default)]
+    pub installations: Option<PathBuf>,
 }
 
 /// The transactions of one service, or the machine's patches.
@@ -52,10 +59,15 @@ pub struct Transactions {
 }
 
 impl Folders {
-    /// Those of the machine's patches. No group's name has a leading dot.
+    /// Those of the machine's patches.
     #[must_use]
     pub fn for_patches(records: PathBuf) -> Self {
-        Self { group: ".patch".to_owned(), records, other_records: Vec::new() }
+        let installations = Some(records.join("installed"));
+        Self { group: PATCHES.to_owned(), records, other_records: Vec::new(), installations }
+    }
+
+    pub(crate) fn is_of_patches(&self) -> bool {
+        self.group == PATCHES
     }
 
     /// The plan that [`Transactions::prepare`] has stored.
@@ -381,8 +393,12 @@ impl Transactions {
             let before = self.manager.installed()?;
             let is_repeated = |pin: &Pin| history.doubtful.contains(pin) && before.has(pin);
             let repeated: Vec<Pin> = changes.iter().filter_map(Change::new_pin).filter(is_repeated).collect();
+            let entry = history.entries.last().expect("the caller has begun one");
+            let baseline = Baseline::note(&self.folders, entry, &before);
             let outcome = systemd::hold_down(&running).and_then(|()| self.run_manager(plan, &repeated, units));
             rustix::fs::sync();
+            let record = |now: Installed| baseline.record(&self.folders, entry, &now, outcome.is_err());
+            or_log(self.manager.installed().and_then(record), &self.folders);
             if outcome.is_err() {
                 let unfinished = changes.iter().filter_map(Change::old_pin).filter(|pin| !before.has(pin));
                 history.doubtful.extend(changes.iter().filter_map(Change::new_pin).chain(unfinished));

@@ -47,7 +47,7 @@ pub use orders::{
     Direction, GroupOrders, OrderedStep, PrefetchFor, RebootPermission, Target, abandons_hook, journal_is_behind,
     order_for, skips_hooks, wanted,
 };
-pub use pending::PendingUpdates;
+pub use pending::{InstallationReport, PendingUpdates};
 pub use phase::{Ending, Go, Hook, Phase, Reason};
 pub use policy::{Rerun, Settled, rerun_policy, settle};
 pub use recovery::{Cause, CrashPoint, Recovery, ServicePlan, ordered_recovery_table, recover, recovery_table};

@@ -3,8 +3,8 @@
 use rollcall_ident::{Digest, Fence, GroupName, ReleaseIdent, RolloutId, SetNames};
 
 use crate::{
-    FailureReason, Health, Hook, Instance, LockClaim, Milestone, PendingUpdates, Stage, StepOpened, TaskReport,
-    TaskSupport,
+    FailureReason, Health, Hook, InstallationReport, Instance, LockClaim, Milestone, PendingUpdates, Stage, StepOpened,
+    TaskReport, TaskSupport,
 };
 
 /// A message from the agent to the coordinator.
@@ -26,6 +26,8 @@ pub enum Report {
     Task(Box<TaskReport>),
     /// What waits for a patch.
     Pending(Box<PendingUpdates>),
+    /// What a step has installed.
+    Installed(Box<InstallationReport>),
 }
 
 /// The node's side of its lock and its disruption.

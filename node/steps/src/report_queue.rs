@@ -16,7 +16,8 @@ const STALE_SESSION: &str = "stale_session";
 
 /// The reports that have no reply yet. Each can carry a `T`, which the caller gets back with the reply.
 ///
-/// BOUND: per service, two statuses, one report on the prefetch and the milestones of one step. One report per task.
+/// BOUND: per service, two statuses, one report on the prefetch and the milestones of one step. One report per task,
+/// and one of an installation.
 #[derive(Debug)]
 pub struct ReportQueue<T> {
     last_number: u64,
@@ -54,7 +55,7 @@ impl<T> ReportQueue<T> {
                 .entries
                 .retain(|entry| !matches!(&entry.report, Report::Task(old) if old.id.rollout == new.id.rollout)),
             Report::Pending(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Pending(_))),
-            Report::Step(_) => {}
+            Report::Step(_) | Report::Installed(_) => {}
         }
         self.last_number += 1;
         let request = self.open_request_for_b().filter(|_| matches!(report, Report::Status(_)));
@@ -124,6 +125,7 @@ fn asks_for_b(report: &Report) -> bool {
         | Report::Download(_)
         | Report::TaskSupport(_)
         | Report::Task(_)
+        | Report::Installed(_)
         | Report::Pending(_) => false,
     }
 }
@@ -138,6 +140,7 @@ fn fetches_for(report: &Report) -> Option<&GroupName> {
         | Report::Machine(_)
         | Report::TaskSupport(_)
         | Report::Task(_)
+        | Report::Installed(_)
         | Report::Pending(_) => None,
     }
 }

@@ -10,5 +10,5 @@ mod task;
 
 pub use machine::machine_orders;
 pub use orders::{OrderError, group_orders};
-pub use reports::{package_plan, report, service_status};
+pub use reports::{package_plan, pending_updates, report, service_status};
 pub use task::{patch_plan, patch_rules, task_order, version_sets};

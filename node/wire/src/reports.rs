@@ -4,8 +4,8 @@ use rollcall_ident::{GroupName, SetNames, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
-    DownloadReport, Health, Instance, Milestone, PackagePlan, PendingUpdates, Phase, PrefetchOutcome, Report,
-    ServiceFacts, ServiceStatus, StepMilestone,
+    DownloadReport, Health, InstallationReport, Instance, Milestone, PackagePlan, PendingUpdates, Phase,
+    PrefetchOutcome, Report, ServiceFacts, ServiceStatus, StepMilestone,
 };
 
 /// BOUND: the packages and the units that the message for a plan names.
@@ -25,6 +25,7 @@ pub fn report(number: u64, report: Report) -> v1::AgentMessage {
         }
         Report::Task(task) => v1::report::Kind::Task(crate::task::task_report(*task)),
         Report::Pending(pending) => v1::report::Kind::Pending(pending_updates(*pending)),
+        Report::Installed(installed) => v1::report::Kind::Installed(installation(*installed)),
     };
     let report = v1::Report { number, kind: Some(kind) };
     v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }
@@ -99,8 +100,11 @@ fn set_list(sets: Result<SetNames, String>) -> v1::SetList {
     }
 }
 
-fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
+/// Converts a summary, for a report or an inventory.
+#[must_use]
+pub fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
     v1::PendingUpdates {
+        omits_left_out: false,
         updates: pending.update_count,
         security: pending.security_count,
         unclassified: pending.unclassified_count,
@@ -110,6 +114,26 @@ fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
         lists_refreshed_at: pending.lists_refreshed_at.map(|seconds| prost_types::Timestamp { seconds, nanos: 0 }),
         other_updaters: pending.other_updaters,
         problem: mask_secrets(&pending.problem).to_string(),
+        held: pending.held_count,
+        phased: pending.phased_count,
+        blocked: pending.blocked_count,
+        left_out_security: pending.left_out_security_count,
+        left_out_unclassified: pending.left_out_unclassified_count,
+        package_groups: pending.package_groups,
+        groups_with_updates: pending.groups_with_updates,
+    }
+}
+
+fn installation(report: InstallationReport) -> v1::Installation {
+    let seconds = report.at.as_secs().try_into().unwrap_or(i64::MAX);
+    v1::Installation {
+        id: report.id,
+        part: report.part,
+        rollout_id: report.rollout,
+        group: report.group,
+        at: Some(prost_types::Timestamp { seconds, nanos: 0 }),
+        failed: report.has_failed,
+        changes: report.changes.into_iter().map(crate::task::patch_change).collect(),
     }
 }
 

@@ -105,12 +105,7 @@ pub fn version_sets(wire: &[v1::VersionSet]) -> Vec<VersionSet> {
 /// Converts a plan with all its packages.
 #[must_use]
 pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
-    let changes = plan.changes.into_iter().map(|change| v1::PatchChange {
-        name: change.name,
-        from: change.from,
-        to: change.to,
-        class: change.class,
-    });
+    let changes = plan.changes.into_iter().map(patch_change);
     let (removed, changes) = changes.partition(|change| change.to.is_empty());
     let left_out = plan.left_out.into_iter().map(|package| v1::LeftOutPackage {
         name: package.name,
@@ -132,6 +127,10 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         reboot: plan.reboot,
         reboot_left_out: plan.reboot_left_out,
     }
+}
+
+pub(crate) fn patch_change(change: rollcall_steps::PatchChange) -> v1::PatchChange {
+    v1::PatchChange { name: change.name, from: change.from, to: change.to, class: change.class }
 }
 
 pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {

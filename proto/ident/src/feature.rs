@@ -193,6 +193,8 @@ features! {
         Vigilance,
         /// A group remembers the group whose versions it takes.
         FollowedGroups,
+        /// Agents count the updates that can't be installed, and report what each step has installed.
+        UpdateEvidence,
     }
 }
 

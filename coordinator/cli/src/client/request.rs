@@ -67,7 +67,7 @@ reads! {
 reads! { PlanRollbackRequest }
 writes! { RollBackRequest }
 
-reads! { ListReceiversRequest, ViewRequest }
+reads! { ListReceiversRequest, UpdatesRequest, ViewRequest }
 writes! { AddReceiverRequest, ChangeReceiverRequest, RemoveReceiverRequest, SetProfileRequest }
 
 /// The peer waits for the receiver's answer.

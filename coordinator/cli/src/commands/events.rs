@@ -133,6 +133,13 @@ async fn fetch_recent(since: u64, filter: &Filter, count: usize, app: &App) -> R
         let start = status.revision.saturating_sub(lookback).max(since);
         match fetch(start, filter, usize::MAX, app).await {
             Ok((mut list, passed_older)) if start == since || passed_older || list.items.len() >= count => {
+                if filter.not_before.is_some()
+                    && !passed_older
+                    && list.items.len() < count
+                    && has_lost_events(app).await
+                {
+                    app.output.note("incomplete: the cluster may have dropped the first of these events");
+                }
                 list.items.drain(..list.items.len().saturating_sub(count));
                 return Ok(list);
             }
@@ -141,6 +148,12 @@ async fn fetch_recent(since: u64, filter: &Filter, count: usize, app: &App) -> R
             Err(failure) => return Err(failure),
         }
     }
+}
+
+async fn has_lost_events(app: &App) -> bool {
+    let request = v1::ListEventsRequest { since_revision: 1, group: String::new(), limit: 1 };
+    let oldest = app.client.call(request, async |channel, request| events(channel).list(request).await).await;
+    oldest.is_err_and(|failure| is_compacted(&failure))
 }
 
 /// Keeps the oldest `limit` events, and lowers the revision so that a reader who resumes from it misses nothing.

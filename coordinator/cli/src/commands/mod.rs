@@ -42,6 +42,7 @@ pub mod snapshot;
 pub mod status;
 pub mod task;
 pub mod token;
+pub mod updates;
 pub mod upgrade;
 pub mod version;
 pub mod window;

@@ -5,7 +5,7 @@ use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 
 use crate::app::App;
-use crate::args::{ListArgs, ReadArgs, WriteArgs};
+use crate::args::{Format, ListArgs, ReadArgs, WriteArgs};
 use crate::client::{access, nodes, read_options};
 use crate::commands::pages::{OnePage, all_pages, in_natural_order};
 use crate::commands::task::drain;
@@ -180,7 +180,11 @@ impl HealthChoice {
 pub async fn run(command: NodeCommand, app: &App) -> Outcome {
     match command {
         NodeCommand::List { group, list } => {
-            app.output.show(&fetch_all(group.as_ref(), &list, app).await?)?;
+            let nodes = fetch_all(group.as_ref(), &list, app).await?;
+            match group.filter(|_| nodes.items.is_empty() && app.output.format() == Format::Table) {
+                Some(group) => app.output.line(&format!("no nodes: none is a member of {group}"))?,
+                None => app.output.show(&nodes)?,
+            }
             Ok(Exit::Done)
         }
         NodeCommand::Get { node, read } => app.output.show(&fetch(&node, &read, app).await?).map(|()| Exit::Done),

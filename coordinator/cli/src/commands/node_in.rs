@@ -59,13 +59,25 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
             Ok(Exit::Interrupted)
         }
         undrained = await_undrained(&before.node_id, response.revision, is_returning, app) => {
-            node::show_changed(undrained?, "is in again, verified and undrained", app)
+            let undrained = undrained?;
+            let text = closing_words(&undrained);
+            node::show_changed(undrained, &text, app)
         }
         () = tokio::time::sleep(limit.unwrap_or_default() + WATCH_GRACE), if limit.is_some() => {
             let limit = duration(limit.unwrap_or_default());
             let stage = if is_returning { "is" } else { "is in, but" };
             Err(Failure::TimedOut(format!("{name} {stage} not undrained after {limit}\n  {advice}")))
         }
+    }
+}
+
+/// An operator can waive the verification, which ends the wait too.
+fn closing_words(response: &v1::NodeVerbResponse) -> String {
+    let is_unwell = |member: &v1::Member| matches!(member.health(), v1::Health::Critical | v1::Health::Unknown);
+    let mut services = response.node.iter().flat_map(|node| &node.services);
+    match services.find(|service| service.member.as_ref().is_some_and(is_unwell)) {
+        Some(service) => format!("is in again, but {} does not pass its health check", service.group),
+        None => "is in again, verified and undrained".to_owned(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use rollcall_ident::natural_key;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
@@ -123,12 +123,7 @@ pub async fn gather<Answer: NodeAnswer>(
 ) -> Result<Vec<Answer>, Failure> {
     let (begun, mut said) = (Instant::now(), BTreeSet::new());
     loop {
-        let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
-        let progress = ProgressBar::no_length().with_style(style).with_message(doing);
-        progress.enable_steady_tick(Duration::from_millis(100));
-        let answers = collect(&open, &progress, app).await;
-        progress.finish_and_clear();
-        let answers = answers?;
+        let answers = fold_answers(doing, &open, Vec::push, app).await?;
         let holders = NodeTexts::from_iter(answers.iter().filter_map(NodeAnswer::lock_holder));
         if holders.is_empty() || begun.elapsed() >= LOCK_PATIENCE {
             return Ok(answers);
@@ -140,18 +135,24 @@ pub async fn gather<Answer: NodeAnswer>(
     }
 }
 
-async fn collect<Answer>(
+/// Reads a stream with one answer for each node into a `T`. After a broken stream it begins again at another peer.
+pub async fn fold_answers<Answer, T: Default>(
+    doing: &'static str,
     open: impl AsyncFn() -> Result<Streaming<Answer>, Failure>,
-    progress: &ProgressBar,
+    add: impl Fn(&mut T, Answer),
     app: &App,
-) -> Result<Vec<Answer>, Failure> {
+) -> Result<T, Failure> {
+    let style = ProgressStyle::with_template("{spinner} {msg}: {pos} answered").expect("the template is valid");
+    let progress = ProgressBar::no_length().with_style(style).with_message(doing).with_finish(ProgressFinish::AndClear);
+    progress.enable_steady_tick(Duration::from_millis(100));
     for _ in 0..MAX_ATTEMPTS {
-        let (mut stream, mut answers) = (open().await?, Vec::new());
+        let (mut stream, mut answers) = (open().await?, T::default());
+        progress.set_position(0);
         while let Ok(message) = tokio::time::timeout(SILENCE_LIMIT, stream.message()).await {
             match message {
                 Ok(Some(answer)) => {
-                    answers.push(answer);
-                    progress.set_position(answers.len() as u64);
+                    add(&mut answers, answer);
+                    progress.inc(1);
                 }
                 Ok(None) => return Ok(answers),
                 Err(status) => {

@@ -48,7 +48,7 @@ impl SelectorArgs {
         self.nodes.is_empty() && self.label.is_empty()
     }
 
-    fn patterns(&self) -> impl Iterator<Item = &NodePattern> {
+    pub fn patterns(&self) -> impl Iterator<Item = &NodePattern> {
         self.nodes.iter().flat_map(|patterns| &patterns.0)
     }
 

@@ -14,7 +14,7 @@ use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Outcome};
 pub use consent::{ConsentArgs, confirm};
-pub use inspection::{Inspected, gather, inspect, package_version, refuse_problems, warn_of};
+pub use inspection::{Inspected, fold_answers, gather, inspect, package_version, refuse_problems, warn_of};
 pub use inventory::usable_form;
 pub use members::{SelectorArgs, assign, await_members, declare_group};
 pub use roll::{Roll, RollView, announce};

@@ -15,6 +15,7 @@ const HEADINGS: [(&str, &[&str]); 6] = [
             "status",
             "logs",
             "explain",
+            "updates",
             "upgrade",
             "patch",
             "run",

@@ -302,6 +302,9 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
             };
             app.output.note(&format!("{} was skipped because it is out; {later}", step.node_name));
         }
+        for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("offline")) {
+            app.output.note(&format!("warning: {} was skipped because it has departed", step.node_name));
+        }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("kept")) {
             let advice = format!("`rollcall explain {}` says why, and how to move it", rollout.group);
             app.output.note(&format!("warning: {} was skipped and keeps its release; {advice}", step.node_name));

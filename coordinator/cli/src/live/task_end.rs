@@ -11,6 +11,7 @@ pub fn summary(page: &Page, rollout: &RolloutView) -> String {
     match &rollout.steps[..] {
         [StepView { node_name: name, phase, machine, .. }] if rollout.kind == "drain" && phase == "succeeded" => {
             let state = match machine {
+                Some(machine) if machine.is_brought_in => return format!("{name} was drained, and is not any more"),
                 Some(machine) if machine.skips_hooks => {
                     "is out, but its drain was skipped, so it may still serve".to_owned()
                 }

@@ -83,6 +83,13 @@ impl Output {
         Ok(())
     }
 
+    /// Prints the parts of a document that has its own line ends.
+    pub fn stream(&self, parts: impl IntoIterator<Item = String>) -> Result<(), Failure> {
+        let mut stdout = std::io::stdout().lock();
+        parts.into_iter().try_for_each(|part| stdout.write_all(part.as_bytes()))?;
+        Ok(stdout.flush()?)
+    }
+
     /// Prints a message on stderr.
     pub fn note(&self, text: &str) {
         print_note(text);

@@ -19,7 +19,13 @@ impl View for List<GroupView> {
         let rows = self.items.iter().map(|group| {
             let total = group.members.len();
             let healthy = group.healthy_count();
-            let health_tone = if healthy == total { Tone::Good } else { Tone::Warning };
+            let health_tone = if total == 0 {
+                Tone::Plain
+            } else if healthy == total {
+                Tone::Good
+            } else {
+                Tone::Warning
+            };
             [
                 cell(&group.name, Tone::Plain),
                 cell(short_release(or_none(group.target.as_deref())), Tone::Plain),

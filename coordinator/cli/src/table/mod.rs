@@ -25,8 +25,11 @@ mod step;
 mod store;
 pub mod task;
 mod token;
+mod updates;
 mod waves;
 mod window;
+
+use std::borrow::Borrow;
 
 use crate::output::Page;
 
@@ -52,13 +55,18 @@ fn or_none(text: Option<&str>) -> &str {
 const MAX_LISTED: usize = 20;
 
 /// Joins the items. Only `-o wide` shows all of a long list.
-pub fn some_of(page: &Page, items: &[String], separator: &str) -> String {
+pub fn some_of<T: Borrow<str>>(page: &Page, items: &[T], separator: &str) -> String {
     match items.len().saturating_sub(MAX_LISTED) {
         more if more > 0 && !page.is_wide => {
             format!("{}{separator}and {more} more", items[..MAX_LISTED].join(separator))
         }
         _ => items.join(separator),
     }
+}
+
+/// The same with commas.
+pub fn some_names(page: &Page, names: &[&str]) -> String {
+    some_of(page, names, ", ")
 }
 
 /// `1 update`, `2 updates`.

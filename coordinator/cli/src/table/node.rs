@@ -91,6 +91,7 @@ impl View for At<NodeView> {
                 ("health set", node.health_override.as_ref().map(override_text).unwrap_or_default()),
                 ("warning", warnings(node).join("\n")),
                 ("pending", node.pending.as_ref().map(pending_lines).unwrap_or_default()),
+                ("last patch", node.last_patch.as_ref().map(super::updates::last_patch_text).unwrap_or_default()),
                 ("session", session.unwrap_or_else(|| NONE.to_owned())),
                 ("address", node.address.clone().unwrap_or_default()),
                 ("agent", node.agent_version.clone().unwrap_or_default()),
@@ -143,7 +144,13 @@ fn short_note(node: &NodeView, has_drift: bool) -> String {
     let health = node.health_override.as_ref().map(|health| format!("set {}", health.health));
     let unknown = node.services.iter().any(|service| service.group_unknown).then(|| "unknown group".to_owned());
     let drift = has_drift.then(|| "drift".to_owned());
-    let out = if node.drained { "drained" } else { "out" };
+    let out = if node.drain_problem.is_some() {
+        "out, not drained"
+    } else if node.drained {
+        "drained"
+    } else {
+        "out"
+    };
     let out = node.out.as_ref().map(|_| if node.returning { "returning" } else { out }.to_owned());
     out.into_iter().chain(held).chain(health).chain(drift).chain(unknown).collect::<Vec<_>>().join(", ")
 }
@@ -151,7 +158,10 @@ fn short_note(node: &NodeView, has_drift: bool) -> String {
 fn out_lines(node: &NodeView) -> String {
     let discounted = node.services.iter().filter(|service| service.discounted);
     let effects = discounted.map(|service| format!("it does not use the budgets of {}", service.group));
-    let drained = node.drained.then(|| format!("its services stay drained until `rollcall node in {}`", node.name));
+    let drained = node.drained.then(|| match &node.drain_problem {
+        Some(problem) => format!("it may still serve: {problem}"),
+        None => format!("its services stay drained until `rollcall node in {}`", node.name),
+    });
     let returning = node.returning.then(|| "it is in once it has done the work that it has missed".to_owned());
     node.out.iter().map(out_text).chain(returning.or(drained)).chain(effects).collect::<Vec<_>>().join("\n")
 }

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use rollcall_ident::escape_controls;
+use rollcall_page::{Doubt, classes_in_words};
 
 use super::{MAX_LISTED, counted, folded, minute_utc, some_of};
 use crate::output::{Page, key_values, millis};
@@ -88,6 +89,7 @@ fn left_out_reason(package: &LeftOutView) -> String {
             let group = package.detail.as_deref().unwrap_or("GROUP");
             return format!("adopted; `rollcall upgrade {group}` moves adopted packages");
         }
+        "not_security" if package.is_unclassified() => return "not known to be a security update".to_owned(),
         "held" => "held on the machine",
         "excluded" => "excluded",
         "phased" => "phased, and not yet offered to the machine",
@@ -117,15 +119,10 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
-/// `12 updates (3 security, 2 unclassified)`. With unclassified updates, it never claims that none is for security.
-pub fn updates_text(updates: usize, security: usize, unclassified: usize) -> String {
-    let classes = match (security, unclassified) {
-        _ if updates == 0 => return "no updates".to_owned(),
-        (security, 0) => format!("{security} security"),
-        (0, unclassified) => format!("{unclassified} unclassified"),
-        (security, unclassified) => format!("{security} security, {unclassified} unclassified"),
-    };
-    format!("{} ({classes})", counted(updates, "update"))
+/// `12 updates (3 security, 2 unclassified)`
+fn updates_text(updates: usize, security: usize, unclassified: usize) -> String {
+    let narrow = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
+    format!("{} ({})", counted(updates, "update"), classes_in_words(narrow(security), narrow(unclassified)))
 }
 
 /// The cells of `node list`: the updates, the security updates, what must restart, and the age of the lists.
@@ -134,24 +131,34 @@ pub fn pending_cells(pending: Option<&PendingView>) -> [String; 4] {
     if pending.problem.is_some() {
         return ["?"; 4].map(str::to_owned);
     }
-    let security = match (pending.security, pending.unclassified) {
-        (security, 0) => security.to_string(),
-        (0, _) => "?".to_owned(),
-        (security, _) => format!("{security}+?"),
+    let cell = |count: u32, has_unclassified: bool, left_out_count: u32| {
+        let known = match (count, pending.doubt.is_some(), has_unclassified) {
+            (0, true, _) => "unknown".to_owned(),
+            (_, true, _) => format!("≥{count}"),
+            (0, false, true) => "?".to_owned(),
+            (_, false, true) => format!("{count}+?"),
+            (_, false, false) => count.to_string(),
+        };
+        if left_out_count > 0 { format!("{known}+{left_out_count}kept") } else { known }
     };
-    let stale_count = pending.stale_units.len() + pending.more_stale_units as usize;
-    let restart = if pending.reboot.is_some() { "reboot".to_owned() } else { stale_count.to_string() };
+    let updates =
+        cell(pending.updates, false, pending.held.saturating_add(pending.phased).saturating_add(pending.blocked));
+    let has_unclassified = pending.unclassified > 0 || pending.left_out_unclassified > 0;
+    let restart = match pending.stale_units.len() + pending.more_stale_units as usize {
+        _ if pending.reboot.is_some() => "reboot".to_owned(),
+        0 if pending.doubt == Some(Doubt::Away) => "unknown".to_owned(),
+        stale_count => stale_count.to_string(),
+    };
     let lists = pending.lists_refreshed_at.as_deref().and_then(age).unwrap_or_else(|| "never".to_owned());
-    [pending.updates.to_string(), security, restart, lists]
+    [updates, cell(pending.security, has_unclassified, pending.left_out_security), restart, lists]
 }
 
 /// The lines of `node get`.
 pub fn pending_lines(pending: &PendingView) -> String {
-    if let Some(problem) = &pending.problem {
-        return format!("unknown: {}", escape_controls(problem));
+    if pending.problem.is_some() {
+        return escape_controls(&pending.words).into_owned();
     }
-    let mut lines =
-        vec![updates_text(pending.updates as usize, pending.security as usize, pending.unclassified as usize)];
+    let mut lines = vec![pending.words.clone()];
     if !pending.stale_units.is_empty() {
         let more = if pending.more_stale_units > 0 {
             format!(" and {} more", pending.more_stale_units)
@@ -161,10 +168,8 @@ pub fn pending_lines(pending: &PendingView) -> String {
         lines.push(format!("a restart of {}{more}", pending.stale_units.join(", ")));
     }
     lines.extend(pending.reboot.as_ref().map(|why| format!("a reboot: {why}")));
-    lines.push(match pending.lists_refreshed_at.as_deref() {
-        Some(at) => format!("by the package lists of {} ({} old)", minute_utc(at), age(at).unwrap_or_default()),
-        None => "the package lists were never refreshed".to_owned(),
-    });
+    let lists = |at: &str| format!("by the package lists of {} ({} old)", minute_utc(at), age(at).unwrap_or_default());
+    lines.extend(pending.lists_refreshed_at.as_deref().map(lists));
     lines.iter().map(|line| escape_controls(line)).collect::<Vec<_>>().join("\n")
 }
 

@@ -30,6 +30,7 @@ impl At<PlanView> {
             ("window", window),
             ("blocked by", some_of(page, &blockers, "\n")),
             ("out", notes_text(&plan.notes, "out")),
+            ("departed", notes_text(&plan.notes, "offline")),
             ("sets", notes_text(&plan.notes, "sets_unknown")),
             ("drift", notes_text(&plan.notes, "drift")),
             ("also stops", notes_text(&plan.notes, "dependents")),
@@ -43,7 +44,7 @@ impl At<PlanView> {
         let rounds = if plan.changes {
             waves_table(page, &plan.rounds)
         } else {
-            format!("nothing to do: every member runs the target{}", plan.except_out())
+            format!("nothing to do: every member runs the target{}", plan.except_absent())
         };
         format!("{head}\n\n{rounds}")
     }

@@ -104,20 +104,25 @@ fn indented(text: &str, page: &Page) -> Vec<String> {
 }
 
 fn pending_text(totals: &PendingTotalsView) -> String {
+    let hides_updates =
+        [totals.with_old_lists, totals.unknown, totals.away, totals.not_reporting, totals.with_old_agent] != [0; 5];
+    let at_least = if hides_updates { "at least " } else { "" };
     let counts = [
-        (totals.with_updates, "updates"),
-        (totals.with_security, "security updates"),
-        (totals.with_unclassified, "unclassified updates"),
-        (totals.with_stale_units, "units to restart"),
-        (totals.with_reboot, "a reboot due"),
-        (totals.with_old_lists, "package lists over a week old"),
-        (totals.unknown, "unknown updates"),
+        (at_least, totals.with_updates, "updates"),
+        (at_least, totals.with_security, "security updates"),
+        ("", totals.with_unclassified, "unclassified updates"),
+        ("", totals.with_left_out, "updates that can't be installed"),
+        ("", totals.with_stale_units, "units to restart"),
+        ("", totals.with_reboot, "a reboot due"),
+        ("", totals.with_old_lists, "unknown updates from missing or old package lists"),
+        ("", totals.with_old_agent, "an agent that does not count held updates"),
+        ("", totals.unknown + totals.away + totals.not_reporting, "unknown updates"),
     ];
-    let parts = counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} with {what}"));
-    let machines = counted(totals.reporting as usize, "machine");
+    let parts = counts.iter().filter(|it| it.1 > 0).map(|(bound, count, what)| format!("{bound}{count} with {what}"));
+    let machines = counted((totals.reporting + totals.away + totals.not_reporting) as usize, "machine");
     match parts.collect::<Vec<_>>().join(", ").as_str() {
         "" => format!("no update is pending on {machines}"),
-        parts => format!("of {machines}: {parts}; `rollcall node list` names them"),
+        parts => format!("of {machines}: {parts}; `rollcall updates` names them"),
     }
 }
 

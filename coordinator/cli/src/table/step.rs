@@ -4,7 +4,7 @@ use rollcall_ident::escape_controls;
 
 use crate::output::{Page, Tone, cell, millis, table_with_optional};
 use crate::table::{NONE, counted};
-use crate::view::{RolloutView, SetsView, StepView, short_release};
+use crate::view::{PatchPlanView, RolloutView, SetsView, StepView, short_release};
 
 /// Formats the steps of a rollout in update order.
 pub fn steps_table(page: &Page, rollout: &RolloutView) -> String {
@@ -37,14 +37,29 @@ fn job_note(step: &StepView) -> Option<String> {
     if step.phase == "failed" {
         return None;
     }
+    if let Some(problem) = step.machine.as_ref().and_then(|machine| machine.unit_problem.as_ref()) {
+        return Some(format!("not well: {problem}"));
+    }
+    let left = step.plan().map(left_undone).unwrap_or_default();
     if step.is_unchanged() {
-        return Some("nothing to do".to_owned());
+        return Some(format!("nothing to do{left}"));
     }
     let updates = step.plan().map(|plan| {
         let reboot = if plan.reboot.is_some() && step.reboots == 0 { " and a reboot" } else { "" };
-        counted(plan.change_count(), "update") + reboot
+        counted(plan.change_count(), "update") + reboot + &left
     });
     updates.or_else(|| step.exit_code().map(|code| format!("exit code {code}")))
+}
+
+/// The clauses for what a patch leaves on a machine.
+fn left_undone(plan: &PatchPlanView) -> String {
+    let clauses = [
+        (plan.left_out_count() > 0).then(|| format!("; {} left out", plan.left_out_count())),
+        (!plan.listed_units.is_empty())
+            .then(|| format!("; {} on replaced files", counted(plan.listed_units.len(), "unit"))),
+        plan.reboot_left_out.as_ref().map(|_| "; a reboot is due".to_owned()),
+    ];
+    clauses.into_iter().flatten().collect()
 }
 
 /// Describes a step's failure, waiting reason or soak progress.

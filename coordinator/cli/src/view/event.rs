@@ -6,6 +6,7 @@ use rollcall_proto::v1;
 use serde::Serialize;
 
 use super::common::{cluster_ms, empty_as_none, wall};
+use super::updates::InstallationView;
 
 /// One change.
 #[derive(Debug, Clone, Serialize)]
@@ -27,6 +28,8 @@ pub struct EventView {
     pub output: Option<String>,
     /// Why it happened, the most general cause first.
     pub causes: Vec<CauseView>,
+    /// Of `packages_installed`.
+    pub installation: Option<InstallationView>,
 }
 
 /// A reason code with its values.
@@ -44,7 +47,10 @@ impl From<v1::Cause> for CauseView {
 
 impl From<v1::Event> for EventView {
     fn from(event: v1::Event) -> Self {
+        let installation =
+            event.installation.map(|it| InstallationView::of(event.node_id.clone(), event.node_name.clone(), it));
         Self {
+            installation,
             revision: event.revision,
             at: wall(event.at.as_ref()),
             at_cluster_ms: cluster_ms(event.at.as_ref()),

@@ -176,6 +176,12 @@ impl GroupView {
         self.members.iter().filter(|member| member.health == "healthy").count()
     }
 
+    /// The members that a word about versions must not pass off as well, each with the reason.
+    pub fn unwell_members(&self) -> impl Iterator<Item = (&str, String)> {
+        let unwell = self.members.iter().filter(|member| matches!(member.health.as_str(), "critical" | "unknown"));
+        unwell.map(|member| (member.node_name.as_str(), format!("its health is {}", member.health)))
+    }
+
     /// Members that run the target, without drift.
     pub fn on_target_count(&self) -> usize {
         let runs_target = |member: &&MemberView| member.release == self.target && member.drift.is_none();

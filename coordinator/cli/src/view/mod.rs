@@ -37,6 +37,7 @@ mod step;
 mod store;
 mod task;
 mod token;
+mod updates;
 mod window;
 
 use serde::Serialize;
@@ -49,7 +50,7 @@ pub use assignment::AssignmentView;
 pub use audit::{AuditRecordView, CopyView, ProblemView, VerificationView};
 pub use channel::{ChannelView, FollowerView, PromotionView};
 pub use cluster::{ClusterView, PeerView, PeersView, RemovedPeerView};
-pub use common::{WaitingOnView, short_release};
+pub use common::{WaitingOnView, short_release, time};
 pub use doctor::{DoctorView, FindingView};
 pub use event::EventView;
 pub use explain::{ExplainView, ExplanationView};
@@ -72,6 +73,7 @@ pub use step::StepView;
 pub use store::{DownloadView, StoreLimitsView, StoredView, UploadView};
 pub use task::{DrainJobView, MachinePlanView, PatchJobView, RunJobView, TaskView, is_missed};
 pub use token::{RevokedView, TokenView};
+pub use updates::{InstallationView, InstalledView, LastPatchView, UpdatesView};
 pub use window::{GroupWindowsView, WindowAddedView, WindowView};
 
 /// Several things, as of one revision.

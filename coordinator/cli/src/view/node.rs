@@ -9,6 +9,7 @@ use super::common::{cluster_ms, empty_as_none, time, wall, zero_as_none};
 use super::group::MemberView;
 use super::out::OutView;
 use super::patch::PendingView;
+use super::updates::LastPatchView;
 
 /// A node as the log knows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -38,12 +39,15 @@ pub struct NodeView {
     pub out: Option<OutView>,
     /// `node drain` has taken it out, and its services stay drained until it is brought in.
     pub drained: bool,
+    /// Why it may serve all the same.
+    pub drain_problem: Option<String>,
     /// It was brought in, and stays out until it has done the work that it has missed.
     pub returning: bool,
     /// A turn on it has not ended with verified and undrained services.
     pub disruption_open: bool,
     /// `None` unless its agent reports on system packages.
     pub pending: Option<PendingView>,
+    pub last_patch: Option<LastPatchView>,
 }
 
 /// An operator's hold on a node.
@@ -87,6 +91,7 @@ impl From<v1::Node> for NodeView {
         Self {
             presence_since_at: wall(node.presence_since.as_ref()),
             presence_since_at_cluster_ms: cluster_ms(node.presence_since.as_ref()),
+            pending: node.pending.map(|pending| PendingView::of(pending, node.presence != "present")),
             node_id: node.node_id,
             name: node.name,
             presence: node.presence,
@@ -115,9 +120,10 @@ impl From<v1::Node> for NodeView {
             health_override: node.health_override.map(HealthOverrideView::from),
             out: node.out.map(OutView::from),
             drained: node.drained,
+            drain_problem: empty_as_none(node.drain_problem),
             returning: node.returning,
             disruption_open: node.disruption_open,
-            pending: node.pending.map(PendingView::from),
+            last_patch: node.last_patch.map(LastPatchView::from),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! What a machine's system packages need, and what a patch does about it.
 
+use rollcall_page::{Doubt, pending_in_words};
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -70,6 +71,17 @@ pub struct PendingView {
     pub other_updaters: Vec<String>,
     /// Why the agent could not look. The counts then mean nothing.
     pub problem: Option<String>,
+    /// The updates that can't be installed, by reason. `updates` leaves them out.
+    pub held: u32,
+    pub phased: u32,
+    pub blocked: u32,
+    /// Of those three.
+    pub left_out_security: u32,
+    pub left_out_unclassified: u32,
+    /// Why the machine may have more.
+    pub doubt: Option<Doubt>,
+    #[serde(skip)]
+    pub words: String,
 }
 
 impl From<v1::PatchPlan> for PatchPlanView {
@@ -100,6 +112,13 @@ impl From<v1::PatchPlan> for PatchPlanView {
     }
 }
 
+impl LeftOutView {
+    /// Whether `--security` leaves it out because its source does not say what it is.
+    pub fn is_unclassified(&self) -> bool {
+        self.reason == "not_security" && self.detail.as_deref() == Some("unclassified")
+    }
+}
+
 impl PatchPlanView {
     /// Whether it installs, removes, restarts or reboots anything.
     pub fn has_work(&self) -> bool {
@@ -119,9 +138,21 @@ impl PatchPlanView {
     }
 }
 
-impl From<v1::PendingUpdates> for PendingView {
-    fn from(pending: v1::PendingUpdates) -> Self {
+impl PendingView {
+    pub fn of(pending: v1::PendingUpdates, is_away: bool) -> Self {
+        let doubt = Doubt::about(&pending, is_away, jiff::Timestamp::now().as_second());
+        Self::with_doubt(pending, doubt)
+    }
+
+    pub fn with_doubt(pending: v1::PendingUpdates, doubt: Option<Doubt>) -> Self {
         Self {
+            words: pending_in_words(&pending, doubt),
+            doubt,
+            held: pending.held,
+            phased: pending.phased,
+            blocked: pending.blocked,
+            left_out_security: pending.left_out_security,
+            left_out_unclassified: pending.left_out_unclassified,
             updates: pending.updates,
             security: pending.security,
             unclassified: pending.unclassified,

@@ -107,8 +107,20 @@ impl PlanView {
         kept.map(|note| format!("; {}: {}", note.nodes.join(", "), note.text)).collect()
     }
 
-    /// The clause that names the members which lack the target and are out, or nothing.
-    pub fn except_out(&self) -> String {
+    /// Whether it skips a departed member that lacks the target.
+    pub fn skips_departed(&self) -> bool {
+        self.notes.iter().any(|note| note.kind == "offline")
+    }
+
+    /// The clauses that name the members which lack the target and are out or departed, or nothing.
+    pub fn except_absent(&self) -> String {
+        let departed = self.notes.iter().filter(|note| note.kind == "offline");
+        let departed: String =
+            departed.map(|note| format!(", except for {} (departed)", note.nodes.join(", "))).collect();
+        self.except_out() + &departed
+    }
+
+    fn except_out(&self) -> String {
         let Some(note) = self.notes.iter().find(|note| note.kind == "out") else { return String::new() };
         let behind: Vec<_> = note.nodes.iter().filter(|node| !self.unchanged_nodes.contains(node)).cloned().collect();
         match (&behind[..], note.more_nodes) {

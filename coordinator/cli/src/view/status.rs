@@ -97,6 +97,10 @@ pub struct PendingTotalsView {
     pub with_stale_units: u32,
     pub with_reboot: u32,
     pub with_old_lists: u32,
+    pub with_left_out: u32,
+    pub away: u32,
+    pub not_reporting: u32,
+    pub with_old_agent: u32,
 }
 
 impl StatusView {
@@ -194,6 +198,10 @@ impl From<v1::PendingTotals> for PendingTotalsView {
             with_stale_units: totals.with_stale_units,
             with_reboot: totals.with_reboot,
             with_old_lists: totals.with_old_lists,
+            with_left_out: totals.with_left_out,
+            away: totals.away,
+            not_reporting: totals.not_reporting,
+            with_old_agent: totals.with_old_agent,
         }
     }
 }

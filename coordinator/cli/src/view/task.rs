@@ -69,6 +69,8 @@ pub struct MachineStepView {
     pub skips_hooks: bool,
     /// After a drain: the groups of which the machine is still a primary.
     pub primary_of: Vec<String>,
+    #[serde(skip)]
+    pub is_brought_in: bool,
     /// What has broken there after its turn.
     pub unit_problem: Option<String>,
 }
@@ -141,13 +143,14 @@ impl From<v1::DrainJob> for DrainJobView {
 
 impl From<v1::MachineStep> for MachineStepView {
     fn from(step: v1::MachineStep) -> Self {
-        let v1::MachineStep { plan, unchanged, exit_code, skips_hooks, primary_of, unit_problem } = step;
+        let v1::MachineStep { plan, unchanged, exit_code, skips_hooks, primary_of, unit_problem, brought_in } = step;
         Self {
             plan: plan.map(Into::into),
             unchanged,
             exit_code,
             skips_hooks,
             primary_of,
+            is_brought_in: brought_in,
             unit_problem: empty_as_none(unit_problem),
         }
     }

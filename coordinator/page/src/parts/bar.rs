@@ -29,7 +29,7 @@ pub fn standings(group: &v1::GroupSummary) -> Markup {
             @for standing in &group.standings {
                 @let (tone, sign) = tone_of(&standing.name);
                 @let members = Route { standing: standing.name.clone(), ..own_route(group) };
-                li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing_label(&standing.name)) } }
+                li { span.(tone) aria-hidden="true" { (sign) " " } a href=(members.href()) { (standing.count) " " (standing_label(&standing.name, group)) } }
             }
             @if group.member_count == 0 { li { "No members" } }
         }
@@ -41,9 +41,10 @@ fn own_route(summary: &v1::GroupSummary) -> Route {
     task.map_or_else(|| Route::of_group(&summary.name), |task| Route::of_rollout(&task.rollout_id))
 }
 
-/// A queued member may be healthy too. The standing `healthy` also means that nothing is left to do.
-pub fn standing_label(standing: &str) -> &str {
-    if standing == "healthy" { "up to date" } else { standing }
+/// A queued member may be healthy too. The standing `healthy` also means that no rollout is left to do.
+pub fn standing_label<'a>(standing: &'a str, group: &v1::GroupSummary) -> &'a str {
+    let has_newest_packages = group.with_updates == 0 && group.updates_unknown == 0;
+    if standing == "healthy" && has_newest_packages { "up to date" } else { standing }
 }
 
 /// The patterns that tell the segments apart without colour.
@@ -78,7 +79,9 @@ pub fn facts(group: &v1::GroupSummary) -> Markup {
                 div { dt { "Updated" } dd { (updated) " of " (group.member_count) } }
             }
             @if let Some(healthy) = group.healthy { div { dt { "Healthy" } dd { (healthy) " of " (group.member_count) } } }
-            div { dt { "Drift" } dd { @if group.drifted == 0 { "none" } @else { strong { (counted(group.drifted, "member")) } } } }
+            @if group.with_updates > 0 { div { dt { "Package updates" } dd { strong { "on " (counted(group.with_updates, "member")) } } } }
+            @if group.updates_unknown > 0 { div { dt { "Package updates" } dd { "unknown on " (counted(group.updates_unknown, "member")) } } }
+            div { dt { "Drift" } dd { @if group.drifted == 0 { "none reported" } @else { strong { (counted(group.drifted, "member")) } } } }
             @if is_active {
                 div { dt { "Steps" } dd { (group.steps_done) " of " (group.steps_total) @if is_going_back { " back" } @else { " done" } } }
                 div { dt { "Time left" } dd { (time_left(group)) } }

@@ -3,39 +3,56 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::words::{brief, counted, duration, plain, spaced};
+use super::words::{brief, counted, duration, plain, spaced, time};
 use crate::route::{Route, ViewName};
+use crate::{Doubt, pending_in_words};
 
-/// The nodes that need something, each number with a link to them.
+/// The nodes that need something, each number with a link to them. A number is exact only if no node may hide more.
 pub fn totals(totals: &v1::PendingTotals) -> Markup {
+    let has_blind = totals.unknown > 0 || totals.away > 0 || totals.not_reporting > 0;
+    let hides_updates = has_blind || totals.with_old_lists > 0 || totals.with_old_agent > 0;
     let conditions = [
-        (totals.with_updates, "updates", "Have updates"),
-        (totals.with_security, "security", "Have security updates"),
-        (totals.with_stale_units, "restart", "Have units to restart"),
-        (totals.with_reboot, "reboot", "Need a reboot"),
-        (totals.with_old_lists, "old_lists", "Have lists over a week old"),
+        (totals.with_updates, "updates", "Have updates", hides_updates),
+        (totals.with_security, "security", "Have security updates", hides_updates || totals.with_unclassified > 0),
+        (totals.with_stale_units, "restart", "Have units to restart", has_blind),
+        (totals.with_reboot, "reboot", "Need a reboot", has_blind),
+        (totals.with_old_lists, "old_lists", "Have no lists, or lists over a week old", has_blind),
+    ];
+    let others = [
+        (totals.with_left_out, "Have updates that can't be installed"),
+        (totals.with_unclassified, "Have unclassified updates"),
+        (totals.unknown, "Could not look"),
+        (totals.with_old_agent, "Too old to count held updates"),
+        (totals.away, "Away"),
+        (totals.not_reporting, "Don't report"),
     ];
     html! {
         dl.facts {
             div { dt { "Reporting" } dd { (counted(totals.reporting, "node")) } }
-            @for (count, condition, label) in conditions {
+            @for (count, condition, label, is_partial) in conditions {
                 @let nodes = Route { condition: condition.to_owned(), ..Route::to(ViewName::Nodes) };
-                div { dt { (label) } dd { @if count == 0 { "none" } @else { a href=(nodes.href()) { (counted(count, "node")) } } } }
+                div {
+                    dt { (label) }
+                    dd {
+                        @if count == 0 { @if is_partial { "unknown" } @else { "none" } }
+                        @else { @if is_partial { "at least " } a href=(nodes.href()) { (counted(count, "node")) } }
+                    }
+                }
             }
-            @if totals.with_unclassified > 0 { div { dt { "Have unclassified updates" } dd { (counted(totals.with_unclassified, "node")) } } }
-            @if totals.unknown > 0 { div { dt { "Could not look" } dd { (counted(totals.unknown, "node")) } } }
+            @for (count, label) in others { @if count > 0 { div { dt { (label) } dd { (counted(count, "node")) } } } }
         }
     }
 }
 
 /// One node's cell in a list.
-pub fn pending_in_brief(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> Markup {
+pub fn pending_in_brief(node: &v1::Node, now: Option<v1::Moment>) -> Markup {
+    let Some(pending) = &node.pending else { return html! { "unknown" } };
     if !pending.problem.is_empty() {
         return html! { "unknown: " (brief(&pending.problem)) };
     }
     let stale_count = total(&pending.stale_units, pending.more_stale_units);
     html! {
-        div { (updates(pending)) }
+        div { (updates(node, pending, now)) }
         @if stale_count > 0 { div { (counted(stale_count, "unit")) " to restart" } }
         @if !pending.reboot.is_empty() { div { strong { "a reboot is due" } } }
         div.soft { "lists " (age_of_lists(pending, now)) }
@@ -43,14 +60,15 @@ pub fn pending_in_brief(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -
 }
 
 /// The facts of one node's view. Those that do not apply are empty.
-pub fn pending_facts(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> Vec<(&'static str, String)> {
+pub fn pending_facts(node: &v1::Node, now: Option<v1::Moment>) -> Vec<(&'static str, String)> {
+    let Some(pending) = &node.pending else { return Vec::new() };
     if !pending.problem.is_empty() {
         return vec![("Unknown", pending.problem.clone())];
     }
     let more =
         if pending.more_stale_units > 0 { format!(" and {} more", pending.more_stale_units) } else { String::new() };
     vec![
-        ("Pending", updates(pending)),
+        ("Pending", updates(node, pending, now)),
         ("Units to restart", pending.stale_units.join(", ") + &more),
         ("A reboot is due", pending.reboot.clone()),
         ("Package lists", age_of_lists(pending, now)),
@@ -58,15 +76,14 @@ pub fn pending_facts(pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> V
     ]
 }
 
-/// With unclassified updates, it never claims that none is for security.
-fn updates(pending: &v1::PendingUpdates) -> String {
-    let classes = match (pending.security, pending.unclassified) {
-        _ if pending.updates == 0 => return "no updates".to_owned(),
-        (security, 0) => format!("{security} security"),
-        (0, unclassified) => format!("{unclassified} unclassified"),
-        (security, unclassified) => format!("{security} security, {unclassified} unclassified"),
-    };
-    format!("{} ({classes})", counted(pending.updates, "update"))
+fn updates(node: &v1::Node, pending: &v1::PendingUpdates, now: Option<v1::Moment>) -> String {
+    let now = now.and_then(|now| now.wall_time).unwrap_or_default().seconds;
+    pending_in_words(pending, Doubt::about(pending, node.presence != "present", now))
+}
+
+/// It has no link, because the cluster keeps only the latest patches.
+pub fn last_patch(patch: Option<&v1::LastPatch>) -> Markup {
+    html! { @if let Some(patch) = patch { (time(patch.at)) " (" (patch.rollout_id) ")" } @else { "not recorded" } }
 }
 
 /// In whole hours, so that a live list seldom changes.
@@ -86,6 +103,11 @@ fn total<T>(named: &[T], more_count: u32) -> u32 {
 /// What a task does or has done on a machine, in a few words.
 pub fn result(machine: &v1::MachineStep) -> Vec<String> {
     let mut facts = Vec::from_iter(machine.unchanged.then(|| "nothing to do".to_owned()));
+    facts.extend((!machine.unit_problem.is_empty()).then(|| format!("not well: {}", brief(&machine.unit_problem))));
+    facts.extend(machine.skips_hooks.then(|| "its drain was skipped".to_owned()));
+    facts.extend(
+        (!machine.primary_of.is_empty()).then(|| format!("still a primary of {}", machine.primary_of.join(", "))),
+    );
     facts.extend(machine.exit_code.map(|code| format!("exit code {code}")));
     let Some(plan) = &machine.plan else { return facts };
     let (change_count, left_out_count) =

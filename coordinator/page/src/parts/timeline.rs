@@ -130,6 +130,7 @@ pub fn was_cancelled(step: &v1::Step) -> bool {
 pub fn step_badge(kind: &str, step: &v1::Step) -> Markup {
     match step.phase() {
         Phase::Failed if was_cancelled(step) => badge("cancelled"),
+        Phase::Succeeded if step.machine.as_ref().is_some_and(|it| !it.unit_problem.is_empty()) => badge("unhealthy"),
         Phase::Succeeded if step.way == "back" => badge("went_back"),
         phase => phase_badge(kind, phase),
     }

@@ -92,9 +92,8 @@ pub fn tone_of(word: &str) -> (&'static str, &'static str) {
     match word {
         "healthy" | "succeeded" | "went_back" | "present" | "leader" => ("good", "✓"),
         "updating" | "running" | "rolling_back" => ("busy", "▸"),
-        "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable" => {
-            ("bad", "✕")
-        }
+        "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable"
+        | "not_drained" => ("bad", "✕"),
         "paused" | "held" | "warning" | "unknown" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
         "awaiting_approval" | "awaiting_promotion" | "decision" => ("warn", "?"),
         _ => ("idle", "○"),

@@ -16,7 +16,7 @@ const STANDINGS: [&str; 9] = ["healthy", "updating", "queued", "outdated", "new"
 pub(super) fn members(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) -> Markup {
     let route = input.route;
     let standings: Vec<(&str, &str)> =
-        [("", "any")].into_iter().chain(STANDINGS.map(|it| (it, standing_label(it)))).collect();
+        [("", "any")].into_iter().chain(STANDINGS.map(|it| (it, standing_label(it, group)))).collect();
     let fields = html! {
         @if route.id.is_empty() { input type="hidden" name="group" value=(route.group); } @else { input type="hidden" name="id" value=(route.id); }
         (filters::text("Name", "name", &route.name))
@@ -57,7 +57,7 @@ fn tile(row: &v1::MemberRow, group: &v1::GroupSummary) -> Markup {
             div {
                 (node_link(&member.node_name))
                 @if shows_phase { (phase_badge("", row.phase())) } @else {
-                    span.badge.(tone) { span aria-hidden="true" { (sign) " " } (standing_label(&row.standing)) }
+                    span.badge.(tone) { span aria-hidden="true" { (sign) " " } (standing_label(&row.standing, group)) }
                 }
             }
             @if is_blocking { p { (badge("blocking")) " The rollout waits for it." } }

@@ -7,6 +7,7 @@ mod nodes;
 mod overview;
 mod rollout;
 mod task;
+mod updates;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use rollcall_proto::v1;
@@ -15,7 +16,8 @@ use rollcall_proto::v1::view::Content;
 use crate::parts::bar::patterns;
 use crate::parts::words::{advice, moment, plain};
 use crate::route::{Route, ViewName};
-use crate::{Problem, ProblemKind};
+use crate::{Problem, ProblemKind, UpdateReport};
+pub use updates::DOWNLOAD as UPDATES_DOWNLOAD;
 
 pub const STYLE: &str = include_str!("../../assets/page.css");
 
@@ -92,9 +94,22 @@ pub fn document(route: &Route, view: &v1::View, has_actions: bool, outcome: Opti
     frame(route, &view.cluster_name, &title, true, outcome, &html! { @for (_, part) in parts { (part) } })
 }
 
+/// The agents' answers. They are asked once, so this view is not live. `patterns` are those of the packages.
+pub fn updates(
+    route: &Route,
+    view: &v1::View,
+    report: &UpdateReport,
+    patterns: &[String],
+    has_actions: bool,
+) -> Result<String, Problem> {
+    let content = html! { (updates::draw(route, report, patterns)?) (stamp(view, has_actions)) };
+    Ok(frame(route, &view.cluster_name, "Updates", false, None, &content))
+}
+
 /// The page in place of a view. If waiting may help, the script loads the view as soon as a peer has it.
 pub fn failure(route: &Route, problem: &Problem, outcome: Option<&str>) -> String {
-    let may_pass = !matches!(problem.kind, ProblemKind::NotFound | ProblemKind::Invalid);
+    let may_pass =
+        route.view != ViewName::Updates && !matches!(problem.kind, ProblemKind::NotFound | ProblemKind::Invalid);
     frame(route, "", heading_of(problem), may_pass, outcome, &described(problem))
 }
 
@@ -119,7 +134,12 @@ fn described(problem: &Problem) -> Markup {
 }
 
 fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, outcome: Option<&str>, content: &Markup) -> String {
-    let tabs = [(ViewName::Overview, "Overview"), (ViewName::Nodes, "Nodes"), (ViewName::History, "History")];
+    let tabs = [
+        (ViewName::Overview, "Overview"),
+        (ViewName::Nodes, "Nodes"),
+        (ViewName::Updates, "Updates"),
+        (ViewName::History, "History"),
+    ];
     let head = html! {
         link rel="icon" href="./icon.svg";
         link rel="stylesheet" href="./page.css";

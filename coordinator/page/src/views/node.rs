@@ -7,7 +7,7 @@ use super::nodes::{labels, state};
 use super::{Drawn, Input};
 use crate::parts::chain::explanation;
 use crate::parts::events::events;
-use crate::parts::patch::{pending_facts, plan};
+use crate::parts::patch::{last_patch, pending_facts, plan};
 use crate::parts::timeline::{failure, step_badge, summary, was_cancelled};
 use crate::parts::words::{badge, group_link, moment, plain, purpose, rollout_link};
 use crate::route::{Route, ViewName};
@@ -78,7 +78,13 @@ fn pending(input: &Input<'_>, node: &v1::Node, rollouts: &[v1::Rollout]) -> Mark
         rollouts.iter().find_map(|rollout| Some((rollout, rollout.steps.first()?.machine.as_ref()?.plan.as_ref()?)));
     html! {
         @if node.pending.is_some() || latest.is_some() { h2 { "Updates" } }
-        @if let Some(pending) = &node.pending { div.card { (fact_list(&pending_facts(pending, input.view.now))) } }
+        @if node.pending.is_some() {
+            @let updates = Route { node: node.name.clone(), ..Route::to(ViewName::Updates) };
+            div.card {
+                (fact_list(&pending_facts(node, input.view.now)))
+                p { "Last patch: " (last_patch(node.last_patch.as_ref())) " · " a href=(updates.href()) { "Its pending packages" } }
+            }
+        }
         @if let Some((patch, its_plan)) = latest {
             details.card #plan { summary { "Its plan in patch " (patch.rollout_id) } (plan(its_plan)) }
         }

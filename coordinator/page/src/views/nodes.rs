@@ -8,7 +8,7 @@ use crate::parts::filters;
 use crate::parts::patch::pending_in_brief;
 use crate::parts::timeline::phase_badge;
 use crate::parts::words::{advice, badge, brief, counted, group_link, node_link, version};
-use crate::route::ViewName;
+use crate::route::{Route, ViewName};
 
 /// BOUND: the services in one row. The node's own view has all.
 const MAX_SERVICES: usize = 6;
@@ -47,6 +47,9 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
                 tbody { @for node in &content.nodes { (row(input, content, node, has_pending)) } }
             }
         }
+        @if ["updates", "security", "restart", "reboot"].contains(&route.condition.as_str()) {
+            p.soft { "This leaves out the nodes whose updates are unknown. " a href=(Route::to(ViewName::Updates).href()) { "Updates" } " names them." }
+        }
         (filters::pager(content.range, route))
     };
     Drawn { title: "Nodes".to_owned(), headline, parts: vec![("list", list)] }
@@ -66,14 +69,14 @@ fn row(input: &Input<'_>, content: &v1::NodesView, node: &v1::Node, has_pending:
                 }
                 @if node.services.len() > MAX_SERVICES { div.soft { "and " (node.services.len() - MAX_SERVICES) " more" } }
             }
-            @if has_pending { td { @if let Some(pending) = &node.pending { (pending_in_brief(pending, input.view.now)) } } }
+            @if has_pending { td { (pending_in_brief(node, input.view.now)) } }
             td.soft { (brief(&labels(node))) }
         }
     }
 }
 
 pub(super) fn state(node: &v1::Node) -> Markup {
-    html! { (badge(&node.presence)) @if node.hold.is_some() { " " (badge("held")) } @if node.out.is_some() { " " (badge("out")) } @if node.drained { " " (badge("drained")) } }
+    html! { (badge(&node.presence)) @if node.hold.is_some() { " " (badge("held")) } @if node.out.is_some() { " " (badge("out")) } @if node.drained { " " (badge(if node.drain_problem.is_empty() { "drained" } else { "not_drained" })) } }
 }
 
 pub(super) fn labels(node: &v1::Node) -> String {

@@ -26,6 +26,7 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     let urgent = if has_concerns { overview.concerns_total as usize } else { overview.needing_total as usize + errors };
     let list = if has_concerns { concerns(input, overview) } else { needing(input, overview) };
     let headline = match urgent {
+        0 if !input.view.current => "It is unknown what needs a person".to_owned(),
         0 => "Nothing needs a person".to_owned(),
         1 => "1 thing needs a person".to_owned(),
         _ => format!("{urgent} things need a person"),
@@ -111,7 +112,7 @@ fn doctor(input: &Input<'_>, findings: &[&v1::Finding], has_run: bool) -> Markup
             }
         }
         @if !has_run { p.soft { code { "doctor" } " is checking the cluster." } }
-        @else if findings.is_empty() { p.soft { code { "doctor" } " has found nothing else." } }
+        @else if findings.is_empty() && input.view.current { p.soft { code { "doctor" } " has found nothing else." } }
         @match input.view.security_mode.as_str() {
             "open" => p.note.warn { strong { "This cluster is open." } (advice(OPEN)) },
             "securing" => p.note.warn { strong { "This cluster still serves callers without a key." } (advice(SECURING)) },

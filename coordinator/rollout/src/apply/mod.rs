@@ -29,6 +29,7 @@ mod deadline;
 mod digests;
 mod group;
 mod index;
+mod installations;
 mod kept_placement;
 mod let_go;
 mod lock;

@@ -90,10 +90,12 @@ impl Transition<'_> {
             WaitingOn::Approval => rollout.note_approval(std::slice::from_ref(&group)),
             WaitingOn::ApprovalFor { groups } => rollout.note_approval(groups),
             WaitingOn::Promotion { .. } | WaitingOn::Paused { .. } => {
+                let has_departed = rollout.pause_causes.contains(&PauseCause::NodeAway);
                 rollout.pause_causes.clear();
                 rollout.batch.awaits_promotion = false;
                 rollout.status = rollout.unpaused();
                 nodes.extend(bad_members(self.state, id).keys());
+                nodes.extend(first_in_queue(self.state, id).filter(|_| has_departed));
             }
             WaitingOn::MajorityNeeded { nodes: missing, .. } if missing.named().is_empty() => {
                 nodes.extend(first_in_queue(self.state, id));

@@ -83,6 +83,7 @@ impl Transition<'_> {
                 .map_or(0, |it| it.agent_level),
             drain: before.as_ref().and_then(|before| before.drain.clone()),
             has_unrecorded_drain: before.as_ref().is_some_and(|before| before.has_unrecorded_drain),
+            installations: before.as_ref().and_then(|before| before.installations.clone()),
         };
         if before.as_ref().is_some_and(|before| before.boot_id != hello.boot_id) {
             node.drain.iter_mut().for_each(|drain| drain.booted_at = self.revision);

@@ -56,6 +56,7 @@ impl Transition<'_> {
                 Ok(())
             }
             Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
+            Report::Installed(installation) => self.note_installation(report.node, installation),
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);
                 Ok(())

@@ -8,6 +8,7 @@ use crate::derived::explain::{
 };
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
+use crate::model::concern::ConcernKind;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
 use crate::rules::task_turns::task_waiting_on;
@@ -103,7 +104,7 @@ impl Notice {
             }
             Topic::Ended(ended) => {
                 let advice = Advice::shown_by("rollcall status", "what still needs a person");
-                (cause_of_end(ended), advice.into(), String::new())
+                (cause_of_end(ended, state), advice.into(), String::new())
             }
         };
         let mut message = Message { summary: self.summary(), cause, advice };
@@ -160,6 +161,7 @@ impl Notice {
     fn advice_on(&self, facts: &RolloutFacts, state: &State) -> AdviceList {
         let status = Advice::see(format!("rollcall rollout status {}", facts.id));
         match state.rollouts.get(&facts.id) {
+            _ if facts.status == RolloutStatus::Succeeded && facts.done_count < facts.step_count => status.into(),
             _ if facts.status == RolloutStatus::Succeeded => Advice::none().or(status),
             _ if self.kind == NoticeKind::Finished => {
                 Advice::see(format!("rollcall explain {}", self.group_names())).into()
@@ -188,7 +190,11 @@ fn cause_of_lost_quorum(lasted: Option<Millis>) -> String {
     format!("no leader reached a majority of the peers {how_long}; no rollout moved, and no message was sent")
 }
 
-fn cause_of_end(ended: &EndedConcern) -> String {
+fn cause_of_end(ended: &EndedConcern, state: &State) -> String {
+    let node = ended.node.as_ref().filter(|_| ended.kind == ConcernKind::DrainMismatch);
+    if node.and_then(|name| state.node_named(name)).is_some_and(|node| node.is_departed()) {
+        return "its agent is away, so it is unknown whether the machine still serves".to_owned();
+    }
     let status = ended.rollout.as_ref().map(|it| it.status).or(ended.task.as_ref().map(|it| it.status));
     let status = status.map(|status| format!("; its status is now {status}").replace('_', " "));
     format!("it needed a person for {}{}", rounded(ended.lasted), status.unwrap_or_default())

@@ -22,6 +22,7 @@ use crate::model::state::{
     DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
     member_count,
 };
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::provisioned_in;
 use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
 use crate::rules::outage::outage_of;
@@ -185,7 +186,8 @@ impl<'a> Assessment<'a> {
             RolloutStatus::Running | RolloutStatus::RollingBack => {
                 let is_overdue = || self.state.deadline(&DeadlineKey::Standstill(rollout.id)).is_none();
                 let is_stalled = self.state.standstills.contains_key(&rollout.id) && is_overdue();
-                is_stalled.then_some((ConcernKind::Stalled, ConcernSeverity::Error))
+                (is_stalled && !is_planted(Planted::StandstillsUnreported))
+                    .then_some((ConcernKind::Stalled, ConcernSeverity::Error))
             }
             RolloutStatus::Succeeded
             | RolloutStatus::Stopped

@@ -25,6 +25,16 @@ pub(crate) fn drain_mismatch(node: &Node) -> Option<DrainProblem> {
     })
 }
 
+impl Node {
+    /// Why it may serve, although `node drain` has taken it out.
+    #[must_use]
+    pub fn drain_problem(&self) -> Option<String> {
+        let mismatch = drain_mismatch(self).filter(|problem| *problem != DrainProblem::Unrecorded);
+        let is_skipped = self.is_drained() && self.drain.as_ref().is_some_and(|drain| drain.has_skipped_hooks);
+        mismatch.map(|problem| problem.to_string()).or_else(|| is_skipped.then(|| "its drain was skipped".to_owned()))
+    }
+}
+
 /// Whether a drained machine has come back, and nobody has brought it in.
 pub(crate) fn runs_again(node: &Node) -> bool {
     let was_off = node.drain.as_ref().is_some_and(|drain| drain.has_departed || drain.booted_at > Revision(0));

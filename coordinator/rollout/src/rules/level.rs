@@ -110,6 +110,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Units(_) => Some(Feature::UnitChecks),
+        Report::Installed(_) => Some(Feature::UpdateEvidence),
         Report::Pending(_) => Some(Feature::PendingUpdates),
     }
 }

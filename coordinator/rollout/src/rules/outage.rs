@@ -5,6 +5,7 @@ use rollcall_ident::{Feature, NodeId};
 use crate::model::notify::LostPart;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{Absent, AbsentCount, Group, Node, State};
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::provisioned_in;
 
 /// What a group has lost.
@@ -40,7 +41,7 @@ pub(crate) fn fails_undrain(state: &State, group: &Group, node: &Node) -> bool {
 /// The group's worst outage: a failure before a drain, and then the largest part.
 pub(crate) fn outage_of(state: &State, group: &Group) -> Option<Outage> {
     let absences = &group.absences;
-    let (first, _) = absences.members.first()?;
+    let (first, _) = absences.members.first().filter(|_| !is_planted(Planted::OutagesUnreported))?;
     let outage = |part, count: AbsentCount| Outage { part, is_only_drained: count.failed == 0 };
     let whole = (absences.all.total() >= provisioned_in(group, None)).then(|| outage(LostPart::Group, absences.all));
     let voter_count = u32::try_from(group.voters.len()).unwrap_or(u32::MAX);

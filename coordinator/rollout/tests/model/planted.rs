@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 22] = [
+const NOT_OF_THE_MODEL: [Planted; 24] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -39,6 +39,8 @@ const NOT_OF_THE_MODEL: [Planted; 22] = [
     Planted::NoRechecks,
     Planted::DrainsUnrecorded,
     Planted::UnitsUnchecked,
+    Planted::OutagesUnreported,
+    Planted::StandstillsUnreported,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

@@ -111,7 +111,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Task", "Plan" | "Start") => (Operator, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
-        ("View", "Get" | "Watch") => (Viewer, UntilFinished),
+        // `Updates` names packages only to a caller who may patch their machine.
+        ("View", "Get" | "Watch" | "Updates") => (Viewer, UntilFinished),
         ("Window", "List" | "ListFreezes") => (Viewer, UntilFinished),
         ("Window", "Add" | "Remove" | "CreateFreeze" | "LiftFreeze") => (Operator, UntilFinished),
         _ => return None,

@@ -13,8 +13,8 @@ use super::facts::{download_report, prefetch_report, service_facts};
 use super::field::{Keep, masked};
 use super::lock::{lock_claim, machine_orders, sequence_report};
 use super::node::phase;
-use super::patch::parse_pending;
 use super::task_session::{task_order, task_report, task_support};
+use super::updates::{parse_installation, parse_pending};
 use super::{FieldError, optional, required};
 
 /// BOUND: hook output stored in the log.
@@ -146,8 +146,12 @@ pub fn node_report(
         }
         v1::report::Kind::Task(task) if Feature::Tasks.is_in(feature_level) => task_report(task, feature_level)?,
         v1::report::Kind::Pending(pending) if Feature::PendingUpdates.is_in(feature_level) => {
-            Report::Pending(Arc::new(parse_pending(pending)?))
+            Report::Pending(Arc::new(parse_pending(pending, feature_level)?))
         }
+        v1::report::Kind::Installed(installed) if Feature::UpdateEvidence.is_in(feature_level) => {
+            Report::Installed(Box::new(parse_installation(installed)?))
+        }
+        v1::report::Kind::Installed(_) => return Err(FieldError::new("installed", "needs feature level 8")),
         v1::report::Kind::TaskSupport(_) | v1::report::Kind::Task(_) | v1::report::Kind::Pending(_) => {
             return Err(FieldError::new("kind", "needs feature level 7"));
         }

@@ -59,10 +59,13 @@ pub fn check_inventory_query(query: &v1::InventoryQuery) -> Result<(), FieldErro
         parse_rules(patch.rules.as_ref())?;
         parse_sets(&patch.sets)?;
     }
-    [("packages", &query.packages), ("units", &query.units)].into_iter().try_for_each(|(field, patterns)| {
-        at_most(field, patterns.len(), MAX_SELECTORS)?;
-        patterns.iter().try_for_each(|pattern| short(field, pattern).map(drop))
-    })
+    let of_updates = query.updates.iter().map(|updates| ("packages", &updates.packages));
+    [("packages", &query.packages), ("units", &query.units)].into_iter().chain(of_updates).try_for_each(
+        |(field, patterns)| {
+            at_most(field, patterns.len(), MAX_SELECTORS)?;
+            patterns.iter().try_for_each(|pattern| short(field, pattern).map(drop))
+        },
+    )
 }
 
 fn patterns(texts: &[String]) -> Result<Vec<NodePattern>, FieldError> {

@@ -30,6 +30,11 @@ pub fn event(record: &HistoryRecord, event: &Event) -> v1::Event {
         message: escape_controls(&event.to_string()).into_owned(),
         output: event.output().to_owned(),
         causes: event.clone().into_causes().into_iter().map(cause).collect(),
+        installation: match event {
+            Event::PackagesInstalled { installation, .. } => Some(super::updates::installation(installation)),
+            _ => None,
+        },
+        feature_level: if let Event::FeatureLevelRaised { level } = event { *level } else { 0 },
     }
 }
 

@@ -38,6 +38,7 @@ pub mod store;
 mod task;
 mod task_session;
 mod token;
+mod updates;
 mod upgrade;
 mod window;
 
@@ -72,5 +73,6 @@ pub use status::{
 };
 pub use task::{add_script, notes_of_task, task, task_head, task_step};
 pub use token::tokens;
+pub use updates::{last_patch, pending};
 pub use upgrade::upgrade;
 pub use window::{freeze, group_windows, window};

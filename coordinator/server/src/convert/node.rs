@@ -7,7 +7,7 @@ use rollcall_rollout::{
 };
 
 use super::facts::member_facts;
-use super::patch::pending;
+use super::updates::{last_patch, pending};
 use super::{moment, timestamp};
 
 /// A node.
@@ -35,8 +35,10 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         out: node.out.as_ref().map(out),
         health_override: node.health_override.as_ref().map(health_override),
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
-        pending: node.pending.as_deref().map(pending),
+        pending: pending(node),
+        last_patch: node.last_patch().map(last_patch),
         drained: node.is_drained(),
+        drain_problem: node.drain_problem().unwrap_or_default(),
         returning: node.is_returning(),
         disruption_open: state.disruptions().contains_key(&node.id),
     }
@@ -107,7 +109,7 @@ pub fn member(group: Option<&Group>, node: &Node, service: &Service) -> v1::Memb
         node_name: node.name.to_string(),
         presence: presence(node).to_owned(),
         release: service.release.as_ref().map(ToString::to_string).unwrap_or_default(),
-        health: health(node.health_of(service)).into(),
+        health: health(node.shown_health_of(service)).into(),
         health_detail: health_detail(node, service),
         health_since: Some(moment(service.health_since)),
         primary: service.primary,
@@ -120,7 +122,7 @@ pub fn member(group: Option<&Group>, node: &Node, service: &Service) -> v1::Memb
 fn health_detail(node: &Node, service: &Service) -> String {
     let detail = &service.health_detail;
     match &node.health_override {
-        Some(word) if node.health_of(service) != service.health => {
+        Some(word) if node.shown_health_of(service) != service.health => {
             let colon = if detail.is_empty() { "" } else { ": " };
             format!("{} set this; its checks report {}{colon}{detail}", word.by.0, service.health)
         }

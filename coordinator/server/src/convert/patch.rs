@@ -1,16 +1,16 @@
-//! The rules, versions and plans of patches, and what a machine has pending.
+//! The rules, versions and plans of patches.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
-use rollcall_rollout::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
+use rollcall_rollout::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSets};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond, first_units};
 use super::field::{Keep, clipped, masked};
-use super::{FieldError, required, timestamp, wall_time};
+use super::{FieldError, required};
 
 /// BOUND: the patterns of packages, and those of units. The description of a patch has them all.
 const MAX_PATTERNS: usize = 64;
@@ -23,7 +23,7 @@ const MAX_VERSIONS: usize = 5_000;
 const MAX_SET_BYTES: usize = 512 << 10;
 
 /// BOUND: the units, the updaters and the warnings that the state keeps for each node.
-const MAX_PENDING_ITEMS: usize = 20;
+pub(super) const MAX_PENDING_ITEMS: usize = 20;
 
 pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
     let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels }) = rules else {
@@ -146,7 +146,7 @@ fn parse_left_out(v1::LeftOutPackage { name, version, reason, detail }: v1::Left
     LeftOutPackage { name: cut(name), version: cut(version), reason: cut(reason), detail }
 }
 
-fn cut(text: String) -> String {
+pub(super) fn cut(text: String) -> String {
     clipped(text, MAX_NAME_BYTES, Keep::Begin)
 }
 
@@ -168,46 +168,6 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         reboot_left_out: plan.reboot_left_out,
         removed: plan.removed.into_iter().map(change).collect(),
         warnings: plan.warnings,
-    }
-}
-
-pub(super) fn parse_pending(pending: v1::PendingUpdates) -> Result<PendingUpdates, FieldError> {
-    let v1::PendingUpdates {
-        updates,
-        security,
-        unclassified,
-        stale_units,
-        more_stale_units,
-        reboot,
-        lists_refreshed_at,
-        other_updaters,
-        problem,
-    } = pending;
-    let first = |names: Vec<String>| names.into_iter().take(MAX_PENDING_ITEMS).map(cut).collect();
-    Ok(PendingUpdates {
-        update_count: updates,
-        security_count: security,
-        unclassified_count: unclassified,
-        more_stale_unit_count: more_stale_units.saturating_add(count_beyond(&stale_units, MAX_PENDING_ITEMS)),
-        stale_units: first(stale_units),
-        reboot: cut(reboot),
-        lists_refreshed_at: wall_time("lists_refreshed_at", lists_refreshed_at)?,
-        other_updaters: first(other_updaters),
-        problem: masked(&problem, MAX_DETAIL_BYTES, Keep::Begin),
-    })
-}
-
-pub(super) fn pending(pending: &PendingUpdates) -> v1::PendingUpdates {
-    v1::PendingUpdates {
-        updates: pending.update_count,
-        security: pending.security_count,
-        unclassified: pending.unclassified_count,
-        stale_units: pending.stale_units.clone(),
-        more_stale_units: pending.more_stale_unit_count,
-        reboot: pending.reboot.clone(),
-        lists_refreshed_at: pending.lists_refreshed_at.map(timestamp),
-        other_updaters: pending.other_updaters.clone(),
-        problem: pending.problem.clone(),
     }
 }
 

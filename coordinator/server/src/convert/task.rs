@@ -53,6 +53,7 @@ pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v
         exit_code: machine.exit_code,
         unit_problem: task.machines.unit_problem_of(step.node).map(ToString::to_string).unwrap_or_default(),
         skips_hooks: step.skips_hooks,
+        brought_in: task.kind == JobKind::Drain && step.phase == Phase::Succeeded && drained.is_none(),
         primary_of: primaries.map(|(group, _)| group.to_string()).collect(),
     };
     let soak = (step.phase == Phase::Verifying).then(|| state.longest_soak(step.node, now)).flatten();

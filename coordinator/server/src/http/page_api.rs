@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_page::{Api, Problem, ViewStream, Write};
+use rollcall_page::{Api, Problem, UpdatesStream, ViewStream, Write};
 use rollcall_proto::v1;
 use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_proto::v1::view_service_server::ViewServiceServer;
@@ -35,7 +35,7 @@ impl ViewClients {
 }
 
 impl Client {
-    fn request(&self, message: v1::ViewRequest) -> Request<v1::ViewRequest> {
+    fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         request.extensions_mut().insert(self.connection.clone());
         request.extensions_mut().insert(FromHttpPage);
@@ -51,6 +51,10 @@ impl Api for Client {
 
     async fn watch(&self, request: v1::ViewRequest) -> Result<ViewStream, Problem> {
         Ok(self.views.clone().watch(self.request(request)).await?.into_inner())
+    }
+
+    async fn updates(&self, request: v1::UpdatesRequest) -> Result<UpdatesStream, Problem> {
+        Ok(self.views.clone().updates(self.request(request)).await?.into_inner())
     }
 
     async fn write(&self, _: Write) -> Result<(), Problem> {

@@ -125,7 +125,11 @@ fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
     let silences = alerting.silences.values().filter(|silence| silence.stage != SilenceStage::Ended);
     let groups = alerting.watches.iter().map(|(group, watch)| v1::GroupAlerts {
         group: group.to_string(),
-        problem: watch.problem.clone().unwrap_or_default(),
+        problem: match &watch.problem {
+            _ if connection.is_none() => "no Alertmanager is connected".to_owned(),
+            None if !watch.is_answered => "no answer yet".to_owned(),
+            problem => problem.clone().unwrap_or_default(),
+        },
         firing: watch.firing().map(|(alert, _)| alert.name.clone()).collect(),
     });
     v1::GetAlertmanagerResponse {
@@ -141,6 +145,6 @@ fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
         }),
         silence_problem: alerting.silence_failure.as_ref().map(|(_, problem)| problem.clone()).unwrap_or_default(),
         silences: silences.take(MAX_SHOWN).map(|silence| silence.comment.clone()).collect(),
-        groups: groups.take_while(|_| connection.is_some()).collect(),
+        groups: groups.collect(),
     }
 }

@@ -27,6 +27,10 @@ const MAX_ASKED_AT_ONCE: usize = 128;
 const QUERY_TIMEOUT: Duration = Duration::from_secs(70);
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(310);
 
+/// BOUND: the same two for the names of pending updates, which an agent knows already.
+const MAX_ASKED_FOR_UPDATES: usize = 1_024;
+const UPDATES_TIMEOUT: Duration = Duration::from_secs(7);
+
 /// BOUND: the wait for another peer to take the request, and its extra time for each answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -58,7 +62,7 @@ pub(super) fn start(
     let query = request.query.as_ref().ok_or_else(|| convert::FieldError::new("query", "is missing"))?;
     convert::check_inventory_query(query)?;
     let selector = convert::selector(&request.nodes, &request.labels)?;
-    let is_patch = query.patch.is_some();
+    let is_patch = query.patch.is_some() || query.updates.is_some();
     let is_about_machines = is_patch && query.group.is_empty() && !selector.is_empty();
     let group = (!is_about_machines).then(|| convert::required("query.group", &query.group)).transpose()?;
     let nodes = nodes_to_ask(caller, state, &selector, group.as_ref())?;
@@ -107,7 +111,11 @@ fn unreached_node(answer: &v1::InspectResponse) -> Option<NodeId> {
 
 impl Inspection {
     fn ask(&self, state: &State, nodes: Vec<&Node>) -> Answers {
-        let limit = if self.query.refresh { REFRESH_TIMEOUT } else { QUERY_TIMEOUT };
+        let (limit, at_once) = match &self.query {
+            query if query.refresh => (REFRESH_TIMEOUT, MAX_ASKED_AT_ONCE),
+            query if query.updates.is_some() => (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES),
+            _ => (QUERY_TIMEOUT, MAX_ASKED_AT_ONCE),
+        };
         let me = self.consensus.peer_id();
         let (mut unasked, mut local, mut remote) = (Vec::new(), Vec::new(), BTreeMap::<PeerId, Vec<_>>::new());
         for node in nodes {
@@ -128,14 +136,14 @@ impl Inspection {
             }
         });
         let mut streams: Vec<Answers> =
-            vec![stream::iter(unasked).boxed(), of_agents.buffer_unordered(MAX_ASKED_AT_ONCE).boxed()];
+            vec![stream::iter(unasked).boxed(), of_agents.buffer_unordered(at_once).boxed()];
         let security = self.api.peer().security();
         for (peer, nodes) in remote {
             let channel = state.peers().get(&peer).and_then(|it| security.channel(peer, &it.address).ok());
             let request = v1::InspectRequest { local_only: true, ..self.request.clone() };
             streams.push(match self.group {
                 Some(_) => relay(peer, channel, request, nodes, limit),
-                None => relay_by_name(peer, channel, &request, &nodes, limit),
+                None => relay_by_name(peer, channel, &request, &nodes, limit, at_once),
             });
         }
         stream::select_all(streams).boxed()
@@ -204,12 +212,14 @@ fn relay_by_name(
     request: &v1::InspectRequest,
     nodes: &[v1::InspectResponse],
     limit: Duration,
+    at_once: usize,
 ) -> Answers {
     let relay_of = |part: &[v1::InspectResponse]| {
         let names = part.iter().map(|node| node.node_name.clone()).collect();
         relay(peer, channel.clone(), v1::InspectRequest { nodes: names, ..request.clone() }, part.to_vec(), limit)
     };
-    stream::iter(nodes.chunks(MAX_ASKED_AT_ONCE).map(relay_of).collect::<Vec<_>>()).flatten().boxed()
+    let parts: Vec<Answers> = nodes.chunks(MAX_ASKED_AT_ONCE).map(relay_of).collect();
+    stream::iter(parts).flatten_unordered(at_once / MAX_ASKED_AT_ONCE).boxed()
 }
 
 /// Passes on a peer's answers for `nodes`, and answers for those that it leaves out.

@@ -42,6 +42,7 @@ mod task_plans;
 mod task_selection;
 mod task_versions;
 mod token;
+mod updates;
 mod upload;
 mod view;
 mod window;

@@ -23,12 +23,21 @@ pub(super) fn select_machines(state: &State, request: &v1::TaskRequest, job: &Jo
         Job::Drain(_) if selector.is_empty() => return Err(FieldError::new("nodes", "must name the node").into()),
         Job::Drain(_) | Job::Patch(_) => None,
     };
+    select_among(state, group, &selector)
+}
+
+/// The members of `group`, or else all nodes, that the selector matches. An empty one matches all.
+pub(super) fn select_among(
+    state: &State,
+    group: Option<&GroupName>,
+    selector: &Selector,
+) -> Result<BTreeSet<NodeId>, Status> {
     let candidates = candidates(state, group)?;
     if selector.is_empty() {
         return Ok(candidates.iter().map(|node| node.id).collect());
     }
     let selected: BTreeSet<_> = candidates.iter().filter(|node| selector.matches(node)).map(|node| node.id).collect();
-    match complaint(&selector, &candidates, &selected) {
+    match complaint(selector, &candidates, &selected) {
         None => Ok(selected),
         Some(complaint) => {
             let who = group.map_or_else(|| "node".to_owned(), |group| format!("member of {group}"));

@@ -21,6 +21,12 @@ impl ViewService for Services {
         Ok(Response::new(self.reader(request)?.next().await?))
     }
 
+    type UpdatesStream = ResponseStream<v1::NodeUpdates>;
+
+    async fn updates(&self, request: Request<v1::UpdatesRequest>) -> Result<Response<Self::UpdatesStream>, Status> {
+        self.node_updates(&Caller::of(&request), request.into_inner()).await.map(Response::new)
+    }
+
     type WatchStream = ResponseStream<v1::View>;
 
     async fn watch(&self, request: Request<v1::ViewRequest>) -> Result<Response<ResponseStream<v1::View>>, Status> {

@@ -206,7 +206,7 @@ impl Counts {
             add_to(&mut self.versions, reported.unwrap_or(release.version()).to_owned(), amount);
             add_to(&mut self.releases, release.clone(), amount);
         }
-        if node.health_of(service) == Health::Healthy {
+        if node.shown_health_of(service) == Health::Healthy {
             self.healthy = self.healthy.saturating_add_signed(amount);
         }
         if !service.facts.drift.is_empty() {

@@ -80,7 +80,11 @@ impl Run {
         let is_problem =
             |it: &Finding| state.problems().keys().any(|key| key.check == it.check && key.subject == it.subject);
         diagnosis.findings.retain(|finding| !CHECKS_OF_CONCERNS.contains(&finding.check) && !is_problem(finding));
+        let more_count = diagnosis.findings.len().saturating_sub(MAX_FINDINGS);
         diagnosis.findings.truncate(MAX_FINDINGS);
+        if let Some(last) = diagnosis.findings.last_mut().filter(|_| more_count > 0) {
+            last.text += &format!("; `rollcall doctor` has {more_count} more");
+        }
         let pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
         Some(Self { response: convert::diagnosis(diagnosis), ended_at: Instant::now(), pause })
     }

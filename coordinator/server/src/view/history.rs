@@ -131,6 +131,7 @@ impl Search {
             let event = convert::event(record, event);
             v1::Event {
                 output: String::new(),
+                installation: None,
                 reason: if index == 0 { event.reason.clone() } else { String::new() },
                 ..event
             }

@@ -37,9 +37,10 @@ impl Condition {
         let has = |need: Need| node.pending.as_ref().is_some_and(|pending| need.holds_for(pending, now));
         match self {
             Self::Away => node.session().is_none(),
-            Self::Unhealthy => {
-                node.services.values().any(|it| !matches!(node.health_of(it), Health::Healthy | Health::Unprovisioned))
-            }
+            Self::Unhealthy => node
+                .services
+                .values()
+                .any(|it| !matches!(node.shown_health_of(it), Health::Healthy | Health::Unprovisioned)),
             Self::Held => node.hold.is_some(),
             Self::Out => node.out.is_some(),
             Self::Updates => has(Need::Updates),

@@ -79,7 +79,7 @@ impl Context<'_> {
     pub(super) fn summary(&self, group: &Group, rollout: Option<&Rollout>) -> v1::GroupSummary {
         let census = self.census.of_group(self.state, group);
         let concerns = self.concerns_of(&group.name);
-        let versions = census.counts.versions();
+        let (versions, own_updates) = (census.counts.versions(), self.own_updates(&group.name));
         let (common, other) = versions.split_at(versions.len().min(VERSIONS));
         let progress = rollout.map(|it| self.with_course(group, it, |course| course.progress(it))).unwrap_or_default();
         let update = rollout.filter(|rollout| !rollout.kind.is_restart());
@@ -97,6 +97,8 @@ impl Context<'_> {
             steps_total: count(progress.step_count),
             updated: update.map(|update| count(census.counts.releases.get(&update.target).copied().unwrap_or(0))),
             healthy: Some(count(census.counts.healthy)),
+            with_updates: own_updates.outdated_count,
+            updates_unknown: own_updates.unknown_count,
             time_left_ms: rollout.and_then(|rollout| time_left(self.state, rollout)).map(|left| left.0),
             chain: convert::explanations(census.chain.clone()),
             needs: concerns.first().map(|first| first.kind.to_string()).unwrap_or_default(),

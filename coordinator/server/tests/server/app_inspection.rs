@@ -12,7 +12,7 @@ use crate::app_support::eventually;
 
 const GROUP: &str = "web.default";
 
-async fn next_query(session: &mut Session) -> v1::InventoryQuery {
+pub async fn next_query(session: &mut Session) -> v1::InventoryQuery {
     loop {
         if let peer_message::Kind::InventoryQuery(query) = session.next().await.unwrap() {
             return query;

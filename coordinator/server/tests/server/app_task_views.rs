@@ -13,7 +13,7 @@ use crate::app_support::in_time;
 const PLATFORM: &str = "debian-12/amd64";
 
 /// Declares `web.default`, which requires approvals, and connects managed members.
-async fn members(peer: &TestPeer, count: u32) -> Vec<Session> {
+pub async fn members(peer: &TestPeer, count: u32) -> Vec<Session> {
     let policy = Some(v1::Policy { approval_required: Some(true), ..Default::default() });
     let request = v1::ApplyGroupRequest { spec: Some(v1::GroupSpec { policy, ..spec("web.default") }), options: None };
     peer.groups().await.apply(request).await.unwrap();
@@ -34,7 +34,7 @@ async fn start(peer: &TestPeer, kind: job::Kind) -> String {
     started.rollout.unwrap().rollout_id
 }
 
-async fn expect(peer: &TestPeer, path: &str, shown: &[&str], hidden: &[&str]) {
+pub async fn expect(peer: &TestPeer, path: &str, shown: &[&str], hidden: &[&str]) {
     let (status, text) = get(peer, path).await;
     assert_eq!(status, 200, "{path}: {text}");
     for part in shown {
@@ -71,7 +71,8 @@ async fn pending_updates_are_shown_and_a_machine_that_could_not_look_is_not_call
         let cells = ["12 updates (3 security)", "2 units to restart", "a reboot is due"];
         expect(peer, &format!("/nodes?condition={condition}"), &cells, &["web-2", "web-3"]).await;
     }
-    expect(peer, "/nodes", &["no updates", "lists under an hour old", "unknown: apt fails"], &[]).await;
+    expect(peer, "/nodes", &["too old to count held updates", "lists under an hour old", "unknown: apt fails"], &[])
+        .await;
     expect(peer, "/node?name=web-1", &["&lt;b&gt;.service and 1 more", "a new kernel"], &["<b>"]).await;
     let series = [
         "rollcall_node_updates{node=\"web-1\"} 12",
@@ -81,8 +82,9 @@ async fn pending_updates_are_shown_and_a_machine_that_could_not_look_is_not_call
         "rollcall_node_stale_units{node=\"web-1\"} 2",
         "rollcall_node_reboot_due{node=\"web-1\"} 1",
         "rollcall_node_package_lists_timestamp_seconds{node=\"web-1\"} 1000000000",
+        "rollcall_node_updates_unknown{node=\"web-3\"} 1",
     ];
-    expect(peer, "/metrics", &series, &["web-3"]).await;
+    expect(peer, "/metrics", &series, &["web-3\"} 0"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

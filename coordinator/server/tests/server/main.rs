@@ -23,6 +23,7 @@ mod app_standard;
 mod app_survival;
 mod app_task_views;
 mod app_tasks;
+mod app_updates;
 mod app_verbs;
 mod audit_process;
 mod environment_variables;

@@ -11,7 +11,9 @@ use crate::placement::{Place, Statement};
 impl Judge {
     /// Records the true condition of this group's member.
     pub fn observed(&self, node: &str, condition: Condition) {
-        self.lock().serving[self.group].observed(node, condition);
+        let Inner { serving, needs, at_ms, .. } = &mut *self.lock();
+        serving[self.group].observed(node, condition);
+        needs.observed(self.group, node, condition, *at_ms);
     }
 
     /// Records what a node's services say about their sets from now on.

@@ -4,7 +4,7 @@
 //! [`Serving`] checks that enough of its members serve, [`Versions`] that none goes back unasked, and [`Turns`] that each
 //! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken, and `Harms` that a task
 //! stops at a service that it has killed or broken.
-//! [`Jobs`] checks what the machines do for tasks, and `AlertCheck` the alerts and silences.
+//! [`Jobs`] checks what the machines do for tasks, `AlertCheck` the alerts and silences, and `Needs` the list of concerns.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
@@ -16,6 +16,7 @@ mod forecast;
 mod jobs;
 mod logged_places;
 mod members;
+mod needs;
 mod neighbours;
 mod permits;
 mod position;
@@ -54,6 +55,7 @@ pub use writes::Writes;
 use self::aftermath::Harms;
 use self::alerts::AlertCheck;
 use self::counters::counter_of;
+use self::needs::Needs;
 use self::neighbours::Neighbours;
 use self::soaks::Soaks;
 use crate::groups::GROUPS;
@@ -105,6 +107,7 @@ struct Inner {
     versions: [Versions; GROUPS.len()],
     jobs: Jobs,
     harms: Harms,
+    needs: Needs,
     alerts: AlertCheck,
     states: States,
     writes: Writes,
@@ -139,6 +142,7 @@ impl Judge {
             versions: GROUPS.map(Versions::new),
             jobs: Jobs::default(),
             harms: Harms::default(),
+            needs: Needs::new(setup.needs_majority),
             alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
             writes: Writes::default(),
@@ -166,7 +170,8 @@ impl Judge {
         let harm = self.lock().harms.reached(state);
         let found = self.lock().alerts.reached(state);
         found.into_iter().chain(harm).for_each(|violation| self.report(violation));
-        let Inner { trails, serving, restored_at, .. } = &mut *self.lock();
+        let Inner { trails, serving, restored_at, needs, .. } = &mut *self.lock();
+        needs.reached(state);
         serving.iter_mut().for_each(|serving| serving.reached(state));
         if restored_at.is_none() {
             trails.iter_mut().filter_map(Trail::placement).for_each(|trail| trail.reached(state));

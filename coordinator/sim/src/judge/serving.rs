@@ -91,6 +91,10 @@ impl Serving {
         }
     }
 
+    pub(super) fn positions(&self) -> BTreeMap<&str, &Position> {
+        self.members.iter().map(|(name, member)| (name.as_str(), &member.position)).collect()
+    }
+
     /// Records the labels with which a node starts.
     pub(super) fn placed(&mut self, node: &str, place: &Place) {
         let position = &mut self.member(node).position;

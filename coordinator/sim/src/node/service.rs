@@ -176,6 +176,9 @@ impl Service {
         let failure = (exit != Exit::Again).then_some(FailureReason::HookFailed);
         let setback = (exit != Exit::Ok).then(|| Setback { hook, text: format!("{exit:?}"), failure });
         self.agent.change(|sequence| sequence.members[self.index].setback = setback);
+        let is_own = self.open_step().is_some_and(|step| !step.opened.reason.is_passive());
+        let refuses = is_own && exit == Exit::Again && hook != Hook::Undrain;
+        self.status.borrow_mut().hook_says = if refuses { "not yet".to_owned() } else { String::new() };
     }
 
     /// Applies the real effect of a hook that begins, or that ends with `exit`.

@@ -30,6 +30,13 @@ impl Operator {
         }
         self.follow_advice(Goal::Idle).await;
         self.bring_in_drained().await;
+        if let Some(plan) = &self.setup.clone().unattended {
+            self.go_away(plan).await;
+            self.follow_advice(Goal::Idle).await;
+            for node in &plan.drained {
+                self.caller.issue_until_known(Verb::BringIn(*node)).await;
+            }
+        }
         if self.removed_in_doubt {
             // A new leader completes its predecessor's membership change, which may have happened only now.
             self.complete_peers().await;

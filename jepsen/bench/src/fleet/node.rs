@@ -36,6 +36,8 @@ pub enum Instruction {
     Report { detail: String, is_healthy: bool, answered_at: Option<mpsc::UnboundedSender<Instant>> },
     /// Names these replica sets in each later status.
     JoinSets(Vec<String>),
+    /// Reports that the node is managed, and answers each query with this list, or not at all.
+    HaveUpdates(Option<Box<v1::UpdateList>>),
 }
 
 /// A node.
@@ -58,6 +60,7 @@ pub struct Node {
     /// The latest request for a health check that was answered.
     confirmed: u64,
     sets: Option<v1::SetList>,
+    updates: Option<v1::UpdateList>,
 }
 
 /// A report without an answer.
@@ -100,6 +103,7 @@ impl Node {
             last_epoch: 0,
             confirmed: 0,
             sets: None,
+            updates: None,
         })
     }
 
@@ -155,6 +159,10 @@ impl Node {
                     Some(In::Orders(orders)) => self.handle_orders(&orders),
                     Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
+                    Some(In::InventoryQuery(query)) if self.updates.is_some() => {
+                        let answer = v1::Inventory { number: query.number, updates: self.updates.clone(), ..Default::default() };
+                        stream.send(Out::Inventory(answer))?;
+                    }
                     Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_)) | None => {}
                 },
                 Some(order) = orders.recv() => self.take(order),
@@ -214,6 +222,13 @@ impl Node {
                 self.queue_report(ReportKind::Status(status), answered_at);
             }
             Instruction::JoinSets(names) => self.sets = Some(v1::SetList { names, ..Default::default() }),
+            Instruction::HaveUpdates(list) => {
+                self.updates = list.map(|list| *list);
+                self.queue_report(
+                    ReportKind::TaskSupport(v1::TaskSupport { managed: true, ..Default::default() }),
+                    None,
+                );
+            }
         }
     }
 

@@ -14,6 +14,7 @@ pub struct Outbox {
     queue: Mutex<ReportQueue<OnReply>>,
     has_unsent: Notify,
     repeat_requests: watch::Sender<u64>,
+    progress: watch::Sender<()>,
 }
 
 impl fmt::Debug for Outbox {
@@ -28,6 +29,9 @@ impl Outbox {
     }
 
     pub(crate) fn push(&self, report: Report, on_reply: Option<OnReply>) {
+        if matches!(report, Report::Status(_) | Report::Step(_) | Report::Task(_)) {
+            self.progress.send_replace(());
+        }
         self.lock().push(report, on_reply);
         self.has_unsent.notify_one();
     }
@@ -77,6 +81,11 @@ impl Outbox {
     /// The number of these requests. There is one for each session, and one when the cluster's feature level rises.
     pub fn repeat_requests(&self) -> watch::Receiver<u64> {
         self.repeat_requests.subscribe()
+    }
+
+    /// Changes with each report on a service, a step or a task. One follows each installation and each new release.
+    pub fn progress(&self) -> watch::Receiver<()> {
+        self.progress.subscribe()
     }
 
     /// Handles the reply to report `number`.

@@ -21,8 +21,9 @@ use crate::host::disk::{
     highest_fence, machine_id, protect_service_files,
 };
 use crate::program::http;
+use crate::program::installations::report_installations;
 use crate::program::inventory::Inspector;
-use crate::program::pending::report_pending;
+use crate::program::pending::PendingReporter;
 use crate::program::session::{Router, Security, run_session};
 use crate::tools::metrics::Metrics;
 use crate::tools::releases::Downloader;
@@ -75,13 +76,16 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     });
     tasks.spawn(TaskRunners::open(&node, &layout, roster.services())?.run());
     let own_groups = config.services.iter().map(|service| service.group.to_string()).collect();
+    let packages = TaskFolder::of(&layout).packages();
+    let pending = PendingReporter::new(Arc::clone(&node), roster.services(), packages.clone());
     let router = Router::new(
         roster.services(),
-        Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone()),
+        Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone(), pending.looks()),
         assignments,
         &layout,
     );
-    tasks.spawn(report_pending(Arc::clone(&node), router.wants_pending(), TaskFolder::of(&layout).packages()));
+    tasks.spawn(pending.run(router.wants_pending(), router.wants_evidence()));
+    tasks.spawn(report_installations(Arc::clone(&node), router.wants_evidence(), packages));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
         tokio::spawn(http::serve(

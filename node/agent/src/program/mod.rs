@@ -5,6 +5,7 @@ pub mod check;
 pub mod cli;
 pub(crate) mod http;
 pub mod init;
+mod installations;
 pub mod inventory;
 pub mod join;
 pub(crate) mod pending;

@@ -127,6 +127,12 @@ impl HealthView {
         self.priority.filter(|_| is_soaking && !is_asked)
     }
 
+    /// The priority, if the next sample only answers another node's turn.
+    fn priority_during_recheck(&self, settings: HealthSettings, requested_check: u64) -> Option<u64> {
+        let is_recheck = settings.mode == SamplingMode::Idle && settings.soak_request > self.confirmed;
+        self.priority.filter(|_| is_recheck && self.health.is_good(settings.rules) && requested_check <= self.answered)
+    }
+
     fn with_log_tail(mut self, log_tail: String) -> Self {
         self.facts.log_tail = log_tail;
         self
@@ -219,11 +225,17 @@ async fn watch_instance(
     let mut backoff = Backoff::new(FIRST_DELAY, interval);
     let mut streaks = Streaks::default();
     let mut requests = context.fresh_checks.requests.subscribe();
-    let mut counted_at = Instant::now();
+    let (mut counted_at, mut ranked_at) = (Instant::now(), Instant::now());
     loop {
         let requested = *requests.borrow();
         let has_new_hooks = requested.last_with_new_hooks > view.borrow().answered;
-        let priority = view.borrow().priority_during_soak(*settings.borrow(), requested.last);
+        let priority = view.borrow().priority_during_soak(*settings.borrow(), requested.last).or_else(|| {
+            let recent = view.borrow().priority_during_recheck(*settings.borrow(), requested.last);
+            recent.filter(|_| ranked_at.elapsed() < interval)
+        });
+        if priority.is_none() {
+            ranked_at = Instant::now();
+        }
         let Some(mut sample) = sample_detached(context, instance, since.elapsed(), priority).await else { return };
         let sampled_at = Instant::now();
         let settings_at_end = *settings.borrow();
@@ -327,6 +339,16 @@ mod tests {
         assert_eq!(view.priority_during_soak(HealthSettings { soak_request: 1, ..soaking }, 3), None);
         assert_eq!(view.priority_during_soak(HealthSettings::default(), 3), None);
         assert_eq!(HealthView { health: Health::Critical, ..view }.priority_during_soak(soaking, 3), None);
+    }
+
+    #[test]
+    fn check_for_another_turn_keeps_the_priority_of_a_healthy_service() {
+        let view = HealthView { health: Health::Healthy, priority: Some(7), answered: 3, ..HealthView::default() };
+        let asked = HealthSettings { soak_request: 1, ..HealthSettings::default() };
+        assert_eq!(view.priority_during_recheck(asked, 3), Some(7));
+        assert_eq!(view.priority_during_recheck(asked, 4), None);
+        assert_eq!(view.priority_during_recheck(HealthSettings::default(), 3), None);
+        assert_eq!(view.priority_during_recheck(HealthSettings { mode: SamplingMode::Verifying, ..asked }, 3), None);
     }
 
     #[test]

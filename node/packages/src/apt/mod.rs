@@ -1,5 +1,6 @@
 //! apt and dpkg.
 
+mod archives;
 mod contents;
 mod kernels;
 mod lists;
@@ -10,7 +11,7 @@ mod reboots;
 mod rebuild;
 mod updates;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -205,6 +206,10 @@ impl Manager for Apt {
 
     fn updates(&self, installed: &Installed, _: Asker) -> Result<Updates> {
         updates::updates(installed, &self.architecture)
+    }
+
+    fn upgradable(&self) -> Result<Option<BTreeSet<String>>> {
+        updates::upgradable(&self.architecture).map(Some)
     }
 
     /// A successor in Debian comes as the dependency of a transitional package.

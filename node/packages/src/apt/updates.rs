@@ -1,16 +1,17 @@
 //! The updates in apt's package lists.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use super::archives::Archives;
 use super::lists::{USUAL_PRIORITY, sort_versions, upgrades_in_phase};
 use super::parse::{self, Listed};
 use super::{Apt, FRESH_STATUS};
 use crate::error::{Error, Result};
 use crate::manager::{Installed, Manager as _};
-use crate::patch::Urgency;
 use crate::store::entries_of;
-use crate::tool::{read, tool};
+use crate::tool::{read, run, tool};
 use crate::updates::{Newer, Standing, Updates, inherit_security};
 
 pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updates> {
@@ -21,19 +22,28 @@ pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updat
         installed.0.contains_key(name) && package.versions.first().is_some_and(|newest| !newest.is_installed)
     });
     let in_phase = upgrades_in_phase(&packages, architecture)?;
+    let archives = if packages.is_empty() { Archives::default() } else { Archives::read()? };
     let newer = packages.into_iter().map(|(name, package)| {
         let upgrade = in_phase.iter().find(|change| change.name == name).and_then(|change| change.to.as_deref());
-        (name, newer_versions(&package, upgrade))
+        (name, newer_versions(&package, upgrade, &archives))
     });
     Ok(newer.filter(|(_, versions)| !versions.is_empty()).collect())
 }
 
+/// None is upgradable on a machine with unmet dependencies.
+pub(super) fn upgradable(architecture: &str) -> Result<BTreeSet<String>> {
+    let ended = run(&mut tool("apt-get", [FRESH_STATUS, "--simulate", "--with-new-pkgs", "upgrade"]))?;
+    if !ended.is_ok() && !ended.says("Unmet dependencies") && !ended.says("E: Conf Broken") {
+        return Err(Error::Failed(format!("apt can't tell which updates it can install: {}", ended.quote(&["E: "]))));
+    }
+    Ok(parse::simulation(&ended.text, architecture).into_iter().map(|change| change.name).collect())
+}
+
 /// `upgrade` is the version that apt's own upgrade would install.
-fn newer_versions(package: &Listed, upgrade: Option<&str>) -> Vec<Newer> {
+fn newer_versions(package: &Listed, upgrade: Option<&str>, archives: &Archives) -> Vec<Newer> {
     let offer = sort_versions(package, upgrade);
     let mut versions = Vec::new();
     for listed in package.versions.iter().take_while(|it| !it.is_installed).filter(|it| !it.sources.is_empty()) {
-        let is_security = listed.sources.iter().any(|source| is_security_archive(source));
         let standing = if offer.offered.contains(&listed.version) {
             Standing::Offered
         } else if offer.phased.as_ref() == Some(&listed.version) && listed.priority > 0 {
@@ -43,16 +53,11 @@ fn newer_versions(package: &Listed, upgrade: Option<&str>) -> Vec<Newer> {
         } else {
             Standing::Held
         };
-        let urgency = if is_security { Urgency::Security } else { Urgency::Other };
+        let urgency = archives.urgency_of(&listed.sources);
         versions.push(Newer { version: listed.version.clone(), urgency, standing });
     }
     inherit_security(&mut versions);
     versions
-}
-
-/// Judges a description such as `http://mirror/debian bookworm-security/main amd64 Packages` by its suite.
-fn is_security_archive(source: &str) -> bool {
-    source.split(' ').nth(1).is_some_and(|suite| suite.split('/').any(|part| part.ends_with("-security")))
 }
 
 impl Apt {
@@ -100,9 +105,14 @@ server:
         100 /var/lib/dpkg/status
 ";
 
+    const RELEASES: &str = "\
+http://mirror/security bookworm-security/main amd64 Packages\tDebian\tDebian-Security\tstable-security\tbookworm-security
+http://mirror/debian-security bookworm/main amd64 Packages\tDebian\tDebian\tstable\tbookworm
+";
+
     #[test]
     fn a_version_that_skips_a_security_update_is_one() {
-        let versions = newer_versions(&parse::policy(POLICY)["server"], None);
+        let versions = newer_versions(&parse::policy(POLICY)["server"], None, &Archives::parse(RELEASES));
         let lines = versions.iter().map(|it| format!("{} {:?} {:?}", it.version, it.standing, it.urgency));
         let expected = [
             "3.0 Held Security",

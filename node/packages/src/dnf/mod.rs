@@ -7,7 +7,7 @@ mod side_by_side;
 mod turn;
 mod updates;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -189,6 +189,10 @@ impl Manager for Dnf {
 
     fn updates(&self, _: &Installed, asker: Asker) -> Result<Updates> {
         updates::updates(&self.architecture, asker)
+    }
+
+    fn upgradable(&self) -> Result<Option<BTreeSet<String>>> {
+        Ok(None)
     }
 
     fn successors(&self, asker: Asker) -> Result<BTreeMap<String, Pin>> {

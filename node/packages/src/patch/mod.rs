@@ -31,7 +31,7 @@ mod wish;
 
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
 pub(crate) use owed::Owed;
-pub use pending::{Pending, pending, pending_inputs};
+pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};
 pub use running::{CheckTime, UnitVerdict};
 pub use updaters::Updater;
 pub use warnings::{Matter, Warning};

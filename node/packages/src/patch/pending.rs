@@ -1,5 +1,6 @@
 //! A summary of what a machine lacks. It refreshes no list, uses no network and takes no lock.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
@@ -12,21 +13,21 @@ use super::restarts::{Needs, reboot_cause};
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
-use crate::manager::detect;
-use crate::processes::Processes;
+use crate::manager::{Installed, Manager, detect};
+use crate::patterns::Patterns;
+use crate::plan::Pin;
+use crate::processes::{Processes, ReplacedFiles, Users, without_usr};
 use crate::transaction::Folders;
-use crate::updates::{Asker, Standing};
+use crate::updates::{Asker, Newer, Standing};
 
 /// What is pending on a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Pending {
-    /// The packages with a newer version on offer. Held and phased ones don't count.
-    pub update_count: u32,
-    /// Those with a security update.
-    pub security_count: u32,
-    /// Those from repositories without advisories.
-    pub unclassified_count: u32,
+    /// The packages with a newer version, and then those whose replaced files still run.
+    pub updates: Vec<Update>,
+    /// Every installed package, with the name of its source package.
+    pub sources: BTreeMap<String, String>,
     /// The units that need a restart, and may get one.
     pub stale_units: Vec<String>,
     /// The units that need one, but must not get one.
@@ -41,6 +42,55 @@ pub struct Pending {
     pub other_updaters: Vec<Updater>,
 }
 
+/// What one package lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Update {
+    /// For a replaced file that no package has any more: its path.
+    pub name: String,
+    /// The installed version.
+    pub installed: String,
+    /// The newer one, if there is one.
+    pub offered: String,
+    /// Nothing says what the version behind a replaced file has lacked.
+    pub urgency: Urgency,
+    /// Whether it can be installed, or is installed already.
+    pub status: UpdateStatus,
+}
+
+/// Where an [`Update`] stands.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UpdateStatus {
+    /// It can be installed.
+    Pending,
+    /// A hold, a version lock or a priority forbids it.
+    Held,
+    /// Its phase has not reached this machine.
+    Phased,
+    /// Its dependencies can't be met without a removal.
+    Blocked,
+    /// It is installed, and these units still use the files that it has replaced.
+    OldRunning(BTreeSet<String>),
+}
+
+impl Pending {
+    /// The packages that a shell pattern matches by their own name or that of their source, in any case.
+    ///
+    /// # Errors
+    /// It is no pattern.
+    pub fn packages_like(&self, pattern: &str) -> Result<BTreeSet<&str>> {
+        let pattern = Patterns::new([pattern.to_lowercase()])?;
+        let is_match = |name: &str| {
+            let short = name.split_once(':').map_or_else(|| crate::dnf::split_name(name).0, |(short, _)| short);
+            [name, short].into_iter().any(|name| pattern.matches(&name.to_lowercase()))
+        };
+        let installed = self.sources.iter().filter(|(name, source)| is_match(name) || is_match(source));
+        // A replaced file without a package may be that of any.
+        let orphans = self.updates.iter().map(|update| &update.name).filter(|name| name.starts_with('/'));
+        Ok(installed.map(|(name, _)| name).chain(orphans).map(String::as_str).collect())
+    }
+}
+
 /// Looks at the machine. `folders` are those of its patches, which may owe restarts. `spared` are the patterns of the
 /// units that its config spares.
 ///
@@ -49,17 +99,15 @@ pub struct Pending {
 pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     let manager = detect()?;
     let installed = manager.installed()?;
-    let updates = manager.updates(&installed, Asker::Look)?;
-    let free = updates.iter().filter(|(name, _)| installed.0.get(*name).is_some_and(|package| !package.is_held));
-    let offered = free.filter_map(|(_, versions)| versions.iter().find(|newer| newer.standing == Standing::Offered));
-    let successors = manager.successors(Asker::Look)?;
-    let obsolete = successors.keys().filter(|name| !updates.contains_key(*name)).map(|_| Urgency::Unclassified);
-    let urgencies: Vec<Urgency> = offered.map(|newer| newer.urgency).chain(obsolete).collect();
-    let count = |only: Option<Urgency>| {
-        let matching = urgencies.iter().filter(|urgency| only.is_none_or(|it| it == **urgency));
-        matching.count().try_into().unwrap_or(u32::MAX)
-    };
-    let stale = Processes::scan()?.stale(Some(manager.as_ref()))?;
+    let mut updates = newer_packages(manager.as_ref(), &installed)?;
+    let processes = Processes::scan()?;
+    let replaced = processes.replaced_files(Some(manager.as_ref()))?;
+    let stale = processes.users_among(&replaced);
+    updates.extend(replaced_packages(manager.as_ref(), &installed, &stale, &replaced)?);
+    let reboot = reboot_cause(manager.as_ref(), &Kernels::load(&folders.records)?, &[])?;
+    if let Some(RebootCause::Kernel(release)) = &reboot {
+        updates.push(unbooted_kernel(manager.as_ref(), &installed, release));
+    }
     let rules = RestartRules { no_restart: spared.to_vec(), ..RestartRules::default() };
     let needs = Needs::find(Owed::load(&folders.records)?, None, &stale.by_unit, &[], &rules)?;
     let process_of = |unit: &String| {
@@ -67,16 +115,107 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
         stale.by_unit.get(unit).and_then(|pids| pids.iter().min().copied()).or(main)
     };
     Ok(Pending {
-        update_count: count(None),
-        security_count: count(Some(Urgency::Security)),
-        unclassified_count: count(Some(Urgency::Unclassified)),
+        updates,
+        sources: installed.0.iter().map(|(name, package)| (name.clone(), package.source_name().to_owned())).collect(),
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
         listed_units: needs.listed.into_iter().collect(),
-        reboot: reboot_cause(manager.as_ref(), &Kernels::load(&folders.records)?, &[])?,
+        reboot,
         refreshed_at: manager.refreshed_at()?,
         other_updaters: updaters::active()?,
     })
+}
+
+fn newer_packages(manager: &dyn Manager, installed: &Installed) -> Result<Vec<Update>> {
+    let offers = manager.updates(installed, Asker::Look)?;
+    let upgradable = if offers.is_empty() { None } else { manager.upgradable()? };
+    let of_package = |(name, versions): (&String, &Vec<Newer>)| -> Vec<Update> {
+        let Some(package) = installed.0.get(name) else { return Vec::new() };
+        let update = |newer: &Newer| {
+            let status = match newer.standing {
+                _ if package.is_held => UpdateStatus::Held,
+                Standing::Held | Standing::Optional => UpdateStatus::Held,
+                Standing::Phased => UpdateStatus::Phased,
+                Standing::Offered if upgradable.as_ref().is_some_and(|it| !it.contains(name)) => UpdateStatus::Blocked,
+                Standing::Offered => UpdateStatus::Pending,
+            };
+            let (installed, offered) = (package.version.clone(), newer.version.clone());
+            Update { name: name.clone(), installed, offered, urgency: newer.urgency, status }
+        };
+        versions_to_name(versions).into_iter().map(update).collect()
+    };
+    let successors = manager.successors(Asker::Look)?;
+    let obsolete = successors.iter().filter(|(name, _)| !offers.contains_key(*name)).map(|(name, successor)| Update {
+        name: name.clone(),
+        installed: installed.version_of(name).cloned().unwrap_or_default(),
+        offered: successor.to_string(),
+        urgency: Urgency::Unclassified,
+        status: UpdateStatus::Pending,
+    });
+    Ok(offers.iter().flat_map(of_package).chain(obsolete).collect())
+}
+
+/// The version that a patch would take or leave out, and a security update beyond it that the machine's rules keep back.
+fn versions_to_name(newest_first: &[Newer]) -> Vec<&Newer> {
+    let with = |standing: Standing| newest_first.iter().find(|newer| newer.standing == standing);
+    let next = with(Standing::Offered).or(with(Standing::Phased)).or(with(Standing::Held));
+    let fix = newest_first.iter().rfind(|newer| newer.urgency == Urgency::Security);
+    next.into_iter().chain(fix.filter(|_| next.is_none_or(|next| next.urgency != Urgency::Security))).collect()
+}
+
+/// The package of a new kernel that waits for a reboot.
+fn unbooted_kernel(manager: &dyn Manager, installed: &Installed, release: &str) -> Update {
+    let mut pins = installed.0.iter().map(|(name, package)| Pin::new(name, &package.version));
+    let pin = pins.find(|pin| manager.kernel_in(pin).as_deref() == Some(release));
+    let Pin { name, version } = pin.unwrap_or_else(|| Pin::new("/boot", release));
+    let status = UpdateStatus::OldRunning(["kernel".to_owned()].into());
+    Update { name, installed: version, offered: String::new(), urgency: Urgency::Unclassified, status }
+}
+
+/// The packages whose replaced files the units still use. The package manager is asked once for each.
+fn replaced_packages(
+    manager: &dyn Manager,
+    installed: &Installed,
+    stale: &Users,
+    replaced: &ReplacedFiles,
+) -> Result<Vec<Update>> {
+    let mut owners: BTreeMap<String, String> = BTreeMap::new();
+    let mut users: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for (unit, pids) in &stale.by_unit {
+        for file in pids.iter().filter_map(|pid| replaced.get(pid)).flatten() {
+            let key = without_usr(file);
+            if !owners.contains_key(key) {
+                let owner = present_owner(manager, file)?;
+                for other in manager.files_of(owner.as_slice())? {
+                    owners.extend(owner.clone().map(|owner| (without_usr(&other).to_owned(), owner)));
+                }
+                owners.insert(key.to_owned(), owner.unwrap_or_else(|| file.clone()));
+            }
+            users.entry(owners[key].clone()).or_default().insert(unit.clone());
+        }
+    }
+    let update = |(name, units): (String, BTreeSet<String>)| Update {
+        installed: installed.version_of(&name).cloned().unwrap_or_default(),
+        name,
+        offered: String::new(),
+        urgency: Urgency::Unclassified,
+        status: UpdateStatus::OldRunning(units),
+    };
+    Ok(users.into_iter().map(update).collect())
+}
+
+/// A new version may give a library's file another number, and keeps its link: `libssl.so.3` for `libssl.so.3.0.7`.
+fn present_owner(manager: &dyn Manager, file: &str) -> Result<Option<String>> {
+    let shorter = |path: &&str| -> Option<usize> {
+        path.rsplit_once('.').filter(|(rest, _)| rest.contains(".so.")).map(|(rest, _)| rest.len())
+    };
+    let paths = std::iter::successors(Some(file), |path| shorter(path).map(|length| &file[..length]));
+    for path in paths.filter(|path| path.len() > 1) {
+        if let Some(owner) = manager.owner_of(path)? {
+            return Ok(Some(owner));
+        }
+    }
+    Ok(None)
 }
 
 /// The files and folders whose change may change [`pending`], which itself changes none. Some may not exist.
@@ -86,4 +225,24 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
 pub fn pending_inputs() -> Result<Vec<PathBuf>> {
     let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from);
     Ok(detect()?.state_paths()?.into_iter().chain(others).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn security_update_that_a_priority_keeps_back_is_named() {
+        let named = |versions: &[(&str, Standing, Urgency)]| {
+            let newer =
+                |&(version, standing, urgency): &(&str, _, _)| Newer { version: version.to_owned(), urgency, standing };
+            let versions: Vec<Newer> = versions.iter().map(newer).collect();
+            versions_to_name(&versions).iter().map(|it| it.version.as_str()).collect::<Vec<_>>().join(" ")
+        };
+        let (backport, fix) = (("3", Standing::Optional, Urgency::Other), ("2", Standing::Optional, Urgency::Security));
+        assert_eq!(named(&[backport]), "");
+        assert_eq!(named(&[fix]), "2");
+        assert_eq!(named(&[fix, ("1", Standing::Offered, Urgency::Other)]), "1 2");
+        assert_eq!(named(&[fix, ("1", Standing::Offered, Urgency::Security)]), "1");
+    }
 }

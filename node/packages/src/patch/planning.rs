@@ -99,7 +99,9 @@ impl Transactions {
             self.manager.installed()?
         };
         let mut updates = self.manager.updates(installed, Asker::Plan)?;
-        self.add_downloaded(wish, installed, &mut updates);
+        // The new plan replaces one that is damaged.
+        let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
+        earlier.iter().for_each(|earlier| self.add_downloaded(earlier, wish, installed, &mut updates));
         let selector = Selector {
             wish,
             excluded: Patterns::new(&wish.exclude)?,
@@ -111,7 +113,11 @@ impl Transactions {
         };
         let kernels = Kernels::load(&self.folders.records)?;
         let kept_kernels = kernels.note_running(&self.folders.records)?;
-        let Selection { changes, left_out } = match self.manager.simulate_upgrade(&[], installed, &self.shelf) {
+        // An earlier plan for the same packages has checked their dependencies.
+        let is_checked = begun.is_empty() && earlier.is_some_and(|it| it.plan.fingerprint == installed.fingerprint());
+        let whole =
+            if is_checked { Ok(()) } else { self.manager.simulate_upgrade(&[], installed, &self.shelf).map(drop) };
+        let Selection { changes, left_out } = match whole {
             Err(Error::Failed(_)) if !begun.is_empty() => rest_of(&begun, &selector),
             whole => {
                 // A machine with broken dependencies would only have blocked updates.
@@ -175,13 +181,7 @@ impl Transactions {
     }
 
     /// A version that this patch has downloaded stays on offer, although its source may have dropped it since.
-    fn add_downloaded(&self, wish: &PatchWish, installed: &Installed, updates: &mut Updates) {
-        // The new plan replaces one that is damaged.
-        let Some(earlier) =
-            self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion)
-        else {
-            return;
-        };
+    fn add_downloaded(&self, earlier: &PatchPlan, wish: &PatchWish, installed: &Installed, updates: &mut Updates) {
         for change in earlier.plan.changes.iter().filter(|it| it.from.is_some() && it.from != it.to) {
             let Some(pin) = change.new_pin().filter(|it| wish.versions.iter().flatten().any(|listed| listed == it))
             else {

@@ -84,6 +84,9 @@ impl Surroundings {
     }
 }
 
+/// By process id, the replaced files that it uses.
+pub(crate) type ReplacedFiles = BTreeMap<u32, Vec<String>>;
+
 /// The processes that use some files.
 #[derive(Debug, Default)]
 pub(crate) struct Users {
@@ -194,15 +197,27 @@ impl Processes {
 
     /// Those that use a file which a package has replaced. Without a manager, only the system's folders count.
     pub fn stale(&self, manager: Option<&dyn Manager>) -> Result<Users> {
-        let (owned, with_old_modules) = match manager {
-            Some(manager) => (self.replaced_files_of_packages(manager)?, self.with_changed_modules(manager)?),
+        Ok(self.users_among(&self.replaced_files(manager)?))
+    }
+
+    pub fn users_among(&self, replaced: &ReplacedFiles) -> Users {
+        self.users(|process| replaced.contains_key(&process.pid))
+    }
+
+    /// The files behind [`Self::stale`].
+    pub fn replaced_files(&self, manager: Option<&dyn Manager>) -> Result<ReplacedFiles> {
+        let (owned, mut files) = match manager {
+            Some(manager) => (self.replaced_files_of_packages(manager)?, self.changed_modules(manager)?),
             None => Default::default(),
         };
         let is_of_package =
             |file: &Mapped| file.is_detached() || is_in_system_folder(&file.path) || owned.contains(&file.path);
-        let uses_replaced =
-            |process: &Process| process.mapped.iter().any(|file| file.is_replaced && is_of_package(file));
-        Ok(self.users(|process| uses_replaced(process) || with_old_modules.contains(&process.pid)))
+        for process in &self.0 {
+            for file in process.mapped.iter().filter(|file| file.is_replaced && is_of_package(file)) {
+                files.entry(process.pid).or_default().push(file.path.clone());
+            }
+        }
+        Ok(files)
     }
 
     /// The deleted files outside the system's folders that a package owns or has owned.
@@ -217,20 +232,22 @@ impl Processes {
         Ok(owned)
     }
 
-    /// The interpreters that are older than one of their modules.
-    fn with_changed_modules(&self, manager: &dyn Manager) -> Result<BTreeSet<u32>> {
+    /// The modules that are newer than an interpreter which may have loaded them.
+    fn changed_modules(&self, manager: &dyn Manager) -> Result<ReplacedFiles> {
         let interpreters = self.0.iter().filter(|process| !process.interpreters.is_empty());
         let starts: Vec<(&Process, SystemTime)> =
             interpreters.filter_map(|process| Some((process, started_at(process.pid)? + START_TIME_ERROR))).collect();
-        let Some(oldest) = starts.iter().map(|(_, start)| *start).min() else { return Ok(BTreeSet::new()) };
+        let Some(oldest) = starts.iter().map(|(_, start)| *start).min() else { return Ok(ReplacedFiles::new()) };
         let mut files = manager.files_installed_since(oldest)?;
         // After the clock was set back, no restart would help.
         let now = SystemTime::now();
         files.retain(|(installed_at, _)| *installed_at <= now);
-        let is_stale = |(process, start): &&(&Process, SystemTime)| {
-            files.iter().any(|(installed_at, file)| installed_at > start && process.may_have_loaded(file))
+        let modules_of = |(process, start): &(&Process, SystemTime)| {
+            let newer =
+                files.iter().filter(|(installed_at, file)| installed_at > start && process.may_have_loaded(file));
+            (process.pid, newer.map(|(_, file)| file.clone()).collect::<Vec<String>>())
         };
-        Ok(starts.iter().filter(is_stale).map(|(process, _)| process.pid).collect())
+        Ok(starts.iter().map(modules_of).filter(|(_, modules)| !modules.is_empty()).collect())
     }
 }
 

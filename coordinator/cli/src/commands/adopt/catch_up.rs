@@ -8,6 +8,7 @@ use rollcall_upgrades::adopt::CatchUp;
 
 use crate::app::App;
 use crate::client::assignments;
+use crate::failure::Failure;
 use crate::view::GroupView;
 
 /// What the catch-up does to each adopted release, as the peers would decide it.
@@ -19,11 +20,14 @@ pub(super) struct CatchUps {
 
 impl CatchUps {
     /// Asks the peers. If they refuse, so will they refuse the adoption itself, which then reports it.
-    pub async fn fetch(request: &v1::AssignRequest, group: &GroupView, app: &App) -> Self {
+    pub async fn fetch(request: &v1::AssignRequest, group: &GroupView, app: &App) -> Result<Self, Failure> {
         let request = v1::AssignRequest { dry_run: true, ..request.clone() };
         let answer = app.client.call(request, async |channel, request| assignments(channel).assign(request).await);
-        let by_release = answer.await.map(|answer| answer.catch_ups).unwrap_or_default();
-        Self { by_release, is_manual: group.policy.catch_up.as_deref() == Some("manual") }
+        let by_release = match answer.await {
+            Err(Failure::Refused { .. }) => HashMap::new(),
+            answer => answer?.catch_ups,
+        };
+        Ok(Self { by_release, is_manual: group.policy.catch_up.as_deref() == Some("manual") })
     }
 
     /// Follows a release that its upload has given another timestamp.

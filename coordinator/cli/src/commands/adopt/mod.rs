@@ -105,7 +105,7 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     }
     if let Some(group) = group.filter(|_| target.is_some() && !request.adopted.is_empty()) {
         request.versions = releases.versions(&found, target_release);
-        catch_ups = CatchUps::fetch(&request, group, app).await;
+        catch_ups = CatchUps::fetch(&request, group, app).await?;
         (view.nodes, _) = describe(&found, &releases, target.as_ref(), &catch_ups);
     }
     let changes = earlier.as_ref().map(|earlier| releases.changes_of(earlier)).unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_page::{Api, Problem, ProblemKind, ViewStream, Write};
+use rollcall_page::{Api, Problem, ProblemKind, UpdatesStream, ViewStream, Write};
 use rollcall_proto::v1;
 use tokio::runtime::Handle;
 
@@ -45,6 +45,15 @@ impl Api for Cluster {
     async fn watch(&self, request: v1::ViewRequest) -> Result<ViewStream, Problem> {
         self.call(async move |client: &Client| client.call(request, async |to, it| views(to).watch(it).await).await)
             .await
+    }
+
+    async fn updates(&self, request: v1::UpdatesRequest) -> Result<UpdatesStream, Problem> {
+        self.call(async move |client: &Client| {
+            let answers = client.call(request, async |to, it| views(to).updates(it).await).await;
+            let too_old = || Failure::Failed(Failure::peer_too_old("this view").to_string());
+            answers.map_err(|failure| if failure.is_refusal(Failure::UNIMPLEMENTED) { too_old() } else { failure })
+        })
+        .await
     }
 
     async fn write(&self, write: Write) -> Result<(), Problem> {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use rollcall_ident::{GroupName, UnitName};
 use rollcall_proto::v1;
+use rollcall_upgrades::NodeTexts;
 use serde::Serialize;
 
 use self::checks::{check_fit, check_members};
@@ -100,6 +101,8 @@ async fn deploy(
         None => None,
     };
     if let Some(planned) = planned.take_if(|planned| members.is_none() && !planned.needs_start()) {
+        let unwell: NodeTexts = group.iter().flat_map(GroupView::unwell_members).collect();
+        unwell.lines().for_each(|line| app.output.note(&format!("warning: {line}")));
         return planned.follow(None, "already runs", args, &mut view.roll, app).await;
     }
     if members.is_some() && !args.selector.is_empty() {

@@ -42,7 +42,7 @@ impl Planned {
 
     /// False also if a catch-up or another deploy is on its way there.
     pub fn needs_start(&self) -> bool {
-        self.plan.item.changes && self.plan.item.active_rollout_id.is_none()
+        (self.plan.item.changes || self.plan.item.skips_departed()) && self.plan.item.active_rollout_id.is_none()
     }
 
     /// Watches the rollout that was `started` or is active. Without one, it says that the group `runs` the release.
@@ -55,7 +55,7 @@ impl Planned {
         app: &App,
     ) -> Outcome {
         let rollout = started.or(self.plan.item.active_rollout_id.clone());
-        let except = self.plan.item.except_out();
+        let except = self.plan.item.except_absent();
         view.target = Some(self.target.to_string());
         view.plan = Some(self.plan.item);
         match rollout {

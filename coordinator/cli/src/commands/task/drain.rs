@@ -45,16 +45,16 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
         ..Default::default()
     };
     let planned = Task::plan(request, &args.roll, "`node drain`", app).await;
+    if node.drained && node.presence != "present" {
+        return Err(Failure::Failed(format!(
+            "{name} was drained, but its agent is not connected to confirm that it still is"
+        )));
+    }
     if let Some(out) = node.out.as_ref().filter(|_| node.drained && cannot_drain_again(&planned)) {
         let outcome =
             say(&format!("{name} is drained already, {}\n`rollcall node out` changes these terms", out_text(out)), app);
         let task = Task::unplanned(&args.roll);
         return task.conclude(&task, outcome, app);
-    }
-    if node.drained && node.presence != "present" {
-        return Err(Failure::Failed(format!(
-            "{name} was drained, but its agent is not connected to confirm that it still is"
-        )));
     }
     let mut task = planned?;
     task.machines.iter().try_for_each(refuse_skipped)?;

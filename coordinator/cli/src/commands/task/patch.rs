@@ -79,6 +79,18 @@ pub async fn run(args: PatchArgs, app: &App) -> Outcome {
     task.conclude(&task, outcome, app)
 }
 
+fn warn_of_unclassified(task: &Task, app: &App) {
+    let left_out = plans_of(task).flat_map(|(_, plan)| &plan.left_out).filter(|package| package.is_unclassified());
+    let names = Vec::from_iter(left_out.map(|package| package.name.as_str()).collect::<BTreeSet<_>>());
+    if !names.is_empty() {
+        app.output.note(&format!(
+            "warning: --security leaves out {}, whose sources don't say which updates are for security; patch without \
+             it to install them",
+            crate::table::some_names(app.output.page(), &names)
+        ));
+    }
+}
+
 /// Plans the patch, and fixes its versions.
 async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
     let request = v1::TaskRequest {
@@ -87,6 +99,8 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
         ..args.machines.request(job(args, Vec::new(), app))
     };
     let mut task = plan_everywhere(request, args, app).await?;
+    // A plan for fixed versions gives another reason for these.
+    warn_of_unclassified(&task, app);
     if args.like.is_some() {
         refuse_withdrawn(&task)?;
         return Ok(task);
@@ -187,7 +201,16 @@ fn without_work(task: &Task, app: &App) -> Outcome {
     let is_unknown = |machine: &&MachinePlanView| machine.skipped.as_ref().is_some_and(|why| is_missed("patch", why));
     let missed: Vec<_> = task.machines.iter().filter(is_unknown).map(|machine| machine.node_name.clone()).collect();
     if missed.is_empty() || task.dry_run {
-        return say("nothing to patch", app);
+        let asked_count = task.participants().count();
+        let text = match (asked_count, task.machines.len() - asked_count) {
+            (_, 0) => "nothing to patch".to_owned(),
+            (0, _) => "no machine takes part, so their updates are unknown".to_owned(),
+            (_, others) => format!(
+                "nothing to patch on {}; unknown for {others} more",
+                crate::table::counted(asked_count, "machine")
+            ),
+        };
+        return say(&text, app);
     }
     app.output
         .note(&format!("failed: the patch has missed {}", crate::table::some_of(app.output.page(), &missed, ", ")));

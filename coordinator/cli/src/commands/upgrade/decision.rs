@@ -31,6 +31,8 @@ pub(super) struct Decision {
     pub upgrade: v1::PackageUpgrade,
     /// What to say if no rollout is needed.
     pub verdict: String,
+    /// The clauses for the members of which that may not be true.
+    pub exceptions: String,
 }
 
 impl Decision {
@@ -70,15 +72,23 @@ impl Decision {
         let verdict = verdict(&found.item, &choice, &wish);
         warn_of(&choice.phased, "", app);
         warn_of(&choice.passed_over, "warning: ", app);
-        warn_of(&unwell_members(&found.item), "warning: ", app);
-        Ok((Self { group, choice, stored, base, recipe, form, query, upgrade, verdict }, view))
+        warn_of(&found.item.unwell_members().collect(), "warning: ", app);
+        Ok((
+            Self {
+                group,
+                choice,
+                stored,
+                base,
+                recipe,
+                form,
+                query,
+                upgrade,
+                verdict,
+                exceptions: exceptions(&found.item),
+            },
+            view,
+        ))
     }
-}
-
-/// "Up to date" is about versions, and must not read as "all is well".
-fn unwell_members(group: &GroupView) -> NodeTexts {
-    let critical = group.members.iter().filter(|member| member.health == "critical");
-    critical.map(|member| (member.node_name.as_str(), "its health is critical".to_owned())).collect()
 }
 
 /// Prints each line after `prefix`.
@@ -129,12 +139,21 @@ fn query_for(name: &GroupName, recipe: &Recipe, packages: &[String]) -> v1::Inve
 }
 
 fn verdict(group: &GroupView, choice: &Choice, wish: &Wish) -> String {
-    let mut text = match wish {
+    match wish {
         Wish::Proven(proven) => format!("{} needs nothing from {}: it has {}", group.name, proven.group, choice.text()),
         Wish::Newest | Wish::Named { .. } => format!("{} is up to date: {}", group.name, choice.text()),
-    };
+    }
+}
+
+fn exceptions(group: &GroupView) -> String {
+    let mut text = String::new();
     if !group.left_out_nodes.is_empty() {
         text += &format!(", except for {}, which an operator has skipped", group.left_out_nodes.join(", "));
+    }
+    let away = group.members.iter().filter(|member| member.presence != "present");
+    let away: Vec<&str> = away.map(|member| member.node_name.as_str()).collect();
+    if !away.is_empty() {
+        text += &format!("; not asked: {}", away.join(", "));
     }
     text
 }

@@ -104,7 +104,7 @@ impl Prepared {
     }
 
     async fn plan(&mut self, name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<(), Failure> {
-        let Decision { group, choice, base, query, upgrade, verdict, .. } = &mut self.decision;
+        let Decision { group, choice, base, query, upgrade, exceptions, .. } = &mut self.decision;
         let plan = args.roll.plan(name, &self.target, Some(upgrade), app).await?;
         self.rollout_id = plan.item.active_rollout_id.clone();
         self.view.roll.changed = plan.item.changes && self.rollout_id.is_none();
@@ -112,7 +112,8 @@ impl Prepared {
             if self.rollout_id.is_none() {
                 choice.check_without_rollout(group)?;
             }
-            *verdict += &(plan.item.except_out() + &plan.item.except_kept());
+            exceptions.insert_str(0, &plan.item.except_absent());
+            *exceptions += &plan.item.except_kept();
             self.view.roll.plan = Some(plan.item);
             return Ok(());
         }
@@ -164,7 +165,8 @@ impl Prepared {
         }
         let Some(id) = &self.rollout_id else {
             self.name_stale_units(app);
-            return say(&self.decision.verdict, app);
+            self.ending.1 += &self.decision.exceptions;
+            return say(&format!("{}{}", self.decision.verdict, self.decision.exceptions), app);
         };
         self.ending.0 = Ending::Started;
         let exit = roll.follow_patiently(id, patience, &mut self.view.roll, app).await?;
@@ -184,6 +186,8 @@ impl Prepared {
             app.output.note(&format!("warning: can't tell which units use replaced files: {failure}"));
             Vec::new()
         });
+        let problems = answers.iter().filter_map(|answer| Some((answer.name.as_str(), answer.problem()?)));
+        warn_of(&problems.collect(), "warning: can't tell which units use replaced files on ", app);
         for node in &mut self.view.nodes {
             let answer = answers.iter().find(|answer| answer.name == node.node_name);
             node.stale_units = answer.map(|answer| answer.inventory.stale_units.clone()).unwrap_or_default();

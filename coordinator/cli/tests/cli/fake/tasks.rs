@@ -24,6 +24,8 @@ pub struct Tasks {
     pub readings: Vec<ReadLogsRequest>,
     /// What a watch sends. `Get` answers with the first.
     pub views: Vec<View>,
+    pub updates: Vec<NodeUpdates>,
+    pub asked_for_updates: Vec<UpdatesRequest>,
 }
 
 #[tonic::async_trait]
@@ -64,6 +66,14 @@ impl LogService for Service {
 #[tonic::async_trait]
 impl ViewService for Service {
     type WatchStream = Answers<View>;
+    type UpdatesStream = Answers<NodeUpdates>;
+
+    async fn updates(&self, request: Request<UpdatesRequest>) -> Result<Response<Self::UpdatesStream>, Status> {
+        self.answer(|script| {
+            script.tasks.asked_for_updates.push(request.into_inner());
+            Box::pin(tokio_stream::iter(script.tasks.updates.clone()).map(Ok)) as Self::UpdatesStream
+        })
+    }
 
     async fn get(&self, _: Request<ViewRequest>) -> Result<Response<View>, Status> {
         let view = self.0.lock().unwrap().tasks.views.first().cloned();

@@ -4,6 +4,7 @@ mod draining;
 mod patching;
 mod pending;
 mod running;
+mod updates;
 
 use std::process::Output;
 

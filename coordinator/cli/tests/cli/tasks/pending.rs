@@ -6,7 +6,7 @@ use super::{document, exits, task, texts};
 use crate::fake::Fake;
 use crate::{samples, stdout};
 
-fn three_hours_ago() -> Option<prost_types::Timestamp> {
+pub(super) fn three_hours_ago() -> Option<prost_types::Timestamp> {
     Some(prost_types::Timestamp { seconds: jiff::Timestamp::now().as_second() - 3 * 3600, nanos: 0 })
 }
 
@@ -26,7 +26,9 @@ fn nodes_show_what_is_pending_and_never_count_unknown_updates_as_zero() {
         (stale, "12 3 3 3h", "12 updates (3 security) a restart of ssh.service and 2 more"),
         (counted(0, 12), "12 ? 0 3h", "12 updates (12 unclassified) by the package lists"),
         (counted(3, 2), "12 3+? 0 3h", "(3 security, 2 unclassified)"),
-        (new_kernel, "0 0 reboot never", "no updates a reboot: a new kernel"),
+        (new_kernel, "unknown unknown reboot never", "were never refreshed a reboot: a new kernel"),
+        (PendingUpdates { lists_refreshed_at: None, ..counted(3, 0) }, "≥12 ≥3 0 never", "at least 12 updates"),
+        (PendingUpdates { held: 2, left_out_security: 1, ..counted(0, 0) }, "12+2kept 0+1kept", "2 held (1 security)"),
         (blind, "? ? ? ?", "unknown: apt fails"),
     ] {
         let fake = Fake::start();
@@ -50,6 +52,10 @@ fn status_shows_the_active_tasks_and_counts_the_machines_that_need_a_patch() {
     for (totals, said) in [
         (patched, "no update is pending on 6 machines"),
         (PendingTotals { unknown: 1, ..patched }, "of 6 machines: 1 with unknown updates;"),
+        (
+            PendingTotals { away: 1, with_updates: 2, ..patched },
+            "of 7 machines: at least 2 with updates, 1 with unknown",
+        ),
         (PendingTotals { with_updates: 4, with_reboot: 1, ..patched }, "4 with updates, 1 with a reboot due;"),
     ] {
         let tasks = vec![summary(active.clone()), summary(ended.clone())];

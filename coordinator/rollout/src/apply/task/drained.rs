@@ -25,6 +25,9 @@ impl Transition<'_> {
         let task = &self.state.tasks[&id];
         let (by, reason, fence) = (task.started_by.clone(), task.reason.clone(), self.state.disruptions[&node].fence);
         let record = DrainRecord { has_skipped_hooks: self.step(id, node).skips_hooks, ..DrainRecord::default() };
+        if self.state.has(Feature::DrainFacts) && !self.state.disruptions[&node].timed_out.is_empty() {
+            self.step_mut(id, node).skips_hooks = true;
+        }
         let DrainJob { until, waives_majority } = *job;
         self.record_drain(node, fence, record, Out { by, at: self.now, reason, until, waives_majority });
         self.enter_task_phase(id, node, Phase::Succeeded);

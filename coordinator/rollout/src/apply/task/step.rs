@@ -129,6 +129,9 @@ impl Transition<'_> {
         let task = self.task_mut(id);
         (task.progress_at, task.modified_revision) = (now, revision);
         task.change_step(node, |step| step.enter(phase, now));
+        if phase == Phase::Succeeded && task.kind == crate::model::task::JobKind::Patch {
+            self.note_patched(id, node);
+        }
         // These two have events of their own.
         if !matches!(phase, Phase::Failed | Phase::Skipped) {
             self.emit_task_step(id, node, StepChange::Entered(phase));

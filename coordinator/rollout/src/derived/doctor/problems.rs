@@ -60,8 +60,14 @@ impl LastingErrors {
         let errors: Vec<&Finding> =
             findings.iter().filter(|it| it.severity == Severity::Error && !is_own(it.check)).collect();
         let is_silent = |subject: &str| errors.iter().any(|it| it.check == "peer_unreachable" && it.subject == subject);
-        // Nobody knows whether the disk of a silent peer is still full.
-        let has_ended = |key: &&ProblemKey| errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject);
+        let is_away = |subject: &str| {
+            let node = subject.strip_prefix("node ").and_then(|name| state.node_named(&name.parse().ok()?));
+            node.is_some_and(|node| node.session().is_none() && node.out.is_none())
+        };
+        // Nobody knows whether the disk of a silent peer is still full, or the service of a silent node still unhealthy.
+        let has_ended = |key: &&ProblemKey| {
+            errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject) && !is_away(&key.subject)
+        };
         let ended: Vec<ProblemKey> = state.problems.keys().filter(has_ended).cloned().collect();
 
         let troubled = if errors.is_empty() { Vec::new() } else { troubled_groups(state, now) };

@@ -175,10 +175,16 @@ impl Chain<'_> {
             (Some(target), true) => {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();
                 let has_kept = !kept_members(self.state, group).is_empty();
-                let text = match self.names(&left_out) {
+                let is_behind = |id: &&NodeId| {
+                    let release = &self.state.nodes[*id].services[&group.name].release;
+                    release.as_ref() != Some(target) && !group.left_out.contains_key(*id)
+                };
+                let behind = self.names(&group.astray.keys().filter(is_behind).collect::<Vec<_>>());
+                let text = match (self.names(&left_out), &behind) {
                     _ if has_kept => format!("its target is {target}, but some members keep another release"),
-                    None => format!("it runs its target, {target}"),
-                    Some(names) => {
+                    (_, Some(names)) => format!("its target is {target}, which has not reached {names}"),
+                    (None, None) => format!("it runs its target, {target}"),
+                    (Some(names), None) => {
                         format!("it runs its target, {target}, except for the members left out: {names}")
                     }
                 };
@@ -186,6 +192,8 @@ impl Chain<'_> {
                 let is_down = !self.links.is_empty();
                 let by = if has_kept || is_down {
                     Advice::new("see the members below", Action::None)
+                } else if behind.is_some() && !group.policy.catch_up {
+                    start
                 } else {
                     Advice::none()
                 };

@@ -6,12 +6,12 @@ use crate::derived::downgrades::{downgraded_by, kept_by};
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::placement::sets_of;
-use crate::model::state::{Group, Node, Rollout, Service, State};
+use crate::model::state::{Group, Node, Rollout, Service, SkipCause, State};
 
 /// One remark, and the members that it is true of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
-    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown` or `out`. From package
+    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown`, `out` or `offline`. From package
     /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`. From a rollout's releases:
     /// `version`, `settings` or `config`. From a task also `command`, `reboot` or `restarted_groups`.
     pub kind: &'static str,
@@ -77,6 +77,14 @@ pub(super) fn on_downgrades(state: &State, rollout: &Rollout) -> Vec<PlanNote> {
     kinds
         .flat_map(|(kind, remarks)| remarks.into_iter().map(move |(nodes, text)| PlanNote { kind, nodes, text }))
         .collect()
+}
+
+/// The members that a simulated rollout has skipped under `offline_policy = "skip"`.
+pub(super) fn on_departed(state: &State, group: &Group, simulated: &Rollout) -> Vec<PlanNote> {
+    on_members(state, group, "offline", |node, _| {
+        let is_skipped = simulated.steps.get(&node.id).is_some_and(|step| step.skipped == Some(SkipCause::Offline));
+        if is_skipped { "it has departed, so it is skipped unless it returns in time" } else { "" }.to_owned()
+    })
 }
 
 /// What the members check only after a rollout to `target` is approved.

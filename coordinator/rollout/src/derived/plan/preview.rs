@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
-use super::notes::{PlanNote, not_checked, notes, on_downgrades};
+use super::notes::{PlanNote, not_checked, notes, on_departed, on_downgrades};
 use super::packages::on_known_plans;
 use super::simulation::{PlannedRound, Simulation, propose};
 use crate::model::alerts::AlertWait;
@@ -104,6 +104,8 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     }
     let (rounds, blockers) = simulation.run(|_| false);
     preview.rounds = rounds;
+    let ended = simulation.state.rollouts.get(&id);
+    preview.notes.extend(ended.into_iter().flat_map(|ended| on_departed(real, &real.groups[group], ended)));
     preview.blockers.extend(blockers.into_iter().filter(|on| !(is_approved && *on == WaitingOn::Approval)));
     if let Some(found) = simulation.state.groups.get(group) {
         preview.takes = takes(found, &preview.rounds)

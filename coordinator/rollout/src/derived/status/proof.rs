@@ -28,11 +28,23 @@ pub fn trouble_of_member(state: &State, group: &Group, node: &Node) -> Option<St
     }
 }
 
-/// The group's outage, or else the trouble of its first member that has one.
+/// The group's outage, or else the trouble of its first member that has one, or the drift of all its members.
 #[must_use]
 pub fn trouble_in(state: &State, group: &Group) -> Option<String> {
     let members = group.unavailable.keys().map(|id| &state.nodes[id]);
     let troubles =
         members.filter_map(|node| Some((natural_key(node.name.as_str()), trouble_of_member(state, group, node)?)));
-    outage_in(state, group).or_else(|| troubles.min().map(|(_, trouble)| trouble))
+    outage_in(state, group)
+        .or_else(|| troubles.min().map(|(_, trouble)| trouble))
+        .or_else(|| drift_of_all(state, group))
+}
+
+/// Good health says nothing about a version that no member runs any more.
+fn drift_of_all(state: &State, group: &Group) -> Option<String> {
+    let members = || state.members(group).filter(|(node, service)| service.release.is_some() && node.out.is_none());
+    members()
+        .all(|(node, service)| !service.facts.drift.is_empty() && !state.has_running_turn(node.id))
+        .then_some(())?;
+    let (node, service) = members().min_by_key(|(node, _)| natural_key(node.name.as_str()))?;
+    Some(format!("{} has drifted: {}", node.name, service.facts.drift))
 }

@@ -11,7 +11,7 @@ use rollcall_ident::{
 use crate::model::answer::Reason;
 use crate::model::disruption::ServiceProgress;
 use crate::model::state::{FetchFacts, Health, Instance, LockClaim, Phase, ServiceFacts, StepTimings};
-use crate::model::task::{PendingUpdates, TaskReport, TaskSupport, UnitReport};
+use crate::model::task::{Installation, PendingUpdates, TaskReport, TaskSupport, UnitReport};
 
 /// A node's identity and status at the start of a session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -105,6 +105,8 @@ pub enum Report {
     TaskAfterKill(Box<TaskReport>, Vec<GroupName>),
     /// The result of a check of the units that ran before a patch. Since feature level 8.
     Units(Box<UnitReport>),
+    /// What a step has installed. Since feature level 8.
+    Installed(Box<Installation>),
 }
 
 /// The outcome of fetching a release for a rollout.

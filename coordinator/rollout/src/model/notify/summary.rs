@@ -8,9 +8,9 @@ use crate::model::state::RolloutStatus;
 
 impl Notice {
     pub(crate) fn summary(&self) -> String {
-        let (title, status) = match &self.topic {
-            Topic::Rollout(facts) => (self.title_of(facts), facts.status),
-            Topic::Task(facts) => (facts.title(), facts.status),
+        let (title, status, done_count, step_count) = match &self.topic {
+            Topic::Rollout(facts) => (self.title_of(facts), facts.status, facts.done_count, facts.step_count),
+            Topic::Task(facts) => (facts.title(), facts.status, facts.done_count, facts.step_count),
             Topic::Adoption { .. } => return format!("an adoption by {} needs an approval", self.group_names()),
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
@@ -31,6 +31,9 @@ impl Notice {
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
             (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
+            (NoticeKind::Finished, RolloutStatus::Succeeded) if done_count < step_count => {
+                &format!("has succeeded on {done_count} of {step_count} machines")
+            }
             (NoticeKind::Finished, RolloutStatus::Succeeded) => "has succeeded",
             (NoticeKind::Finished, status) => &format!("was {}", status.to_string().replace('_', " ")),
             _ => "is blocked",

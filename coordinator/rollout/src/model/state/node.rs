@@ -14,7 +14,7 @@ use crate::model::answer::Reason;
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::policy::WarningPolicy;
-use crate::model::task::{PendingUpdates, TaskSupport};
+use crate::model::task::{Installations, LastPatch, PendingUpdates, TaskSupport};
 
 /// A registered machine. It leaves the registry only by `node remove`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,6 +79,8 @@ pub struct Node {
     pub(crate) drain: Option<Box<DrainRecord>>,
     /// Its agent keeps services drained for a `node drain` that a restore has lost.
     pub(crate) has_unrecorded_drain: bool,
+    /// Present after its first installation or patch.
+    pub(crate) installations: Option<Box<Installations>>,
 }
 
 /// An operator's order not to update a node.
@@ -156,6 +158,12 @@ pub(crate) fn is_old_agent(version: &str) -> bool {
 }
 
 impl Node {
+    /// The last patch whose step on it has succeeded.
+    #[must_use]
+    pub fn last_patch(&self) -> Option<LastPatch> {
+        self.installations.as_ref()?.last_patch
+    }
+
     /// Its open session.
     #[must_use]
     pub fn session(&self) -> Option<&Session> {
@@ -182,7 +190,8 @@ impl Node {
     }
 
     /// Whether its agent has said that it knows a feature of level 8 or later.
-    pub(crate) fn knows(&self, feature: Feature) -> bool {
+    #[must_use]
+    pub fn knows(&self, feature: Feature) -> bool {
         feature.is_in(self.agent_level)
     }
 
@@ -211,6 +220,13 @@ impl Node {
             (Some(word), _) if word.is_healthy => Health::Healthy,
             (Some(_), _) => Health::Critical,
         }
+    }
+
+    /// The health for people. An override says nothing about a machine that is no longer heard.
+    #[must_use]
+    pub fn shown_health_of(&self, service: &Service) -> Health {
+        let is_unheard = self.session().is_none() && service.health == Health::Unknown;
+        Some(self.health_of(service)).filter(|it| !is_unheard || *it != Health::Healthy).unwrap_or(Health::Unknown)
     }
 
     /// Whether the node is connected and its provisioned service of `group` is unhealthy.

@@ -94,6 +94,7 @@ record! { Node {
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
         19 task_support, 20 drained_under, 21 pending, 22 agent_level, 23 drain, 24 has_unrecorded_drain,
+        25 installations,
     ],
 }}
 

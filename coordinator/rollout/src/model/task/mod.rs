@@ -8,6 +8,7 @@
 //! A machine's turn is a [`Disruption`](crate::Disruption) in which every service is passive. `run --now` takes none.
 
 mod event;
+mod installation;
 mod job;
 mod patch;
 mod queue;
@@ -22,6 +23,8 @@ use bincode::record;
 use rollcall_ident::{GroupName, KeyId, NodeId, RolloutId};
 
 pub use event::{StepChange, TaskChange, TaskEvent};
+pub(crate) use installation::Installations;
+pub use installation::{Installation, LastPatch};
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
 pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
 pub(crate) use queue::{Duty, MachineKind, Readiness, TaskPlace, TaskQueue};

@@ -97,7 +97,7 @@ pub struct LeftOutPackage {
 /// What waits for a patch on one machine.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PendingUpdates {
-    /// All updates.
+    /// The updates that can be installed.
     pub update_count: u32,
     /// The security updates among them.
     pub security_count: u32,
@@ -115,6 +115,20 @@ pub struct PendingUpdates {
     pub other_updaters: Vec<String>,
     /// Why the agent could not look.
     pub problem: String,
+    /// The updates that a hold, a version lock or a priority forbids. Since feature level 8, as are the fields below.
+    pub held_count: u32,
+    /// Those whose phase has not reached the machine.
+    pub phased_count: u32,
+    /// Those whose dependencies can't be met.
+    pub blocked_count: u32,
+    /// The security updates among these three kinds.
+    pub left_out_security_count: u32,
+    /// The unclassified ones among them.
+    pub left_out_unclassified_count: u32,
+    /// The groups that own packages on the machine.
+    pub package_groups: Vec<GroupName>,
+    /// Those whose packages have updates.
+    pub groups_with_updates: Vec<GroupName>,
 }
 
 record! { PatchRules {
@@ -134,9 +148,18 @@ record! { PendingUpdates {
     required: [],
     optional: [
         1 update_count, 2 security_count, 3 unclassified_count, 4 stale_units, 5 more_stale_unit_count, 6 reboot,
-        7 lists_refreshed_at, 8 other_updaters, 9 problem,
+        7 lists_refreshed_at, 8 other_updaters, 9 problem, 10 held_count, 11 phased_count, 12 blocked_count,
+        13 left_out_security_count, 14 left_out_unclassified_count, 15 package_groups, 16 groups_with_updates,
     ],
 }}
+
+impl PendingUpdates {
+    /// The updates that can't be installed.
+    #[must_use]
+    pub fn left_out_count(&self) -> u32 {
+        self.held_count.saturating_add(self.phased_count).saturating_add(self.blocked_count)
+    }
+}
 
 impl PatchRules {
     pub(super) fn description(&self) -> String {

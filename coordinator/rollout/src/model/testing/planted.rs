@@ -102,6 +102,10 @@ pub enum Planted {
     DrainsUnrecorded,
     /// A patch does not check the units that no group covers.
     UnitsUnchecked,
+    /// A lost set or majority is no concern while the policy allows it.
+    OutagesUnreported,
+    /// Work that stands still is no concern.
+    StandstillsUnreported,
 }
 
 #[cfg(debug_assertions)]

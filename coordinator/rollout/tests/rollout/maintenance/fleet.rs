@@ -275,6 +275,17 @@ impl Fleet {
                 each(&|name| if state.disruptions().contains_key(&world.id(name)) { name } else { "-" }.to_owned())
             }
             ("health", _) => each(&|name| state.nodes()[&world.id(name)].services[&world.group].health.to_string()),
+            ("trouble", _) => {
+                rollcall_rollout::trouble_in(state, &state.groups()[&world.group]).unwrap_or("none".to_owned())
+            }
+            ("shown", name) => {
+                let node = &state.nodes()[&world.id(name)];
+                format!(
+                    "{} {}",
+                    node.shown_health_of(&node.services[&world.group]),
+                    node.drain_problem().unwrap_or_default()
+                )
+            }
             ("plan", version) => format!("{:?}", preview(state, &world.group, &release(version))),
             ("waves", version) => {
                 let rounds = preview(state, &world.group, &release(version)).unwrap().rounds;

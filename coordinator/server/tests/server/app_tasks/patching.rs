@@ -50,7 +50,7 @@ async fn patch_asks_only_its_machines_on_any_peer_and_installs_the_highest_versi
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn patch_like_another_needs_its_success_its_age_and_its_platform() {
+async fn patch_like_another_needs_its_success_its_age_its_platform_and_its_health() {
     let cluster = Cluster::steady(1).await;
     let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
     declare(peer, GROUP).await;
@@ -78,6 +78,10 @@ async fn patch_like_another_needs_its_success_its_age_and_its_platform() {
     let second = succeed(peer, like(&first, "web-2")).await;
     assert_eq!(second.task.unwrap().like, first);
     assert_eq!(installed(&production), [version(DEBIAN, "3.0.9")]);
+
+    let sick = v1::SetHealthRequest { node: "web-1".into(), health: "unhealthy".into(), options: None };
+    peer.nodes().await.set_health(sick).await.unwrap();
+    assert_refused(plan(peer, like(&first, "web-2")).await, "like_unhealthy", "is critical on web-1");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -135,6 +139,7 @@ async fn node_shows_its_pending_updates_within_their_bounds() {
         ..Default::default()
     };
     assert_eq!(session.report(report::Kind::Pending(sent.clone())).await.refusal, "");
-    let kept = v1::PendingUpdates { stale_units: units[..20].to_vec(), more_stale_units: 6, ..sent };
+    let kept =
+        v1::PendingUpdates { stale_units: units[..20].to_vec(), more_stale_units: 6, omits_left_out: true, ..sent };
     assert_eq!(peer.node("web-1").await.pending, Some(kept));
 }

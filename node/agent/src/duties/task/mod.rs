@@ -25,7 +25,7 @@ use std::time::Duration;
 pub(crate) use folder::TaskFolder;
 pub use keeper::run_keeper_if_called;
 pub(crate) use output::task_output;
-pub(crate) use planner::Planner;
+pub(crate) use planner::{Planner, class_of};
 use rollcall_ident::Fence;
 use rollcall_steps::{
     Fences, Job, JobKind, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskLane, TaskOrder,

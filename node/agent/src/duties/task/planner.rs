@@ -195,7 +195,7 @@ fn own_versions(sets: &[VersionSet]) -> Vec<Pin> {
     versions.map(|(name, version)| Pin { name, version }).collect()
 }
 
-fn class_of(urgency: Option<&Urgency>) -> &'static str {
+pub(crate) fn class_of(urgency: Option<&Urgency>) -> &'static str {
     match urgency {
         Some(Urgency::Security) => "security",
         Some(Urgency::Other) => "other",
@@ -211,6 +211,7 @@ fn left_out(update: &LeftOut) -> LeftOutPackage {
         Omission::Blocked(cause) => ("blocked", cause.clone()),
         Omission::Removes(names) => ("removes", names.join(" ")),
         Omission::Adopted(group) => ("adopted", group.clone()),
+        Omission::NotSecurity if update.urgency == Urgency::Unclassified => ("not_security", "unclassified".to_owned()),
         Omission::NotSecurity => ("not_security", String::new()),
         Omission::NotOffered => ("not_offered", String::new()),
         Omission::NotListed => ("not_in_set", String::new()),

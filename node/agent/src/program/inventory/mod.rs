@@ -14,6 +14,7 @@ use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::{Planner, TaskFolder};
 use crate::host::disk::Layout;
+use crate::program::pending::Looks;
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
 #[derive(Debug, Clone)]
@@ -23,13 +24,20 @@ pub struct Inspector {
     own_groups: Vec<String>,
     layout: Layout,
     turn: Arc<Mutex<()>>,
+    looks: Looks,
 }
 
 impl Inspector {
     /// `own_groups` are those of the agent's config.
     #[must_use]
-    pub fn new(node: Arc<NodeContext>, assignments: Arc<Assignments>, own_groups: Vec<String>, layout: Layout) -> Self {
-        Self { node, assignments, own_groups, layout, turn: Arc::default() }
+    pub fn new(
+        node: Arc<NodeContext>,
+        assignments: Arc<Assignments>,
+        own_groups: Vec<String>,
+        layout: Layout,
+        looks: Looks,
+    ) -> Self {
+        Self { node, assignments, own_groups, layout, turn: Arc::default(), looks }
     }
 
     /// Answers in the background, so heartbeats and reports do not wait for the package manager.
@@ -53,7 +61,16 @@ impl Inspector {
             .patch
             .is_some()
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
+        let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
         tokio::spawn(async move {
+            if let Some((asked, (looks, services))) = query.updates.as_ref().zip(lister) {
+                let refusal = "the node is not managed, so it reports no updates";
+                let list = if inventory.managed { looks.list(asked, &services).await } else { Err(refusal.to_owned()) };
+                match list {
+                    Ok(list) => inventory.updates = Some(list),
+                    Err(problem) => inventory.problem = rollcall_ident::mask_secrets(&problem),
+                }
+            }
             if let Some((asked, planner)) = query.patch.as_ref().zip(planner) {
                 let _turn = turn.lock().await;
                 packages::add_patch(asked, &planner, &mut inventory).await;

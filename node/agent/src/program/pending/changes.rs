@@ -58,7 +58,7 @@ impl Changes {
     }
 
     /// Completes after a change or the end of one of the processes, once no further change follows.
-    pub async fn settled(self, processes: &[u32]) {
+    pub async fn settled(self, processes: &[u32], on_first_change: impl FnOnce()) {
         let mut exits = JoinSet::new();
         for process in processes.iter().take(MAX_PROCESSES).map(|pid| Process::watch(*pid)) {
             exits.spawn(async move {
@@ -71,6 +71,7 @@ impl Changes {
             () = self.next() => {}
             Some(_) = exits.join_next() => {}
         }
+        on_first_change();
         let _ = timeout(LONGEST_DELAY, async { while timeout(QUIET, self.next()).await.is_ok() {} }).await;
     }
 

@@ -1,9 +1,10 @@
 //! Tells the cluster what waits for a patch on this machine.
 //!
 //! The agent looks once, and again when a package, a list or an updater's setting has changed, or a stale process has ended.
-//! A worker does the looking, so the idle agent holds only descriptors and the last summary.
+//! A worker does the looking, so the idle agent holds only descriptors and the last result.
 
 mod changes;
+mod list;
 mod summary;
 
 use std::path::{Path, PathBuf};
@@ -11,38 +12,71 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_packages::{Folders, Pending};
-use rollcall_steps::{PendingUpdates, Report};
+use rollcall_steps::Report;
 use tokio::sync::watch;
 
 use self::changes::Changes;
+pub use self::list::Looks;
 use crate::context::node::NodeContext;
+use crate::duties::roster::Services;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the time for one look, which has the lowest priority.
 const LIMIT: Duration = Duration::from_secs(600);
 
-/// Reports each changed summary, and the last one again in each session. It never returns.
-pub async fn report_pending(node: Arc<NodeContext>, mut is_wanted: watch::Receiver<bool>, folders: Folders) {
-    if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
-        let (latest, mut summaries) = watch::channel(None);
-        let report = async {
-            loop {
-                tokio::select! {
-                    _ = summaries.changed() => {}
-                    Ok(()) = is_wanted.changed() => {}
-                }
-                let summary = summaries.borrow_and_update().clone();
-                if let Some(summary) = summary.filter(|_| *is_wanted.borrow_and_update()) {
-                    node.outbox.push(Report::Pending(Box::new(summary)), None);
-                }
+/// The result of the last look. `None` from a change of the machine until the next look has ended.
+type Look = Option<Arc<Result<Pending, String>>>;
+
+/// Looks at the machine, and reports each changed summary.
+pub struct PendingReporter {
+    node: Arc<NodeContext>,
+    services: watch::Receiver<Services>,
+    folders: Folders,
+    latest: watch::Sender<Look>,
+}
+
+impl PendingReporter {
+    /// `folders` are those of the machine's patches.
+    pub fn new(node: Arc<NodeContext>, services: watch::Receiver<Services>, folders: Folders) -> Self {
+        Self { node, services, folders, latest: watch::Sender::new(None) }
+    }
+
+    pub fn looks(&self) -> Looks {
+        Looks(self.latest.subscribe())
+    }
+
+    /// `is_wanted` changes with each session. `has_evidence` changes when the cluster begins to keep all fields of a
+    /// summary. It never returns.
+    pub async fn run(self, mut is_wanted: watch::Receiver<bool>, has_evidence: watch::Receiver<bool>) {
+        if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
+            tokio::select! {
+                () = keep_looking(&self.folders, &self.node.spared_units, &self.latest) => {}
+                () = self.report(is_wanted, has_evidence) => {}
             }
-        };
-        tokio::select! {
-            () = keep_looking(&folders, &node.spared_units, &latest) => {}
-            () = report => {}
+        }
+        // Queries then get their refusal at once.
+        drop(self);
+        std::future::pending().await
+    }
+
+    async fn report(&self, mut is_wanted: watch::Receiver<bool>, mut has_evidence: watch::Receiver<bool>) {
+        let (mut looks, mut progress, mut sent) = (self.latest.subscribe(), self.node.outbox.progress(), None);
+        loop {
+            tokio::select! {
+                _ = looks.changed() => {}
+                // A service may have adopted packages.
+                _ = progress.changed() => {}
+                Ok(()) = is_wanted.changed() => sent = None,
+                Ok(()) = has_evidence.changed() => sent = None,
+            }
+            let Some(found) = looks.borrow_and_update().clone().filter(|_| *is_wanted.borrow()) else { continue };
+            let found = if *has_evidence.borrow() { found } else { Arc::new(summary::with_blocked_as_pending(&found)) };
+            let summary = summary::summarize(&found, &summary::packages_of_groups(&self.services.borrow()));
+            if sent.replace(summary.clone()).as_ref() != Some(&summary) {
+                self.node.outbox.push(Report::Pending(Box::new(summary)), None);
+            }
         }
     }
-    std::future::pending().await
 }
 
 /// Whether systemd has started this process as root. An agent that somebody tries out leaves the package manager alone.
@@ -54,7 +88,7 @@ fn is_system_service() -> bool {
 }
 
 /// Returns only on a machine without apt and dnf.
-async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Option<PendingUpdates>>) {
+async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Look>) {
     let inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
         Ok(inputs) => inputs,
         Err(error) => return tracing::info!(%error, "pending updates are not reported"),
@@ -66,10 +100,10 @@ async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Send
             Ok(_) => ask(Question::Pending(folders.clone(), spared.to_vec()), LIMIT).await,
             Err(error) => Err(format!("can't watch the packages: {error}. Restart the agent")),
         };
-        let summary = Some(summary::summarize(&found));
-        latest.send_if_modified(|last| std::mem::replace(last, summary.clone()) != summary);
+        let processes = found.as_ref().map(|found| found.processes.clone()).unwrap_or_default();
+        latest.send_replace(Some(Arc::new(found)));
         match changes {
-            Ok(changes) => changes.settled(&found.unwrap_or_default().processes).await,
+            Ok(changes) => changes.settled(&processes, || drop(latest.send_replace(None))).await,
             Err(_) => std::future::pending().await,
         }
     }

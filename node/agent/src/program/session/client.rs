@@ -66,6 +66,7 @@ pub struct Router {
     /// What this session has said about tasks.
     task_support: Option<TaskSupport>,
     wants_pending: watch::Sender<bool>,
+    wants_evidence: watch::Sender<bool>,
     /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
 }
@@ -148,6 +149,7 @@ impl Router {
             layout: layout.clone(),
             task_support: None,
             wants_pending,
+            wants_evidence: watch::Sender::new(false),
             revision: 0,
         }
     }
@@ -156,6 +158,12 @@ impl Router {
     #[must_use]
     pub fn wants_pending(&self) -> watch::Receiver<bool> {
         self.wants_pending.subscribe()
+    }
+
+    /// Whether the cluster has the feature level for the reports of installations.
+    #[must_use]
+    pub fn wants_evidence(&self) -> watch::Receiver<bool> {
+        self.wants_evidence.subscribe()
     }
 
     /// Waits for a first health sample of every service.
@@ -180,6 +188,8 @@ impl Router {
         }
         let wants_pending = is_managed && Feature::PendingUpdates.is_in(orders.feature_level);
         self.wants_pending.send_if_modified(|last| std::mem::replace(last, wants_pending) != wants_pending);
+        let wants_evidence = Feature::UpdateEvidence.is_in(orders.feature_level);
+        self.wants_evidence.send_if_modified(|last| std::mem::replace(last, wants_evidence) != wants_evidence);
         let valid = |wire| {
             let order = rollcall_wire::task_order(wire);
             order.inspect_err(|error| tracing::error!(%error, "ignoring the invalid order of a task")).ok()

@@ -23,7 +23,12 @@ impl ServiceContext {
     pub fn package_folders(&self) -> Folders {
         let node = self.layout.node();
         let others = self.neighbours().into_iter().map(|member| node.service(&member.group).transactions());
-        Folders { group: self.group.to_string(), records: self.layout.transactions(), other_records: others.collect() }
+        Folders {
+            group: self.group.to_string(),
+            records: self.layout.transactions(),
+            other_records: others.collect(),
+            ..Folders::for_patches(crate::host::disk::patch_records(node.root()))
+        }
     }
 
     fn neighbours(&self) -> Vec<Member> {

@@ -58,6 +58,7 @@ impl Event {
             Self::Access(event) => event.group(),
             Self::Alerts(event) => event.group(),
             Self::Notify(_) => self.notice()?.groups.first(),
+            Self::PackagesInstalled { installation, .. } => installation.group.as_ref(),
             Self::ClusterInitialized { .. }
             | Self::ClusterRecovered { .. }
             | Self::ProfileSet { .. }
@@ -131,6 +132,7 @@ impl Event {
             | Self::TokenEnded { rollout, .. } => Some(*rollout),
             Self::Task(event) => Some(event.rollout),
             Self::Alerts(event) => event.rollout(),
+            Self::PackagesInstalled { installation, .. } => installation.rollout,
             _ => self.notice()?.rollout_id(),
         }
     }
@@ -153,6 +155,7 @@ impl Event {
             | Self::NodeReturning { node, name, .. }
             | Self::RecheckMissed { node, name, .. }
             | Self::NodeLetGo { node, name }
+            | Self::PackagesInstalled { node, name, .. }
             | Self::HealthOverridden { node, name, .. }
             | Self::StepQueued { node, name, .. }
             | Self::StepEntered { node, name, .. }

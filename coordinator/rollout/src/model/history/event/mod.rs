@@ -465,6 +465,12 @@ pub enum Event {
     },
     /// Since feature level 8.
     Problem(Box<crate::model::problem::ProblemEvent>),
+    /// Since feature level 8.
+    PackagesInstalled {
+        node: NodeId,
+        name: NodeName,
+        installation: Box<crate::model::task::Installation>,
+    },
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {

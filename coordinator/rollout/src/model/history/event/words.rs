@@ -47,6 +47,7 @@ impl fmt::Display for Event {
             }
             Self::PeerStandingChanged { peer, standing } => write!(f, "peer {peer} is {}", in_words(*standing)),
             Self::Problem(event) => event.fmt(f),
+            Self::PackagesInstalled { name, installation, .. } => write!(f, "{name} installed {installation}"),
             Self::LeaderChanged { peer } => write!(f, "peer {peer} leads"),
             Self::GroupApplied { group } => write!(f, "{group} declared"),
             Self::GroupDeleted { group } => write!(f, "{group} deleted"),

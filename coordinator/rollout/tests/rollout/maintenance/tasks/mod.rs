@@ -144,6 +144,7 @@ fn described(step: &Step) -> String {
     let machine = step.machine();
     let remarks = [
         machine.is_unchanged.then(|| "unchanged".to_owned()),
+        step.skips_hooks.then(|| "no hooks".to_owned()),
         step.skipped.map(|cause| cause.to_string()),
         machine.exit_code.map(|code| format!("exit {code}")),
         step.failure.as_ref().filter(|_| step.phase == Phase::Failed).map(|it| format!("output {:?}", it.output)),

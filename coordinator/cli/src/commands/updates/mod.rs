@@ -1,0 +1,101 @@
+//! `rollcall updates`: names what the machines lack, or what the steps have installed.
+
+mod installed;
+
+use jiff::Timestamp;
+use rollcall_page::{MachineUpdates, UpdateReport};
+use rollcall_proto::v1;
+
+use crate::app::App;
+use crate::client::views;
+use crate::failure::{Exit, Failure, Outcome};
+use crate::guided::{SelectorArgs, fold_answers};
+use crate::table::some_names;
+use crate::view::UpdatesView;
+use crate::when::Past;
+
+/// Show which machines lack which updates, or what was installed
+#[derive(Debug, clap::Args)]
+#[command(mut_arg("nodes", |arg| arg.help("Only these nodes, by name: 'web-*', 'm[1-6]' or a,b,c [default: all]")))]
+#[command(after_help = "\
+Examples:
+  rollcall updates --security
+  rollcall updates openssl
+  rollcall updates --by machine --label env=prod
+  rollcall updates --installed --since 2026-10-01 -o csv
+
+It asks the agents, and refreshes no package list. It also has `-o csv`. The exit code is 1 if a machine has not
+answered, if no machine has a PACKAGE, or if the history starts later than --since.")]
+pub struct UpdatesArgs {
+    /// Only the packages that match, like 'libssl*'; pending updates also match by their source package, like openssl
+    #[arg(value_name = "PACKAGE", value_delimiter = ',', value_parser = parse_package)]
+    packages: Vec<glob::Pattern>,
+    /// Leave out the updates that are known to be no security updates
+    #[arg(long, conflicts_with = "installed")]
+    security: bool,
+    /// The rows of the table [default: package]
+    #[arg(long, value_name = "package|machine", hide_possible_values = true)]
+    by: Option<Arrangement>,
+    /// Show what patches and upgrades have installed, from the audit trail
+    #[arg(long)]
+    installed: bool,
+    /// With --installed: start at a date (2026-10-01, in UTC), at a time, or a duration ago (30d)
+    #[arg(long, value_name = "DATE", requires = "installed")]
+    since: Option<Past>,
+    #[command(flatten)]
+    selector: SelectorArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Arrangement {
+    Package,
+    #[value(alias = "node")]
+    Machine,
+}
+
+fn parse_package(text: &str) -> Result<glob::Pattern, &'static str> {
+    glob::Pattern::new(&text.trim().to_lowercase()).map_err(|error| error.msg)
+}
+
+/// Runs the command.
+pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
+    if args.installed {
+        return installed::run(&args, app).await;
+    }
+    let (nodes, labels) = args.selector.to_wire();
+    let packages: Vec<String> = args.packages.iter().map(ToString::to_string).collect();
+    let query = Some(v1::UpdatesQuery { packages: packages.clone(), security: args.security });
+    let report = ask(v1::UpdatesRequest { nodes, labels, query, counts_only: false }, app).await?;
+    if app.config.is_csv {
+        app.output.stream(report.csv())?;
+    } else {
+        app.output.show(&UpdatesView {
+            is_filtered: args.security || !packages.is_empty(),
+            ..UpdatesView::of(&report, args.by == Some(Arrangement::Machine))
+        })?;
+    }
+    for (gap, nodes) in report.gaps() {
+        app.output.note(&format!("incomplete for {}: {gap}", some_names(app.output.page(), &nodes)));
+    }
+    let owing: Vec<&str> =
+        report.machines().iter().filter(|it| it.owed().is_some()).map(|it| &*it.answer.node_name).collect();
+    if !owing.is_empty() && packages.is_empty() && args.by != Some(Arrangement::Machine) {
+        app.output.note(&format!("a restart or a reboot is due on {}", some_names(app.output.page(), &owing)));
+    }
+    let unmatched = report.unmatched(&packages);
+    for pattern in &unmatched {
+        app.output.note(&format!("no machine that has answered has a package {pattern}"));
+    }
+    let has_not_answered = |machine: &MachineUpdates| machine.answer.answer == "unanswered";
+    let is_complete = unmatched.is_empty() && !report.machines().iter().any(has_not_answered);
+    Ok(if is_complete { Exit::Done } else { Exit::ProblemFound })
+}
+
+async fn ask(request: v1::UpdatesRequest, app: &App) -> Result<UpdateReport, Failure> {
+    let open = async || app.client.call(request.clone(), async |channel, it| views(channel).updates(it).await).await;
+    let add = |report: &mut UpdateReport, answer| report.add(answer, Timestamp::now().as_second());
+    let asked = fold_answers("asking the nodes", open, add, app).await;
+    let mut report = asked.map_err(|failure| failure.or_too_old_for("`rollcall updates`"))?;
+    report.sort();
+    Ok(report)
+}

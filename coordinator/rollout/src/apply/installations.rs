@@ -1,0 +1,33 @@
+//! Enters what the steps have installed into the audit trail, and notes the last patch of each machine.
+
+use rollcall_ident::{Feature, NodeId, RolloutId};
+
+use super::Transition;
+use crate::model::answer::Rejection;
+use crate::model::history::Event;
+use crate::model::task::{Installation, LastPatch};
+
+impl Transition<'_> {
+    /// An agent sends one part after the other, and begins a run again if it has missed a reply.
+    pub(super) fn note_installation(&mut self, id: NodeId, installation: &Installation) -> Result<(), Rejection> {
+        let node = self.node_mut(id)?;
+        let last = &mut node.installations.get_or_insert_default().last_reported;
+        if last.is_some_and(|(run, part)| run == installation.id && part >= installation.part) {
+            return Ok(());
+        }
+        *last = Some((installation.id, installation.part));
+        let name = node.name.clone();
+        self.emit(Event::PackagesInstalled { node: id, name, installation: Box::new(installation.clone()) });
+        Ok(())
+    }
+
+    /// The cluster keeps only the latest tasks, so the node remembers its own.
+    pub(super) fn note_patched(&mut self, rollout: RolloutId, id: NodeId) {
+        let patch = LastPatch { rollout, at: self.now.wall_time };
+        if self.state.has(Feature::UpdateEvidence)
+            && let Ok(node) = self.node_mut(id)
+        {
+            node.installations.get_or_insert_default().last_patch = Some(patch);
+        }
+    }
+}

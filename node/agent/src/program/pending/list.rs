@@ -1,0 +1,96 @@
+//! Answers a query for the names of the pending updates, from the last look.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use rollcall_packages::{Pending, Update, UpdateStatus, Urgency};
+use rollcall_proto::v1;
+use tokio::sync::watch;
+
+use super::Look;
+use super::summary::{packages_of_groups, summarize};
+use crate::duties::roster::Services;
+use crate::duties::task::class_of;
+
+/// BOUND: the wait for a look that is due. The peer waits a second longer.
+const PATIENCE: Duration = Duration::from_secs(6);
+
+/// BOUND: these let the answer fit into one message.
+const MAX_PACKAGES: usize = 5_000;
+const MAX_UNITS: usize = 20;
+
+/// Follows the agent's looks.
+#[derive(Debug, Clone)]
+pub struct Looks(pub(super) watch::Receiver<Look>);
+
+impl Looks {
+    /// # Errors
+    /// Why the agent can't name them now.
+    pub async fn list(mut self, query: &v1::UpdatesQuery, services: &Services) -> Result<v1::UpdateList, String> {
+        let next = async { self.0.wait_for(Option::is_some).await.ok().and_then(|look| look.clone()) };
+        let found = tokio::time::timeout(PATIENCE, next).await;
+        let found = found.map_err(|_| "its packages are changing, or its agent still looks at them; ask again")?;
+        let found = found.ok_or("its agent does not report on system packages")?;
+        let counts = Some(rollcall_wire::pending_updates(summarize(&found, &packages_of_groups(services))));
+        Ok(v1::UpdateList { counts, ..select(Result::as_ref(&found).map_err(Clone::clone)?, query)? })
+    }
+}
+
+fn select(pending: &Pending, query: &v1::UpdatesQuery) -> Result<v1::UpdateList, String> {
+    let (mut names, mut matched_patterns) = (BTreeSet::new(), Vec::new());
+    for pattern in &query.packages {
+        let matches = pending.packages_like(pattern).map_err(|error| error.to_string())?;
+        matched_patterns
+            .extend(matches.iter().any(|name| pending.sources.contains_key(*name)).then(|| pattern.clone()));
+        names.extend(matches);
+    }
+    let mut selected = pending.updates.iter().filter(|update| {
+        (query.packages.is_empty() || names.contains(update.name.as_str()))
+            && !(query.security && update.urgency == Urgency::Other)
+    });
+    Ok(v1::UpdateList {
+        counts: None,
+        packages: selected.by_ref().take(MAX_PACKAGES).map(|update| row(pending, update)).collect(),
+        more_packages: selected.count().try_into().unwrap_or(u32::MAX),
+        matched_patterns,
+    })
+}
+
+fn row(pending: &Pending, update: &Update) -> v1::PackageUpdate {
+    let (status, units) = match &update.status {
+        UpdateStatus::Pending => ("pending", Vec::new()),
+        UpdateStatus::Held => ("held", Vec::new()),
+        UpdateStatus::Phased => ("phased", Vec::new()),
+        UpdateStatus::Blocked => ("blocked", Vec::new()),
+        UpdateStatus::OldRunning(units) => ("old_running", units.iter().take(MAX_UNITS).cloned().collect()),
+    };
+    v1::PackageUpdate {
+        name: update.name.clone(),
+        source: pending.sources.get(&update.name).cloned().unwrap_or_default(),
+        installed: update.installed.clone(),
+        offered: update.offered.clone(),
+        class: class_of(Some(&update.urgency)).to_owned(),
+        status: status.to_owned(),
+        units,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::summary::tests::machine;
+    use super::*;
+
+    #[test]
+    fn filters_match_source_packages_in_any_case_and_keep_what_is_unclassified() {
+        let names = |packages: &[&str], security| {
+            let query = v1::UpdatesQuery { packages: packages.iter().map(ToString::to_string).collect(), security };
+            let list = select(&machine(), &query).unwrap();
+            let rows = list.packages.iter().map(|row| format!("{} {}", row.name, row.status));
+            format!("{}; {}", rows.collect::<Vec<_>>().join(", "), list.matched_patterns.join(" "))
+        };
+        assert_eq!(names(&["OpenSSL", "opnssl"], false), "libssl3 held, libssl3 old_running; OpenSSL");
+        assert_eq!(names(&["bash"], false), "; bash");
+        assert_eq!(names(&["nginx*"], false), "nginx-common pending; nginx*");
+        assert_eq!(names(&[], true), "libssl3 held, vendor blocked, libssl3 old_running; ");
+    }
+}
