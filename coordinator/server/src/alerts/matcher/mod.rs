@@ -1,9 +1,12 @@
 //! Matchers in Alertmanager's syntax, such as `job="redis", instance=~"{{node}}:.*"`, with the values that can be inserted.
 
+#[cfg(test)]
+mod conformance;
+
 use rollcall_rollout::{Group, Node};
 use serde::{Deserialize, Serialize};
 
-use super::pattern::{self, alternatives};
+use super::pattern::{self, ValueSet, alternatives};
 use crate::convert::FieldError;
 
 /// BOUND: the lists of one key. The leader sends a request or makes a silence for each.
@@ -17,6 +20,9 @@ const MAX_INSERTING: usize = 4;
 
 /// BOUND: a silence's value after the insertions. A member can have thousands of sets.
 const MAX_INSERTED_BYTES: usize = 16 << 10;
+
+/// Stands for each inserted value while a list is checked.
+const SAMPLE_VALUE: &str = "a";
 
 /// What a list of matchers is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +72,14 @@ pub struct Matcher {
     pub is_equal: bool,
 }
 
+/// A compiled matcher, which gives Alertmanager's answers.
+#[derive(Debug, Clone)]
+pub(super) struct LabelTest {
+    pub name: String,
+    is_equal: bool,
+    values: ValueSet,
+}
+
 /// Checks the lists of one key.
 ///
 /// # Errors
@@ -113,12 +127,8 @@ impl Matchers {
             return Err(format!("at most {MAX_INSERTING} matchers of a list can insert a value"));
         }
         for template in &self.0 {
-            let sample = template.fill(|_| vec!["a".to_owned()]).expect("each insertion has a value");
-            if sample.is_regex {
-                pattern::check(&sample.value)?;
-            }
-            if sample.is_regex && purpose == Purpose::Gate && template.inserts() {
-                pattern::Pattern::compile(&sample.value, pattern::MAX_SAMPLE_BYTES)?;
+            if template.is_regex {
+                template.check_pattern(purpose)?;
             }
             if purpose != Purpose::Silence && template.pieces.contains(&Piece::Inserted(Insertion::Sets)) {
                 return Err("only a group's silence_alerts can have {{sets}}".to_owned());
@@ -128,6 +138,11 @@ impl Matchers {
             return Err(
                 "a silence must name the node: use {{node}}, {{label.KEY}} or {{sets}} after = or =~".to_owned()
             );
+        }
+        let matches_empty =
+            |template: &Template| template.is_equal && template.sample().compile().is_ok_and(|test| test.accepts(""));
+        if purpose != Purpose::Gate && self.0.iter().all(matches_empty) {
+            return Err("Alertmanager refuses a silence whose matchers all match an empty value".to_owned());
         }
         Ok(())
     }
@@ -176,7 +191,29 @@ impl Template {
             Some(quoted) => read_quoted(quoted)?,
             None => read_bare(rest)?,
         };
-        Ok((Self { name: name.to_owned(), is_equal, is_regex, pieces: split_pieces(&value)? }, rest))
+        let mut pieces = split_pieces(&value)?;
+        if is_regex {
+            pieces = unquote_insertions(pieces);
+        }
+        Ok((Self { name: name.to_owned(), is_equal, is_regex, pieces }, rest))
+    }
+
+    fn check_pattern(&self, purpose: Purpose) -> Result<(), String> {
+        for (index, piece) in self.pieces.iter().enumerate() {
+            if matches!(piece, Piece::Inserted(_)) {
+                pattern::check_insertion_after(&sample_pattern(&self.pieces[..index]))?;
+            }
+        }
+        let sample = sample_pattern(&self.pieces);
+        pattern::check(&sample)?;
+        if purpose == Purpose::Gate && self.inserts() {
+            pattern::check_for_members(&sample)?;
+        }
+        Ok(())
+    }
+
+    fn sample(&self) -> Matcher {
+        self.fill(|_| vec![SAMPLE_VALUE.to_owned()]).expect("each insertion has a value")
     }
 
     pub(super) fn inserts(&self) -> bool {
@@ -227,7 +264,22 @@ impl Insertion {
     }
 }
 
+impl LabelTest {
+    /// Whether the label's value meets the matcher. A missing label is empty.
+    pub fn accepts(&self, value: &str) -> bool {
+        self.values.contains(value) == self.is_equal
+    }
+}
+
 impl Matcher {
+    /// # Errors
+    /// The regular expression is wrong or too large.
+    pub(super) fn compile(&self) -> Result<LabelTest, String> {
+        let values =
+            if self.is_regex { ValueSet::compile(&self.value)? } else { ValueSet::Listed([self.value.clone()].into()) };
+        Ok(LabelTest { name: self.name.clone(), is_equal: self.is_equal, values })
+    }
+
     /// The matcher as the value of the query parameter `filter`.
     pub(super) fn to_filter(&self) -> String {
         let sign = match (self.is_equal, self.is_regex) {
@@ -286,6 +338,27 @@ fn split_pieces(mut value: &str) -> Result<Vec<Piece>, String> {
     Ok(pieces)
 }
 
+/// Interrupts `\Q…\E` for each insertion. Inside it, the escapes of a value would be text, and its `\E` would end the quote.
+fn unquote_insertions(pieces: Vec<Piece>) -> Vec<Piece> {
+    let mut unquoted = Vec::new();
+    for piece in pieces {
+        if matches!(piece, Piece::Inserted(_)) && pattern::ends_in_quote(&sample_pattern(&unquoted)) {
+            unquoted.extend([Piece::Text(r"\E".to_owned()), piece, Piece::Text(r"\Q".to_owned())]);
+        } else {
+            unquoted.push(piece);
+        }
+    }
+    unquoted
+}
+
+fn sample_pattern(pieces: &[Piece]) -> String {
+    let text_of = |piece: &Piece| match piece {
+        Piece::Text(text) => text.clone(),
+        Piece::Inserted(_) => alternatives(&[SAMPLE_VALUE.to_owned()]),
+    };
+    pieces.iter().map(text_of).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -319,6 +392,21 @@ mod tests {
     }
 
     #[test]
+    fn patterns_have_the_meaning_of_go() {
+        for (pattern, matching, other) in [
+            (r"[\w-.]+", "db-1.lan", "grün"),
+            (r"/api/{id}", "/api/{id}", "/api/1"),
+            (r"\Q{{node}}.{{node}}\E:\d", "a.a:1", "axa:1"),
+            (r"(?i)ä.", "Ä€", "Ä\n"),
+        ] {
+            let text = format!(r#"job=~"{pattern}""#);
+            assert_eq!(problem(&text, Purpose::Gate), "");
+            let test = Matchers::parse(&text).unwrap().0[0].sample().compile().unwrap();
+            assert!(test.accepts(matching) && !test.accepts(other), "{pattern}");
+        }
+    }
+
+    #[test]
     fn wrong_matchers_are_refused_with_their_cause() {
         for (text, cause) in [
             ("", "no matcher"),
@@ -336,6 +424,14 @@ mod tests {
             ("job=~\"a{1001}\"", "regular expression"),
             ("job=~\"(?x)a\"", "regular expression"),
             ("job=~\"(?!a)\"", "regular expression"),
+            (r#"job=~"\u00e4""#, r"\xe4"),
+            (r#"job=~"(a{100}){100}""#, "1,000 times"),
+            (r#"job=~"(?<name>a)""#, "(?P<name>"),
+            (r#"job=~"\Q{{node}}""#, r"lacks its \E"),
+            (r#"job=~"[{{node}}]""#, "in a character class"),
+            (r#"job=~"(\{{node}}""#, "after a backslash"),
+            (r#"job=~"{{node}}\>""#, r"`\>` is ambiguous"),
+            (r#"job=~"(....................){1000}""#, "too large"),
             ("job=\"{{name}}\"", "can be inserted"),
             ("job=\"{{sets}}\"", "silence_alerts"),
         ] {
