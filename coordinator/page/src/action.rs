@@ -5,11 +5,12 @@ use rollcall_ident::Millis;
 use rollcall_proto::v1;
 use serde::Deserialize;
 
+use crate::parts::words::plain;
 use crate::route::{Route, ViewName, number};
 use crate::{Problem, ProblemKind, Verb, Write};
 
 /// Each action's name, label, and what it does.
-const ACTIONS: [(&str, &str, &str); 17] = [
+const ACTIONS: [(&str, &str, &str); 18] = [
     ("pause", "Pause", "No new step starts. A step that has stopped its service finishes."),
     ("resume", "Resume", "Steps start again."),
     ("approve", "Approve", "The rollout starts."),
@@ -19,6 +20,7 @@ const ACTIONS: [(&str, &str, &str); 17] = [
     ("next", "Next step", "One more step starts."),
     ("retry", "Retry", "Failed steps run again."),
     ("skip", "Skip", "The rollout goes on without this node, which stays as it is."),
+    ("pass_alert", "Pass", "The rollout takes members down although alerts of this name fire. They can't fail it."),
     ("abort", "Abort", "The updated members go back to their earlier release, in reverse order."),
     ("stop", "Stop", "The rollout ends. Every member stays on the release that it has now."),
     ("undo", "Undo", "A new rollout takes the group back to"),
@@ -44,6 +46,7 @@ pub struct Submission {
     rollout: String,
     group: String,
     node: String,
+    alert: String,
     reason: String,
     until: String,
     /// The revision of the view that had the form.
@@ -54,8 +57,8 @@ pub struct Submission {
 
 impl Submission {
     fn of(action: &v1::Action) -> Self {
-        let v1::Action { name, rollout_id, group, node, .. } = action.clone();
-        Self { action: name, rollout: rollout_id, group, node, ..Self::default() }
+        let v1::Action { name, rollout_id, group, node, alert, .. } = action.clone();
+        Self { action: name, rollout: rollout_id, group, node, alert, ..Self::default() }
     }
 
     /// The command that does the same.
@@ -65,13 +68,20 @@ impl Submission {
             "hold" | "release" | "out" | "in" => ["node", action, &self.node],
             "undo" | "restart" => ["rollout", action, &self.group],
             "promote_full" => ["rollout", "promote", &self.rollout],
+            "pass_alert" => ["rollout", "pass-alert", &self.rollout],
             _ => ["rollout", action, &self.rollout],
         };
         let node = if subject[0] == "rollout" { self.node.as_str() } else { "" };
         let options = [("--node", node), ("--until", self.until.trim()), ("--reason", self.reason.trim())];
         let options = options.into_iter().filter(|(_, value)| !value.is_empty()).flat_map(<[&str; 2]>::from);
-        let full = (action == "promote_full").then_some("--full");
-        shlex::try_join(["rollcall"].into_iter().chain(subject).chain(full).chain(options)).unwrap_or_default()
+        let argument = match action {
+            "promote_full" => Some("--full"),
+            // The name comes from outside, and must not become an option.
+            "pass_alert" if self.alert.starts_with('-') => Some("ALERT"),
+            "pass_alert" => Some(self.alert.as_str()),
+            _ => None,
+        };
+        shlex::try_join(["rollcall"].into_iter().chain(subject).chain(argument).chain(options)).unwrap_or_default()
     }
 
     /// INVARIANT: every action but `pause` names the revision of its view, so the cluster refuses it after a change.
@@ -96,6 +106,11 @@ impl Submission {
             "restart" => {
                 let group = self.group.clone();
                 return Ok(Write::Restart(v1::RestartRolloutRequest { group, reboot: false, options }));
+            }
+            "pass_alert" => {
+                let request =
+                    v1::PassAlertRequest { rollout_id: self.rollout.clone(), alert: self.alert.clone(), options };
+                return Ok(Write::PassAlert(request));
             }
             "pause" => Verb::Pause,
             "resume" => Verb::Resume,
@@ -157,15 +172,18 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
     let on_task = EFFECTS_ON_TASK.into_iter().find(|(known, _)| is_of_task && *known == name);
     let effect = on_task.map_or(effect, |(_, effect)| effect);
     let is_of_step = !action.node.is_empty() && !action.rollout_id.is_empty();
-    let names_subject = is_of_step || (!action.node.is_empty() && back.view != ViewName::Node);
+    let is_of_alert = name == "pass_alert";
+    let names_subject = is_of_alert || is_of_step || (!action.node.is_empty() && back.view != ViewName::Node);
     let subject = match (name, action.node.as_str()) {
         ("undo" | "restart", _) => action.group.clone(),
+        _ if is_of_alert => format!("{} in {}", plain(&action.alert), action.rollout_id),
         (_, "") => action.rollout_id.clone(),
         (_, node) if is_of_step => format!("{node} in {}", action.rollout_id),
         (_, node) => node.to_owned(),
     };
     // The id ties typed text to one action on one subject.
-    let id = format!("{name}-{}-{}", action.rollout_id, action.node);
+    let alert_id = action.alert.bytes().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    let id = format!("{name}-{}-{}{alert_id}", action.rollout_id, action.node);
     let hidden = [("action", name), ("rollout", &action.rollout_id), ("group", &action.group), ("node", &action.node)];
     html! {
         details.action.{ "do-" (name) } id=(id) name="action" {
@@ -173,10 +191,11 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
             form method="post" action="./act" {
                 p { (effect) @if !action.target.is_empty() { " " (action.target) "." } }
                 @for (field, value) in hidden { input type="hidden" name=(field) value=(value); }
+                @if is_of_alert { input type="hidden" name="alert" value=(action.alert); }
                 input type="hidden" name="revision" value=(revision);
                 input type="hidden" name="back" value=(back.as_query());
                 div.fields data-keep {
-                    label.wide { "Reason" input name="reason" maxlength="1000" autocomplete="off"; }
+                    label.wide { "Reason" input name="reason" maxlength="1000" required[is_of_alert] autocomplete="off"; }
                     @if matches!(name, "hold" | "out") {
                         label { "For (empty: no end)" input name="until" placeholder="7d" size="8" autocomplete="off"; }
                     }
@@ -214,6 +233,7 @@ mod tests {
                 &["rollout", "skip", "r7", "--node", "n1", "--reason", "it's $(gone)"][..],
             ),
             ("action=out&node=n1&until=+7d", &["node", "out", "n1", "--until", "7d"]),
+            ("action=pass_alert&rollout=r7&alert=High+$(load)", &["rollout", "pass-alert", "r7", "High $(load)"]),
             ("action=undo&rollout=r7&group=a.b", &["rollout", "undo", "a.b"]),
             ("action=promote_full&rollout=r7", &["rollout", "promote", "r7", "--full"]),
         ] {

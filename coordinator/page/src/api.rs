@@ -36,6 +36,7 @@ pub enum Write {
     Steer(Verb, v1::RolloutVerbRequest),
     Undo(v1::UndoRolloutRequest),
     Restart(v1::RestartRolloutRequest),
+    PassAlert(v1::PassAlertRequest),
     Hold(v1::HoldNodeRequest),
     Release(v1::ReleaseNodeRequest),
     TakeOut(v1::TakeNodeOutRequest),

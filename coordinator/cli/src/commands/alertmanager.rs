@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, Subcommand};
-use rollcall_ident::Millis;
+use rollcall_ident::{Feature, Millis};
 use rollcall_proto::v1;
 
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::client::{alerts, read_options};
-use crate::commands::notify_settings::read;
+use crate::commands::cluster::fetch_status;
+use crate::commands::notify_settings::{read, read_if_named};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{AlertmanagerTests, AlertmanagerView, Changed};
 
@@ -21,14 +22,17 @@ pub enum AlertmanagerCommand {
 Examples:
   rollcall alertmanager connect http://am1:9093 http://am2:9093
   rollcall alertmanager connect https://am.example.com --ca-file ca.pem \\
-    --bearer-token-file token.txt")]
+    --bearer-token-file token.txt
+  rollcall alertmanager connect https://mimir.example.com/alertmanager \\
+    --header-file tenant.txt")]
     Connect(ConnectArgs),
-    /// Try each Alertmanager: read its alerts, and make and expire a silence that matches no real alert
+    /// Try each Alertmanager: check its heartbeat and its clock, and that a silence for no real alert reaches the others
     #[command(after_help = "Example:\n  rollcall alertmanager test")]
     Test,
-    /// Set how long silences last, and which alerts are silenced while a whole machine is down
+    /// Set the heartbeat, how long silences last, and which alerts are silenced while a whole machine is down
     #[command(after_help = "\
 Examples:
+  rollcall alertmanager set --heartbeat Watchdog
   rollcall alertmanager set --grace 3m --max-silence 2h
   rollcall alertmanager set --silence-machine 'node=\"{{node}}\"'")]
     Set(SetArgs),
@@ -61,6 +65,15 @@ pub struct ConnectArgs {
     /// Authenticate with the token in this file (mode 0600), or with - on standard input
     #[arg(long, value_name = "FILE", conflicts_with = "basic_auth_file")]
     bearer_token_file: Option<PathBuf>,
+    /// Send the secret headers in this file (mode 0600), one on each line, such as `X-Scope-OrgID: TENANT`; repeatable
+    #[arg(long, value_name = "FILE")]
+    header_file: Vec<PathBuf>,
+    /// Present the client certificate in this PEM file
+    #[arg(long, value_name = "FILE", requires = "client_key_file")]
+    client_cert_file: Option<PathBuf>,
+    /// Read that certificate's private key from this PEM file (mode 0600)
+    #[arg(long, value_name = "FILE", requires = "client_cert_file")]
+    client_key_file: Option<PathBuf>,
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -69,7 +82,10 @@ pub struct ConnectArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("changes").required(true).multiple(true))]
 pub struct SetArgs {
-    /// How long an Alertmanager must have run before its answer counts, since it starts without alerts
+    /// An alert that always fires, by name or by matchers, or "" for none; an answer without it does not count
+    #[arg(long, value_name = "ALERT", group = "changes")]
+    heartbeat: Option<String>,
+    /// How long an Alertmanager must have run before its answer counts, since it starts without alerts; 0s if it states no uptime
     #[arg(long, value_name = "DURATION", group = "changes")]
     min_uptime: Option<Millis>,
     /// How long a silence outlasts its turn, so that Prometheus sees the member healthy again
@@ -87,6 +103,7 @@ pub struct SetArgs {
 
 /// Runs a subcommand.
 pub async fn run(command: AlertmanagerCommand, app: &App) -> Outcome {
+    check_peers_know_options(&command, app).await?;
     let outcome = match command {
         AlertmanagerCommand::Connect(args) => connect(args, app).await,
         AlertmanagerCommand::Test => test(app).await,
@@ -98,8 +115,12 @@ pub async fn run(command: AlertmanagerCommand, app: &App) -> Outcome {
 }
 
 async fn connect(args: ConnectArgs, app: &App) -> Outcome {
+    let certificate = args.client_cert_file.as_deref().map(|file| read_pem("--client-cert-file", file));
     let request = v1::ConnectAlertmanagerRequest {
         authorization: args.authorization()?,
+        headers: args.headers()?,
+        client_certificate: certificate.transpose()?.unwrap_or_default(),
+        client_key: read_if_named("client key", args.client_key_file.as_deref())?,
         ca: args.ca_file.as_deref().map(read_ca).transpose()?.unwrap_or_default(),
         urls: args.urls.into_iter().filter(|url| !url.trim().is_empty()).collect(),
         options: Some(args.write.into_wire()),
@@ -110,7 +131,27 @@ async fn connect(args: ConnectArgs, app: &App) -> Outcome {
     app.output.show_change(&Changed { revision }, &line).map(|()| Exit::Done)
 }
 
+/// An older peer would drop the field of such an option, and write the rest.
+async fn check_peers_know_options(command: &AlertmanagerCommand, app: &App) -> Result<(), Failure> {
+    let option = match command {
+        AlertmanagerCommand::Connect(args) if !args.header_file.is_empty() => "--header-file",
+        AlertmanagerCommand::Connect(args) if args.client_cert_file.is_some() => "--client-cert-file",
+        AlertmanagerCommand::Set(args) if args.heartbeat.is_some() => "--heartbeat",
+        _ => return Ok(()),
+    };
+    let level = fetch_status(&ReadArgs::default(), app).await?.feature_level;
+    if Feature::AlertSources.is_in(level) { Ok(()) } else { Err(Failure::peer_too_old(option)) }
+}
+
 impl ConnectArgs {
+    fn headers(&self) -> Result<Vec<String>, Failure> {
+        let mut headers = Vec::new();
+        for file in &self.header_file {
+            headers.extend(read("header", Some(file))?.lines().map(str::to_owned));
+        }
+        Ok(headers)
+    }
+
     /// Returns the value of the header `Authorization`, or an empty text.
     fn authorization(&self) -> Result<String, Failure> {
         if let Some(file) = &self.bearer_token_file {
@@ -127,13 +168,19 @@ impl ConnectArgs {
 }
 
 fn read_ca(file: &Path) -> Result<String, Failure> {
-    let wrong = |why: String| Failure::Usage(format!("--ca-file {}: {why}", file.display()));
-    let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
-    let text = text.trim_start_matches('\u{feff}').to_owned();
+    let text = read_pem("--ca-file", file)?;
     // The certificates are stored in the log, which must not get a key.
     if text.contains("PRIVATE KEY") {
-        return Err(wrong("it holds a private key; give a file with the CA's certificates only".to_owned()));
+        let why = "it holds a private key; give a file with the CA's certificates only";
+        return Err(Failure::Usage(format!("--ca-file {}: {why}", file.display())));
     }
+    Ok(text)
+}
+
+fn read_pem(option: &str, file: &Path) -> Result<String, Failure> {
+    let wrong = |why: String| Failure::Usage(format!("{option} {}: {why}", file.display()));
+    let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
+    let text = text.trim_start_matches('\u{feff}').to_owned();
     if text.trim().is_empty() {
         return Err(wrong("it is empty".to_owned()));
     }
@@ -149,7 +196,7 @@ async fn test(app: &App) -> Outcome {
 }
 
 async fn set(args: SetArgs, app: &App) -> Outcome {
-    let SetArgs { min_uptime, grace, max_silence, silence_machine, write } = args;
+    let SetArgs { heartbeat, min_uptime, grace, max_silence, silence_machine, write } = args;
     let machine_silences = (!silence_machine.is_empty()).then(|| v1::StringList {
         values: silence_machine.into_iter().filter(|list| !list.trim().is_empty()).collect(),
     });
@@ -158,6 +205,7 @@ async fn set(args: SetArgs, app: &App) -> Outcome {
         grace_ms: grace.map(|time| time.0),
         max_silence_ms: max_silence.map(|time| time.0),
         machine_silences,
+        heartbeat,
     };
     let request = v1::ConfigureAlertmanagerRequest { settings: Some(settings), options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| alerts(channel).configure(request).await);

@@ -49,6 +49,8 @@ struct AppliedView {
     changes: Vec<Change>,
     /// Keys that the file omits and that `--replace` would reset.
     kept_keys: Vec<String>,
+    /// Settings that won't work as expected.
+    warnings: Vec<String>,
     started_rollout_id: Option<String>,
     /// The target of the rollout that started, or would start.
     started_target: Option<String>,
@@ -96,6 +98,7 @@ pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: A
         started_rollout_id: Some(response.started_rollout_id).filter(|id| !id.is_empty()),
         started_target: response.started.as_ref().map(|started| started.target.clone()),
         start: response.started.into(),
+        warnings: response.warnings,
         group,
     };
     show(&At { revision: response.revision, item }, app)?;
@@ -196,10 +199,10 @@ async fn preview(
     app: &App,
 ) -> Result<BeforeAndAfter, Failure> {
     let request = v1::PreviewGroupRequest { spec: Some(spec.clone()), options, replace };
-    let v1::PreviewGroupResponse { revision, current, group, started } =
+    let v1::PreviewGroupResponse { revision, current, group, started, warnings } =
         app.client.call(request, async |channel, request| groups(channel).preview(request).await).await?;
     let before = current.map(|spec| v1::Group { spec: Some(spec), ..v1::Group::default() }.into());
-    Ok((before, v1::ApplyGroupResponse { revision, group, started, started_rollout_id: String::new() }))
+    Ok((before, v1::ApplyGroupResponse { revision, group, started, warnings, started_rollout_id: String::new() }))
 }
 
 /// Finds what `--replace` would reset. This is only a hint, so it is empty if the peer cannot tell.
@@ -240,6 +243,7 @@ impl AppliedView {
             lines.push(format!("a rollout to {target} would start"));
         }
         lines.extend(self.start.notes(self.started_rollout_id.as_deref().unwrap_or("that rollout")));
+        lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
         lines
     }
 }

@@ -188,7 +188,7 @@ fn refuse_url_argument(name: &str, url: Option<&str>, advice: &str) -> Result<()
 }
 
 /// Returns an empty text without a file.
-fn read_if_named(what: &str, file: Option<&Path>) -> Result<String, Failure> {
+pub(super) fn read_if_named(what: &str, file: Option<&Path>) -> Result<String, Failure> {
     file.map_or_else(|| Ok(String::new()), |file| read(what, Some(file)))
 }
 

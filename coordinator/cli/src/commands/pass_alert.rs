@@ -6,26 +6,42 @@ use crate::app::App;
 use crate::client::{alerts, rollouts};
 use crate::commands::rollout_verb::{VerbArgs, id_of};
 use crate::failure::{Exit, Outcome};
+use crate::table::some_of;
 use crate::view::Changed;
 
 /// Runs the command.
 pub async fn run(verb: VerbArgs, alert: String, app: &App) -> Outcome {
     let rollout_id = id_of(&verb.subject, app).await?;
-    if !is_named_by_explain(&rollout_id, &alert, app).await {
-        app.output
-            .note(&format!("warning: `rollcall explain {rollout_id}` names no alert {alert} now; check its spelling"));
-    }
+    let warning = warning_on(&rollout_id, alert.trim(), app).await;
     let passes = format!("{rollout_id} passes the alert {alert}");
     let request = v1::PassAlertRequest { rollout_id, alert, options: Some(verb.write.into_wire()) };
     let call = app.client.call(request, async |channel, request| alerts(channel).pass(request).await);
     let revision = call.await.map_err(|failure| failure.or_too_old_for("`rollout pass-alert`"))?.revision;
+    if let Some(warning) = warning {
+        app.output.note(&warning);
+    }
     app.output.show_change(&Changed { revision }, &format!("{passes} from revision {revision} on")).map(|()| Exit::Done)
 }
 
 /// An operator may pass an alert before it fires, so a wrong name can only get a warning.
-async fn is_named_by_explain(rollout_id: &str, alert: &str, app: &App) -> bool {
+async fn warning_on(rollout_id: &str, alert: &str, app: &App) -> Option<String> {
     let request = v1::ExplainRequest { subject: rollout_id.to_owned(), options: None };
     let call = app.client.call(request, async |channel, request| rollouts(channel).explain(request).await);
-    let names_it = |link: &v1::Explanation| format!("{} ", link.text).contains(&format!("alert {} ", alert.trim()));
-    call.await.ok().is_none_or(|response| response.chain.iter().any(names_it))
+    // An older peer sends no names.
+    let unknown = v1::AlertNames { names: Vec::new(), incomplete: true };
+    let v1::AlertNames { names, incomplete } = call.await.ok().and_then(|response| response.alerts).unwrap_or(unknown);
+    if names.iter().any(|name| name == alert) {
+        return None;
+    }
+    let finding = if incomplete {
+        format!("it is unknown whether {rollout_id} has an alert {alert} now")
+    } else {
+        format!("{rollout_id} has no alert {alert} now")
+    };
+    let known = if names.is_empty() {
+        String::new()
+    } else {
+        format!(" (it has {})", some_of(app.output.page(), &names, ", "))
+    };
+    Some(format!("warning: {finding}{known}; check its spelling"))
 }

@@ -18,11 +18,16 @@ impl View for AlertmanagerView {
             list("Trusts", Vec::new(), trust);
             list("Credentials", Vec::new(), if self.has_credentials { "stored" } else { "none" });
         }
+        list("Heartbeat", Vec::new(), self.heartbeat.as_deref().unwrap_or("none"));
         list("Minimum uptime", Vec::new(), &millis(self.min_uptime_ms));
         list("Grace", Vec::new(), &millis(self.grace_ms));
         list("Longest silence", Vec::new(), &millis(self.max_silence_ms));
         list("Machine silences", self.machine_silences.clone(), "none");
-        list("Silenced now", self.silences.clone(), "nothing");
+        let silences = self.silences.iter().map(|comment| {
+            let mark = if self.expired_silences.contains(comment) { " (expired by a person)" } else { "" };
+            format!("{comment}{mark}")
+        });
+        list("Silenced now", silences.collect(), "nothing");
         if let Some(problem) = &self.silence_problem {
             list("Last silence failed", Vec::new(), problem);
         }
@@ -40,11 +45,13 @@ impl View for AlertmanagerTests {
     fn to_table(&self, page: &Page) -> String {
         let rows = self.items.iter().map(|test| {
             let result = match (&test.problem, test.warnings.as_slice()) {
-                (Some(problem), _) => cell(problem, Tone::Bad),
+                (Some(problem), []) => cell(problem, Tone::Bad),
+                (Some(problem), warnings) => cell(format!("{problem}; {}", warnings.join("; ")), Tone::Bad),
                 (None, []) => cell("ok", Tone::Good),
                 (None, warnings) => cell(format!("ok, but {}", warnings.join("; ")), Tone::Warning),
             };
-            let uptime = test.version.as_ref().map_or_else(|| "-".to_owned(), |_| millis(test.uptime_ms));
+            let uptime =
+                if test.version.is_none() || test.lacks_uptime { "-".to_owned() } else { millis(test.uptime_ms) };
             [
                 cell(&test.url, Tone::Plain),
                 cell(test.version.as_deref().unwrap_or("-"), Tone::Plain),
@@ -53,6 +60,8 @@ impl View for AlertmanagerTests {
             ]
         });
         let table = table(page, ["ALERTMANAGER", "VERSION", "UPTIME", "RESULT"], &[], rows);
-        format!("{table}\ntried from peer {}", self.peer_id)
+        let mut lines = vec![format!("{table}\ntried from peer {}", self.peer_id)];
+        lines.extend(self.warnings.iter().map(|warning| format!("warning: {warning}")));
+        lines.join("\n")
     }
 }

@@ -38,6 +38,7 @@ impl At<PlanView> {
         let after = [
             ("no way back", notes_text(&plan.notes, "no_way_back")),
             ("not checked", notes_text(&plan.notes, "not_checked")),
+            ("warning", notes_text(&plan.notes, "alerts_hidden")),
             ("revision", self.revision.to_string()),
         ];
         let head = key_values(page, before.into_iter().chain(package_rows(&plan.notes)).chain(after));

@@ -13,6 +13,7 @@ pub struct AlertmanagerView {
     pub urls: Vec<String>,
     pub has_private_ca: bool,
     pub has_credentials: bool,
+    pub heartbeat: Option<String>,
     pub min_uptime_ms: u64,
     pub grace_ms: u64,
     pub max_silence_ms: u64,
@@ -21,6 +22,8 @@ pub struct AlertmanagerView {
     pub silence_problem: Option<String>,
     /// The comments of the silences that last now.
     pub silences: Vec<String>,
+    /// Those of them that a person has expired.
+    pub expired_silences: Vec<String>,
     pub groups: Vec<GroupAlertsView>,
 }
 
@@ -39,6 +42,8 @@ pub struct AlertmanagerTests {
     /// The peer that made the requests.
     pub peer_id: String,
     pub items: Vec<AlertmanagerTest>,
+    /// What is wrong with the settings.
+    pub warnings: Vec<String>,
 }
 
 /// The result for one Alertmanager.
@@ -49,6 +54,8 @@ pub struct AlertmanagerTest {
     /// Absent if it has not answered.
     pub version: Option<String>,
     pub uptime_ms: u64,
+    /// It has answered without an uptime.
+    pub lacks_uptime: bool,
     pub warnings: Vec<String>,
 }
 
@@ -69,8 +76,10 @@ impl From<v1::GetAlertmanagerResponse> for AlertmanagerView {
             grace_ms: settings.grace_ms(),
             max_silence_ms: settings.max_silence_ms(),
             machine_silences: settings.machine_silences.unwrap_or_default().values,
+            heartbeat: settings.heartbeat.and_then(empty_as_none),
             silence_problem: empty_as_none(response.silence_problem),
             silences: response.silences,
+            expired_silences: response.expired_silences,
             groups: groups.collect(),
         }
     }
@@ -83,8 +92,9 @@ impl From<v1::TestAlertmanagerResponse> for AlertmanagerTests {
             problem: empty_as_none(result.problem),
             version: empty_as_none(result.version),
             uptime_ms: result.uptime_ms,
+            lacks_uptime: result.lacks_uptime,
             warnings: result.warnings,
         });
-        Self { peer_id: response.peer_id.to_string(), items: items.collect() }
+        Self { peer_id: response.peer_id.to_string(), items: items.collect(), warnings: response.warnings }
     }
 }

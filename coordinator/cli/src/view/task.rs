@@ -89,6 +89,8 @@ pub struct MachinePlanView {
     pub drained_groups: Vec<String>,
     /// The groups that require an approval.
     pub approvals: Vec<String>,
+    /// Settings of its groups that won't work as expected.
+    pub warnings: Vec<String>,
 }
 
 /// Whether a task of this kind fails if it skips a machine for this reason. A script may switch a drained machine off, so
@@ -167,6 +169,7 @@ impl From<v1::MachinePlan> for MachinePlanView {
             groups: plan.groups,
             drained_groups: plan.drained_groups,
             approvals: plan.approvals,
+            warnings: plan.warnings,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Puts a view's parts into a document. A view always has the same parts, so that each can be replaced on its own.
 
+mod alerts;
 mod history;
 mod members;
 mod node;

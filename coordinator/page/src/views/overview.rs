@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::{Drawn, Input};
+use super::{Drawn, Input, alerts};
 use crate::parts::chain::{explanation, sentence};
 use crate::parts::codes::in_words;
 use crate::parts::words::{
@@ -34,12 +34,14 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     let parts = vec![
         ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),
         ("doctor", doctor(input, &findings, overview.doctor.is_some())),
+        ("alerts", alerts::holding(input, overview.alerts.as_ref())),
         ("groups", groups(input, overview)),
         ("tasks", tasks(overview)),
         (
             "pending",
             html! { @if let Some(totals) = &overview.pending { h2 { "Pending updates" } div.card { (patch::totals(totals)) } } },
         ),
+        ("silences", alerts::silences(overview.alerts.as_ref())),
         ("restrictions", restrictions(overview)),
         ("peers", peers(&overview.peers)),
     ];

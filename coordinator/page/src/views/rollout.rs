@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rollcall_proto::v1;
 
 use super::members::members;
-use super::{Drawn, Input};
+use super::{Drawn, Input, alerts};
 use crate::parts::chain::{causes, explanation};
 use crate::parts::changes::{MAX_NOTE_BYTES, changes};
 use crate::parts::timeline::{failure, timeline, was_cancelled};
@@ -20,11 +20,13 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
     };
     let parts = vec![
         ("head", head(input, &group, content)),
+        ("alerts", alerts::holding(input, content.alerts.as_ref())),
         ("failures", failures(&group, &content.failures)),
         ("changes", what_changes(&group)),
         ("ahead", what_lies_ahead(&group, content)),
         ("members", members(input, &group, content)),
         ("steps", steps(input, &group, &content.timeline)),
+        ("silences", alerts::silences(content.alerts.as_ref())),
         ("people", people(&group, content)),
     ];
     Drawn { headline: title.clone(), title, parts }

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rollcall_proto::v1;
 
 use super::rollout::{failures, people, steps, why};
-use super::{Drawn, Input};
+use super::{Drawn, Input, alerts};
 use crate::parts::codes::{in_words, meaning};
 use crate::parts::job::job;
 use crate::parts::patch::result;
@@ -31,10 +31,12 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Option<Drawn
     let is_job_shown = rollout.status() == v1::RolloutStatus::AwaitingApproval;
     let parts = vec![
         ("head", head),
+        ("alerts", alerts::holding(input, content.alerts.as_ref())),
         ("failures", html! { (failures(summary, &content.failures)) (hint_at_output(rollout, &content.failures)) }),
         ("changes", html! { @if !is_job_shown { h2 { "The job" } div.card { (job(rollout, task)) } } }),
         ("members", machines(input, rollout, content)),
         ("steps", steps(input, summary, &content.timeline)),
+        ("silences", alerts::silences(content.alerts.as_ref())),
         ("people", people(summary, content)),
     ];
     let title = format!("{} {}: {}", rollout.kind, rollout.rollout_id, spaced(&status));

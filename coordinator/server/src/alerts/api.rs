@@ -36,25 +36,51 @@ pub(super) struct Alertmanager {
 /// What an Alertmanager says of itself.
 pub(super) struct Status {
     pub version: String,
-    pub uptime: Millis,
+    /// `None` if it states none, like Grafana's.
+    pub uptime: Option<Millis>,
     /// The members of its cluster, itself included.
     pub member_count: usize,
 }
 
 /// A firing alert.
 #[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct FiringAlert {
     pub labels: BTreeMap<String, String>,
     #[serde(rename = "generatorURL", default)]
     pub generator_url: String,
     pub status: AlertStatus,
+    starts_at: Option<String>,
+    ends_at: Option<String>,
+    updated_at: Option<String>,
+}
+
+impl FiringAlert {
+    /// When it began to fire, by its sender's clock.
+    pub fn start(&self) -> Option<WallTime> {
+        parse_time(self.starts_at.as_ref()?)
+    }
+
+    /// When it lapses, unless its sender repeats it.
+    pub fn end(&self) -> Option<WallTime> {
+        parse_time(self.ends_at.as_ref()?)
+    }
+
+    /// When the Alertmanager has last received it.
+    pub fn received_at(&self) -> Option<WallTime> {
+        parse_time(self.updated_at.as_ref()?)
+    }
+
+    /// The ids of the silences that hide it.
+    pub fn silence_ids(&self) -> &[String] {
+        self.status.silenced_by.as_deref().unwrap_or_default()
+    }
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AlertStatus {
-    /// The ids of the silences that hide it.
-    pub silenced_by: Option<Vec<String>>,
+    silenced_by: Option<Vec<String>>,
 }
 
 /// A silence that an Alertmanager has.
@@ -66,6 +92,7 @@ pub(super) struct StoredSilence {
     pub comment: String,
     starts_at: String,
     ends_at: String,
+    updated_at: Option<String>,
     status: SilenceStatus,
 }
 
@@ -84,6 +111,17 @@ pub(super) struct SilenceText<'a> {
 impl StoredSilence {
     pub fn is_expired(&self) -> bool {
         self.status.state == "expired"
+    }
+
+    /// Whether a request has expired it, which sets its end to the time of that change. A lease that lapses ends later
+    /// than its last change.
+    pub fn is_expired_by_request(&self) -> bool {
+        self.is_expired() && self.changed_at().is_some_and(|changed_at| self.end().0 <= changed_at.0)
+    }
+
+    /// By the clock of the Alertmanager that took the change, whatever a proxy's `Date` says.
+    pub fn changed_at(&self) -> Option<WallTime> {
+        parse_time(self.updated_at.as_ref()?)
     }
 
     pub fn end(&self) -> WallTime {
@@ -109,7 +147,7 @@ impl Alertmanager {
         #[serde(rename_all = "camelCase")]
         struct Body {
             /// The time of its start.
-            uptime: String,
+            uptime: Option<String>,
             version_info: BTreeMap<String, String>,
             cluster: Cluster,
         }
@@ -118,10 +156,11 @@ impl Alertmanager {
             peers: Option<Vec<serde::de::IgnoredAny>>,
         }
         let mut body: Body = self.read(&["api", "v2", "status"], &[], SHORT_TIMEOUT).await?;
-        let started_at = parse_time(&body.uptime).ok_or_else(not_alertmanager)?;
+        let started_at = body.uptime.map(|text| parse_time(&text).ok_or_else(not_alertmanager)).transpose()?;
+        let now = self.last_known_time().unwrap_or_else(wall_clock);
         Ok(Status {
             version: body.version_info.remove("version").unwrap_or_default(),
-            uptime: Millis(self.last_known_time().unwrap_or_else(wall_clock).0.saturating_sub(started_at.0)),
+            uptime: started_at.map(|started_at| Millis(now.0.saturating_sub(started_at.0))),
             member_count: body.cluster.peers.map_or(1, |peers| peers.len().max(1)),
         })
     }

@@ -3,13 +3,14 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use reqwest::Url;
+use rollcall_proto::v1;
 use rollcall_rollout::{Connection, SealingKeyId};
 use tokio::sync::OnceCell;
 use tonic::Status;
 
 use super::api::Alertmanager;
 use crate::convert::FieldError;
-use crate::outbound::{self, Destination, Failed, SecretHeader};
+use crate::outbound::{self, Credentials, Destination, Failed, SecretHeader};
 use crate::raft::{Consensus, View};
 
 /// BOUND: the leader asks each of them in every round.
@@ -18,17 +19,16 @@ const MAX_URLS: usize = 8;
 /// BOUND: the certificates are in each snapshot.
 const MAX_CA_BYTES: usize = 64 << 10;
 
-/// Builds the connection that the state stores. An empty `authorization` is none.
+/// Builds the connection that the state stores.
 ///
 /// # Errors
 /// A field is wrong, or the peers can't store a key. No error quotes a secret.
 pub async fn make_connection(
     consensus: &Consensus,
     view: &View,
-    urls: &[String],
-    ca: &str,
-    authorization: &str,
+    request: &v1::ConnectAlertmanagerRequest,
 ) -> Result<Connection, Status> {
+    let v1::ConnectAlertmanagerRequest { urls, ca, client_certificate, .. } = request;
     if urls.is_empty() || urls.len() > MAX_URLS {
         return Err(FieldError::new("urls", format!("expected 1 to {MAX_URLS} URLs")).into());
     }
@@ -42,20 +42,30 @@ pub async fn make_connection(
     let mut connection = Connection { urls: Vec::new(), ca: ca.trim().to_owned(), sealed_header: None };
     for url in urls {
         let url = base_url(url)?;
-        if !connection.ca.is_empty() && !url.starts_with("https:") {
-            return Err(FieldError::new("ca", "has no use with a URL that begins with http://").into());
+        for (field, pem) in [("ca", &connection.ca), ("client_certificate", client_certificate)] {
+            if !pem.is_empty() && !url.starts_with("https:") {
+                return Err(FieldError::new(field, "has no use with a URL that begins with http://").into());
+            }
         }
         Destination::parse(&url, None)?.trusting(&connection.ca)?;
         if !connection.urls.contains(&url) {
             connection.urls.push(url);
         }
     }
-    if !authorization.is_empty() {
-        let header = format!("authorization: {}", authorization.trim());
-        SecretHeader::parse(&header).map_err(|error| FieldError::new("authorization", error.problem))?;
-        connection.sealed_header = Some(seal(consensus, view, &owner_of(&connection), &header).await?);
+    let secrets = credentials_of(request)?.reveal();
+    if !secrets.is_empty() {
+        connection.sealed_header = Some(seal(consensus, view, &owner_of(&connection), &secrets).await?);
     }
     Ok(connection)
+}
+
+fn credentials_of(request: &v1::ConnectAlertmanagerRequest) -> Result<Credentials, FieldError> {
+    let v1::ConnectAlertmanagerRequest { authorization, headers, client_certificate, client_key, .. } = request;
+    let authorization = (!authorization.is_empty()).then(|| format!("authorization: {}", authorization.trim()));
+    if let Some(line) = &authorization {
+        SecretHeader::parse(line).map_err(|error| FieldError::new("authorization", error.problem))?;
+    }
+    Credentials::parse(headers.iter().chain(&authorization).map(String::as_str), client_certificate, client_key)
 }
 
 /// Takes what people copy from a browser or from another tool's config.
@@ -80,17 +90,17 @@ async fn seal(
     consensus: &Consensus,
     view: &View,
     owner: &str,
-    header: &str,
+    secrets: &str,
 ) -> Result<(SealingKeyId, Vec<u8>), Status> {
     // A retry must make the same command as the first attempt.
     if let Some((id, sealed)) = view.state.alerting().connection.as_ref().and_then(|it| it.sealed_header.as_ref())
         && let Some(key) = outbound::load_key(consensus, *id).await?
-        && key.seal(owner, header.as_bytes()) == *sealed
+        && key.seal(owner, secrets.as_bytes()) == *sealed
     {
         return Ok((*id, sealed.clone()));
     }
     let key = outbound::new_key(consensus, view).await?;
-    Ok((key.id, key.seal(owner, header.as_bytes())))
+    Ok((key.id, key.seal(owner, secrets.as_bytes())))
 }
 
 /// The Alertmanagers of a connection.
@@ -135,20 +145,20 @@ impl Alertmanagers {
     }
 
     async fn open(&self) -> Result<Vec<Alertmanager>, String> {
-        let header = match &self.connection.sealed_header {
+        let credentials = match &self.connection.sealed_header {
             Some((id, sealed)) => {
                 let key = outbound::load_key(&self.consensus, *id).await.map_err(|error| error.to_string())?;
-                let line = key.and_then(|key| String::from_utf8(key.open(&owner_of(&self.connection), sealed)?).ok());
+                let text = key.and_then(|key| String::from_utf8(key.open(&owner_of(&self.connection), sealed)?).ok());
                 let lacking =
                     || format!("peer {} lacks the key that decrypts the credentials", self.consensus.peer_id());
-                SecretHeader::parse(&line.ok_or_else(lacking)?).map_err(|error| error.to_string())?
+                Credentials::from_revealed(&text.ok_or_else(lacking)?).map_err(|error| error.to_string())?
             }
-            None => None,
+            None => Credentials::default(),
         };
         let open_one = |url: &String| {
-            let destination = Destination::parse(url, header.clone()).and_then(|it| it.trusting(&self.connection.ca));
+            let destination = Destination::parse(url, None).and_then(|it| it.trusting(&self.connection.ca));
             destination
-                .map(|destination| Alertmanager::new(url.clone(), destination))
+                .map(|destination| Alertmanager::new(url.clone(), destination.with_credentials(credentials.clone())))
                 .map_err(|error| error.to_string())
         };
         self.connection.urls.iter().map(open_one).collect()

@@ -9,6 +9,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
+use super::Credentials;
 use crate::convert::FieldError;
 
 /// BOUND: both are stored in each snapshot.
@@ -32,7 +33,9 @@ const RESERVED_HEADERS: [&str; 9] = [
 #[derive(Clone)]
 pub struct Destination {
     pub(super) url: Url,
-    pub(super) header: Option<SecretHeader>,
+    header: Option<SecretHeader>,
+    /// They are stored apart from the URL, so [`Self::reveal`] leaves them out.
+    pub(super) credentials: Credentials,
     /// The certificates that are trusted in place of the system's.
     pub(super) private_ca: Option<RootCertStore>,
     /// Made for the first request. Later ones reuse its connections.
@@ -61,7 +64,12 @@ impl Destination {
     }
 
     fn new(url: Url, header: Option<SecretHeader>) -> Self {
-        Self { url, header, private_ca: None, client: Arc::default() }
+        Self { url, header, credentials: Credentials::default(), private_ca: None, client: Arc::default() }
+    }
+
+    #[must_use]
+    pub fn with_credentials(self, credentials: Credentials) -> Self {
+        Self { credentials, ..self }
     }
 
     /// Trusts only the certificates in `pem`, unless that is empty.
@@ -102,7 +110,7 @@ impl Destination {
     /// The text to encrypt. FORMAT: the URL, and any header on a second line.
     pub fn reveal(&self) -> String {
         match &self.header {
-            Some(header) => format!("{}\n{}: {}", self.url, header.name, header.text()),
+            Some(header) => format!("{}\n{}", self.url, header.line()),
             None => self.url.to_string(),
         }
     }
@@ -113,16 +121,20 @@ impl Destination {
         Some(Self::new(url.parse().ok()?, SecretHeader::parse(header).ok()?))
     }
 
+    pub(super) fn headers(&self) -> impl Iterator<Item = &SecretHeader> {
+        self.header.iter().chain(&self.credentials.headers)
+    }
+
     /// The secrets in the forms in which a server gets them, and could quote them.
     pub(super) fn secrets(&self) -> Vec<String> {
         let url = &self.url;
         let login = url.password().map(|password| format!("{}:{password}", url.username()));
         let basic = login.map(|login| BASE64.encode(login.as_bytes()));
-        let value = self.header.as_ref().map(SecretHeader::text);
-        let credential = value.and_then(|value| value.rsplit(' ').next());
+        let of_headers =
+            self.headers().map(SecretHeader::text).flat_map(|value| [Some(value), value.rsplit(' ').next()]);
         let path = Some(url.path()).filter(|path| *path != "/");
-        let parts = [url.host_str(), path, url.query(), url.password(), basic.as_deref(), value, credential];
-        parts.into_iter().flatten().filter(|part| !part.is_empty()).map(str::to_owned).collect()
+        let parts = [url.host_str(), path, url.query(), url.password(), basic.as_deref()];
+        parts.into_iter().chain(of_headers).flatten().filter(|part| !part.is_empty()).map(str::to_owned).collect()
     }
 }
 
@@ -153,6 +165,10 @@ impl SecretHeader {
 
     pub fn name(&self) -> &str {
         self.name.as_str()
+    }
+
+    pub(super) fn line(&self) -> String {
+        format!("{}: {}", self.name, self.text())
     }
 
     fn text(&self) -> &str {

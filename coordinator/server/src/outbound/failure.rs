@@ -4,7 +4,7 @@ use std::error::Error;
 use std::io;
 use std::time::Duration;
 
-use rustls::CertificateError;
+use rustls::{AlertDescription, CertificateError};
 
 pub(super) fn describe(error: &reqwest::Error, connect_timeout: Duration, timeout: Duration) -> String {
     match (error.is_timeout(), error.is_connect()) {
@@ -56,6 +56,7 @@ fn of_tls(error: &rustls::Error) -> String {
         }
         rustls::Error::InvalidCertificate(_) => "the peer's system does not trust its certificate",
         rustls::Error::InvalidMessage(_) => "it does not speak TLS on that port",
+        rustls::Error::AlertReceived(AlertDescription::CertificateRequired) => "it asks for a client certificate",
         rustls::Error::AlertReceived(alert) => return format!("it ends the TLS handshake with {alert:?}"),
         _ => "the TLS handshake fails",
     };

@@ -3,6 +3,7 @@
 //! # Invariants
 //! - No secret of a [`Destination`] appears in an event, a log line, an error or an answer.
 
+mod credentials;
 mod destination;
 mod exchange;
 mod failure;
@@ -10,6 +11,7 @@ mod keys;
 mod quote;
 mod request;
 
+pub use credentials::Credentials;
 pub use destination::{Destination, SecretHeader};
 pub use exchange::{Answer, Call, exchange};
 pub use keys::{keep_keys, load_key, new_key};

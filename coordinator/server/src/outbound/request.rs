@@ -2,11 +2,13 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
+use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, RootCertStore};
 
 use super::Destination;
@@ -48,7 +50,7 @@ impl fmt::Display for Failed {
     }
 }
 
-/// Sends the request that `build` makes for the destination's URL, with the secret header. Follows no redirect.
+/// Sends the request that `build` makes for the destination's URL, with the secret headers. Follows no redirect.
 ///
 /// # Errors
 /// No answer with a status from 200 to 299 has arrived within `timeout`.
@@ -70,7 +72,7 @@ pub async fn send(
             to.client.get_or_init(|| made)
         }
     };
-    let secret: HeaderMap = to.header.iter().map(|header| (header.name.clone(), header.value.clone())).collect();
+    let secret: HeaderMap = to.headers().map(|header| (header.name.clone(), header.value.clone())).collect();
     let request = build(client, to.url.clone()).headers(secret).timeout(timeout);
     let answer = request.send().await.map_err(failed)?;
     if answer.status().is_success() { Ok(answer) } else { Err(refusal(answer, to).await) }
@@ -109,8 +111,13 @@ fn client_for(to: &Destination, connect_timeout: Duration) -> reqwest::Result<Cl
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     let tls = ClientConfig::builder_with_provider(rollcall_tls::provider()).with_safe_default_protocol_versions();
-    let tls =
-        tls.expect("ring supports the default versions of TLS").with_root_certificates(roots).with_no_client_auth();
+    let tls = tls.expect("ring supports the default versions of TLS").with_root_certificates(roots);
+    let tls = match &to.credentials.certificate {
+        Some(certificate) => {
+            tls.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certificate.signer.clone())))
+        }
+        None => tls.with_no_client_auth(),
+    };
     let client = Client::builder()
         .tls_backend_preconfigured(tls)
         .user_agent(concat!("rollcall-coordinator/", env!("CARGO_PKG_VERSION")))

@@ -4,13 +4,13 @@ use rollcall_ident::{Feature, Millis};
 use rollcall_proto::v1;
 use rollcall_proto::v1::alert_service_server::AlertService;
 use rollcall_rollout::{
-    AlertCommand, AlertRejection, AlertSettingsPatch, Alerting, Command, RolloutVerb, SilenceStage,
+    AlertCommand, AlertRejection, AlertSettingsPatch, Alerting, Command, RolloutVerb, SilenceStage, heartbeat_warning,
 };
 use tonic::{Code, Request, Response, Status};
 
 use super::Services;
 use super::api::Caller;
-use crate::alerts::{Alertmanagers, Purpose, check_lists, make_connection, try_all};
+use crate::alerts::{Alertmanagers, Heartbeat, Purpose, check_lists, make_connection, try_all};
 use crate::convert::{self, FieldError};
 
 /// BOUND: each of the settings' times.
@@ -28,11 +28,18 @@ type Changed = Result<Response<v1::AlertsChanged>, Status>;
 impl AlertService for Services {
     async fn set_connection(&self, request: Request<v1::ConnectAlertmanagerRequest>) -> Changed {
         let caller = Caller::of(&request);
-        let v1::ConnectAlertmanagerRequest { urls, ca, authorization, options } = request.into_inner();
+        let request = request.into_inner();
         let view = self.api.read(&caller, None).await?;
         self.api.expect_feature(Feature::Alerts, "alertmanager")?;
-        let connection = make_connection(&self.api.consensus()?, &view, &urls, &ca, &authorization).await?;
-        self.change_alerts(&caller, options, AlertCommand::Connect(connection)).await
+        // An older leader could not read these credentials.
+        if !request.headers.is_empty() {
+            self.api.expect_feature(Feature::AlertSources, "headers")?;
+        }
+        if !request.client_certificate.is_empty() {
+            self.api.expect_feature(Feature::AlertSources, "client_certificate")?;
+        }
+        let connection = make_connection(&self.api.consensus()?, &view, &request).await?;
+        self.change_alerts(&caller, request.options, AlertCommand::Connect(connection)).await
     }
 
     async fn disconnect(&self, request: Request<v1::DisconnectAlertmanagerRequest>) -> Changed {
@@ -42,7 +49,7 @@ impl AlertService for Services {
     async fn configure(&self, request: Request<v1::ConfigureAlertmanagerRequest>) -> Changed {
         let caller = Caller::of(&request);
         let v1::ConfigureAlertmanagerRequest { settings, options } = request.into_inner();
-        let v1::AlertmanagerSettings { min_uptime_ms, grace_ms, max_silence_ms, machine_silences } =
+        let v1::AlertmanagerSettings { min_uptime_ms, grace_ms, max_silence_ms, machine_silences, heartbeat } =
             settings.unwrap_or_default();
         let machine_silences = machine_silences.map(|list| list.values);
         check_lists("machine_silences", machine_silences.as_deref().unwrap_or_default(), Purpose::MachineSilence)?;
@@ -52,7 +59,15 @@ impl AlertService for Services {
             max_silence: time("max_silence", max_silence_ms)?,
             machine_silences,
         };
-        self.change_alerts(&caller, options, AlertCommand::Configure(patch)).await
+        let command = match heartbeat.as_deref().map(str::trim) {
+            Some(heartbeat) => {
+                self.api.expect_feature(Feature::AlertSources, "heartbeat")?;
+                Heartbeat::parse(heartbeat).map_err(|problem| FieldError::new("heartbeat", problem))?;
+                AlertCommand::ConfigureWithHeartbeat(patch, heartbeat.to_owned())
+            }
+            None => AlertCommand::Configure(patch),
+        };
+        self.change_alerts(&caller, options, command).await
     }
 
     async fn get(
@@ -72,10 +87,11 @@ impl AlertService for Services {
         let connection =
             alerting.connection.clone().ok_or_else(|| convert::refused(&AlertRejection::AlertmanagerMissing.into()))?;
         let peer_id = consensus.peer_id().0;
-        let results = try_all(&Alertmanagers::new(consensus, connection), alerting.settings.min_uptime).await;
+        let results = try_all(&Alertmanagers::new(consensus, connection), alerting).await;
         let results =
             results.map_err(|problem| convert::problem(Code::FailedPrecondition, "sealing_key_missing", problem))?;
-        Ok(Response::new(v1::TestAlertmanagerResponse { peer_id, results }))
+        let warnings = Vec::from_iter(heartbeat_warning(&view.state).map(|(text, advice)| format!("{text}; {advice}")));
+        Ok(Response::new(v1::TestAlertmanagerResponse { peer_id, results, warnings }))
     }
 
     async fn pass(&self, request: Request<v1::PassAlertRequest>) -> Changed {
@@ -122,7 +138,9 @@ fn time(field: &str, ms: Option<u64>) -> Result<Option<Millis>, FieldError> {
 
 fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
     let (connection, settings) = (alerting.connection.as_ref(), &alerting.settings);
-    let silences = alerting.silences.values().filter(|silence| silence.stage != SilenceStage::Ended);
+    let silences =
+        || alerting.silences.iter().filter(|(_, silence)| silence.stage != SilenceStage::Ended).take(MAX_SHOWN);
+    let expired = silences().filter(|(turn, _)| alerting.expired_silences.contains_key(turn));
     let groups = alerting.watches.iter().map(|(group, watch)| v1::GroupAlerts {
         group: group.to_string(),
         problem: match &watch.problem {
@@ -130,7 +148,7 @@ fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
             None if !watch.is_answered => "no answer yet".to_owned(),
             problem => problem.clone().unwrap_or_default(),
         },
-        firing: watch.firing().map(|(alert, _)| alert.name.clone()).collect(),
+        firing: watch.names().map(str::to_owned).collect(),
     });
     v1::GetAlertmanagerResponse {
         revision: 0,
@@ -142,9 +160,11 @@ fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
             grace_ms: Some(settings.grace.0),
             max_silence_ms: Some(settings.max_silence.0),
             machine_silences: Some(v1::StringList { values: settings.machine_silences.clone() }),
+            heartbeat: Some(alerting.heartbeat.clone()),
         }),
         silence_problem: alerting.silence_failure.as_ref().map(|(_, problem)| problem.clone()).unwrap_or_default(),
-        silences: silences.take(MAX_SHOWN).map(|silence| silence.comment.clone()).collect(),
+        silences: silences().map(|(_, silence)| silence.comment.clone()).collect(),
+        expired_silences: expired.map(|(_, silence)| silence.comment.clone()).collect(),
         groups: groups.collect(),
     }
 }

@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
-use rollcall_rollout::{Command, Rejection, State};
+use rollcall_rollout::{Command, Rejection, State, hidden_alerts_warning};
 use tonic::{Request, Response, Status};
 
 use super::Services;
@@ -30,6 +30,7 @@ impl GroupService for Services {
             group: state.groups().get(&name).map(|group| limit.fit_group(convert::group(state, group))),
             started_rollout_id: started.as_ref().map(|started| started.rollout_id.clone()).unwrap_or_default(),
             started,
+            warnings: warnings_on(state, &name),
         }))
     }
 
@@ -60,6 +61,7 @@ impl GroupService for Services {
             revision: view.revision.0,
             current: view.state.groups().get(&name).map(convert::group_spec),
             group: None,
+            warnings: warnings_on(&after, &name),
             started: started.map(|started| v1::StartedRollout { rollout_id: String::new(), ..started }),
         };
         let group = Some(limit.beside(&answer).fit_group(find(&after, &name)?));
@@ -123,6 +125,10 @@ fn fill_defaults(state: &State, spec: &mut Option<v1::GroupSpec>) {
 fn started_at(state: &State, name: &GroupName, revision: Revision) -> Option<v1::StartedRollout> {
     let rollout = state.rollouts().get(&RolloutId(revision.0)).filter(|rollout| rollout.group == *name)?;
     Some(convert::started_rollout(state, rollout))
+}
+
+fn warnings_on(state: &State, name: &GroupName) -> Vec<String> {
+    Vec::from_iter(state.groups().get(name).and_then(|group| hidden_alerts_warning(state, group)))
 }
 
 fn find(state: &State, name: &GroupName) -> Result<v1::Group, Status> {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_server::RolloutService;
-use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, explain};
+use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, alerts_ahead, explain};
 use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller, Written, find_node};
@@ -218,7 +218,12 @@ impl RolloutService for Services {
         let v1::ExplainRequest { subject, options } = request.into_inner();
         let view = self.api.read(&caller, options).await?;
         let now = self.api.now(&self.api.consensus()?, &view);
-        let chain = resolve(&view.state, &subject).and_then(|subject| explain(&view.state, &subject));
+        let resolved = resolve(&view.state, &subject);
+        let alerts = match resolved {
+            Some(Subject::Rollout(id)) => Some(alerts_ahead(&view.state, id)),
+            _ => None,
+        };
+        let chain = resolved.and_then(|subject| explain(&view.state, &subject));
         let chain = chain.ok_or_else(|| {
             let message = format!("there is no rollout, group or node {subject:?}");
             convert::not_found("unknown_subject", message)
@@ -227,6 +232,10 @@ impl RolloutService for Services {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
             chain: convert::explanations(chain),
+            alerts: alerts.map(|alerts| v1::AlertNames {
+                names: alerts.names.into_iter().map(str::to_owned).collect(),
+                incomplete: alerts.is_incomplete,
+            }),
         }))
     }
 }

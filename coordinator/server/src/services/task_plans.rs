@@ -3,7 +3,7 @@
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use rollcall_ident::{GroupName, NodeId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Job, Node, SkipCause, StartTask, State};
+use rollcall_rollout::{Job, Node, SkipCause, StartTask, State, hidden_alerts_warning};
 use tonic::Status;
 
 use super::api::Api;
@@ -26,7 +26,9 @@ pub(super) fn machine_plans(
             (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
                 let scope = job.scope_on(node);
                 let drained_groups = running_groups(node, |group| scope.contains(group));
-                known.push(v1::MachinePlan { drained_groups, ..outline(state, node) });
+                let warnings =
+                    if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
+                known.push(v1::MachinePlan { drained_groups, warnings, ..outline(state, node) });
             }
         }
     }
@@ -58,6 +60,12 @@ fn running_groups(node: &Node, is_in_scope: impl Fn(&GroupName) -> bool) -> Vec<
     running.map(|(group, _)| group.to_string()).collect()
 }
 
+/// A turn silences the groups that it drains.
+fn warnings_on(state: &State, drained_groups: &[String]) -> Vec<String> {
+    let groups = drained_groups.iter().filter_map(|name| state.groups().get(&name.parse::<GroupName>().ok()?));
+    groups.filter_map(|group| Some(format!("{}: {}", group.name, hidden_alerts_warning(state, group)?))).collect()
+}
+
 fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan> {
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let outline = outline(state, node);
@@ -70,7 +78,9 @@ fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan
             let is_in_scope = |group: &GroupName| {
                 !plan.reboot.is_empty() || plan.groups.contains(&group.to_string()) || needs_unit(group)
             };
-            v1::MachinePlan { drained_groups: running_groups(node, is_in_scope), patch: Some(plan), ..outline }
+            let drained_groups = running_groups(node, is_in_scope);
+            let warnings = warnings_on(state, &drained_groups);
+            v1::MachinePlan { drained_groups, warnings, patch: Some(plan), ..outline }
         }
         None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },
         None if problem.is_empty() => v1::MachinePlan { problem: "its agent has sent no plan".to_owned(), ..outline },

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use rollcall_ident::{Feature, NodeId, NodeName, RolloutId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Command, Group, Node, Phase, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task};
+use rollcall_rollout::{
+    Command, Group, Node, Phase, Proposal, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task,
+};
 
 use crate::security::lock;
 use crate::services::Caller;
@@ -73,6 +75,16 @@ impl Offers {
     pub fn restart(&self, state: &State, group: &Group) -> Option<v1::Action> {
         let action = v1::Action { name: "restart".to_owned(), group: group.name.to_string(), ..Default::default() };
         self.offer(state, Command::StartRestart { group: group.name.clone(), reboots: false }, action, "")
+    }
+
+    /// Only the rights decide. A trial would lack the reason, and any alert that holds a rollout can be passed.
+    pub fn pass_alert(&self, state: &State, rollout: RolloutId, name: &str) -> Option<v1::Action> {
+        let action = v1::Action { name: "pass_alert".to_owned(), ..about(state, rollout) };
+        let pause =
+            state.rollouts().get(&rollout).map(pause_of).or_else(|| state.tasks().get(&rollout).map(pause_of))?;
+        let command = Command::Steer { rollout, verb: RolloutVerb::PassAlert { name: name.to_owned() } };
+        self.authorized(state, command, &action, &pause)?;
+        Some(v1::Action { alert: name.to_owned(), ..action })
     }
 
     /// The actions on the concern's rollout, and the others that it advises.
@@ -142,13 +154,17 @@ impl Offers {
     }
 
     fn offer(&self, state: &State, command: Command, action: v1::Action, pause: &str) -> Option<v1::Action> {
+        state.would_accept(&self.authorized(state, command, &action, pause)?).then_some(action)
+    }
+
+    fn authorized(&self, state: &State, command: Command, action: &v1::Action, pause: &str) -> Option<Proposal> {
         let proposal = self.caller.proposal(state, self.actor.as_ref()?, command).ok()?;
         let identity = state.identify(self.caller.proof(), state.now()).ok()?;
         let key = format!("{identity:?} {action:?} {pause}");
         let mut rights = lock(&self.rights);
         rights.retain(|_, (checked_at, _)| checked_at.elapsed() < RIGHTS_KEPT);
         let check = || (Instant::now(), state.authorize(&proposal, state.now()).is_ok());
-        (rights.entry(key).or_insert_with(check).1 && state.would_accept(&proposal)).then_some(action)
+        rights.entry(key).or_insert_with(check).1.then_some(proposal)
     }
 }
 

@@ -7,6 +7,7 @@
 //! - Nothing runs while nobody looks.
 
 mod actions;
+mod alerts;
 mod census;
 mod checks;
 mod concerns;

@@ -52,6 +52,7 @@ impl Context<'_> {
         Ok(v1::Overview {
             tasks,
             active_tasks_total,
+            alerts: Some(self.alerts_of_overview(only.as_ref().map(|name| &state.groups()[name]))),
             pending: self.pending_totals(only.as_ref()),
             needing: needing.iter().take(NEEDING).map(in_need).collect(),
             needing_total: count(needing.len()),

@@ -62,6 +62,7 @@ impl Context<'_> {
             range,
             rollouts: of_group.take(ROLLOUTS).map(|it| convert::rollout_head(state, it)).collect(),
             machines: Vec::new(),
+            alerts: rollout.map(|rollout| self.alerts_of_rollout(rollout.id)),
             policy: Some(v1::Policy { inventory: None, ..convert::policy(&group.policy) }),
             channel: group.channel.as_ref().map(ToString::to_string).unwrap_or_default(),
         })

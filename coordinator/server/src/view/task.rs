@@ -98,6 +98,7 @@ impl Context<'_> {
             failures: failures(task, in_brief),
             timeline: timeline(task, in_brief),
             decisions: self.decisions(task),
+            alerts: Some(self.alerts_of_rollout(task.id)),
             machines: machines.into_iter().map(without_failure).collect(),
             range,
             rollouts: of_its_kind.take(ROLLOUTS).map(|other| self.task_in_brief(other)).collect(),

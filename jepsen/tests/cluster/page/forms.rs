@@ -1,84 +1,11 @@
 //! Each action, submitted as the page's own HTML says.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::Write as _;
 use std::net::TcpStream;
-use std::process::{Child, Stdio};
 
+use super::dashboard::{Dashboard, between};
 use crate::support::{done, get};
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
-
-/// `rollcall dashboard`, and a client that has used its link.
-struct Dashboard {
-    process: Child,
-    host: String,
-    base: String,
-    cookie: String,
-}
-
-fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
-    let after = text.split_once(start).unwrap_or_else(|| panic!("no {start} in {text}")).1;
-    after.split_once(end).unwrap().0
-}
-
-impl Dashboard {
-    fn of(cluster: &TracedCluster, actor: &str) -> Self {
-        let mut command = cluster.command();
-        let mut process =
-            command.args(["dashboard", "--actor", actor]).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
-        let (host, code) = link.trim_start_matches("http://").split_once('/').unwrap();
-        let mut this = Self { process, host: host.to_owned(), base: "/".to_owned(), cookie: String::new() };
-        let answer = this.get(code);
-        (this.base, this.cookie) =
-            (between(&answer, "location: ", "\r").into(), between(&answer, "set-cookie: ", ";").into());
-        this
-    }
-
-    fn send(&self, method: &str, path: &str, body: &str) -> String {
-        let (Self { host, base, cookie, .. }, length) = (self, body.len());
-        let mut connection = TcpStream::connect(host).unwrap();
-        write!(connection, "{method} {base}{path} HTTP/1.0\r\nhost: {host}\r\ncookie: {cookie}\r\n").unwrap();
-        write!(connection, "content-length: {length}\r\n\r\n{body}").unwrap();
-        let mut answer = String::new();
-        connection.read_to_string(&mut answer).unwrap();
-        answer
-    }
-
-    fn get(&self, path: &str) -> String {
-        self.send("GET", path, "")
-    }
-
-    /// The actions that a view offers.
-    fn actions(&self, path: &str) -> Vec<String> {
-        self.get(path)
-            .split("name=\"action\" value=")
-            .skip(1)
-            .map(|rest| between(rest, "\"", "\"").to_owned())
-            .collect()
-    }
-
-    /// The fields of an action's form, as a request's body.
-    fn form(&self, path: &str, action: &str) -> String {
-        let page = self.get(path);
-        let form = between(&page, &format!("class=\"action do-{action}\""), "</form>");
-        let field = |input: &str| {
-            format!("{}={}&", between(input, "name=\"", "\""), between(input, "value=\"", "\"").replace("&amp;", "%26"))
-        };
-        form.split("type=\"hidden\"").skip(1).map(field).collect::<String>() + "reason=because"
-    }
-
-    #[track_caller]
-    fn act(&self, path: &str, action: &str) {
-        let answer = self.send("POST", "act", &self.form(path, action));
-        assert!(answer.contains(" 303 ") && answer.contains(&format!("location: ./{path}\r")), "{answer}");
-    }
-}
-
-impl Drop for Dashboard {
-    fn drop(&mut self) {
-        let _ = self.process.kill().and_then(|()| self.process.wait());
-    }
-}
 
 const GROUP: &str = "rollout?group=web.default";
 

@@ -1,4 +1,5 @@
 //! The page: in a browser, and over plain HTTP as a browser without scripts uses it.
 
 mod browser;
+pub mod dashboard;
 mod forms;

@@ -7,7 +7,7 @@ use rollcall_proto::v1;
 use tokio::runtime::Handle;
 
 use crate::args::WriteArgs;
-use crate::client::{Client, access, nodes, rollouts, views};
+use crate::client::{Client, access, alerts, nodes, rollouts, views};
 use crate::commands::rollout_verb::Verb;
 use crate::failure::Failure;
 
@@ -79,6 +79,7 @@ async fn send(client: &Client, write: Write) -> Result<(), Failure> {
         Write::Steer(verb, request) => call!(request, async |to, it| Verb::from(verb).send(to, it).await),
         Write::Undo(request) => call!(request, async |to, it| rollouts(to).undo(it).await),
         Write::Restart(request) => call!(request, async |to, it| rollouts(to).restart(it).await),
+        Write::PassAlert(request) => call!(request, async |to, it| alerts(to).pass(it).await),
         Write::Hold(request) => call!(request, async |to, it| nodes(to).hold(it).await),
         Write::Release(request) => call!(request, async |to, it| nodes(to).release(it).await),
         Write::TakeOut(request) => call!(request, async |to, it| nodes(to).take_out(it).await),

@@ -5,6 +5,8 @@ pub mod patch;
 pub mod run;
 mod script;
 
+use std::collections::BTreeSet;
+
 use rollcall_ident::{Millis, natural_key};
 use rollcall_proto::v1;
 use serde::Serialize;
@@ -96,6 +98,9 @@ impl Task {
     /// Asks, starts the task, and watches it as the options say.
     async fn roll(&mut self, question: &str, roll: &Roll, app: &App) -> Outcome {
         self.changed = true;
+        for warning in self.participants().flat_map(|machine| &machine.warnings).collect::<BTreeSet<_>>() {
+            app.output.note(&format!("warning: {warning}"));
+        }
         if !roll.consent.ask(question)? {
             return crate::guided::say("this was a dry run; nothing was changed", app);
         }

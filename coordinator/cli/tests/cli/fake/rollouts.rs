@@ -146,7 +146,7 @@ impl RolloutService for Service {
                 ..Explanation::default()
             });
             let chain = ended.map_or_else(samples::explanations, |ended| vec![ended]);
-            ExplainResponse { revision: REVISION, now: samples::ago(0), chain }
+            ExplainResponse { revision: REVISION, now: samples::ago(0), chain, alerts: None }
         })
     }
 }

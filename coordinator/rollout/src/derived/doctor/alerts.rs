@@ -1,12 +1,13 @@
 //! Checks of the connection to Alertmanager.
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Feature, Millis};
 
 use super::{Context, Findings, Severity, error_if_blocking, few};
 use crate::derived::advice::Advice;
 use crate::derived::explain::{alert_advice, connection_advice};
+use crate::derived::plan::hidden_alerts_warning;
 use crate::model::alerts::AlertWait;
-use crate::model::state::Group;
+use crate::model::state::{Group, State};
 
 /// How long a silence that was not made is a finding, unless a later one is made.
 const FAILURE_SHOWN_FOR: Millis = Millis::from_secs(7 * 86_400);
@@ -42,4 +43,35 @@ pub(super) fn silence_failed(context: &Context<'_>, found: &mut Findings) {
             Advice::run_line("rollcall alertmanager test").remark("; the next silence that is made ends this finding");
         found.add(Severity::Warning, "alertmanager".to_owned(), text, advice);
     }
+}
+
+pub(super) fn alerts_hidden(context: &Context<'_>, found: &mut Findings) {
+    for group in context.state.groups.values() {
+        if let Some(text) = hidden_alerts_warning(context.state, group) {
+            let advice = Advice::manual("set alert_watch_time above the `for` of the alerts' rules");
+            found.add(Severity::Warning, format!("group {}", group.name), text, advice);
+        }
+    }
+}
+
+pub(super) fn heartbeat_missing(context: &Context<'_>, found: &mut Findings) {
+    if let Some((text, advice)) = heartbeat_warning(context.state) {
+        found.add(Severity::Warning, "alertmanager".to_owned(), text, advice);
+    }
+}
+
+/// Says so if groups fail on alerts, and no heartbeat shows that Prometheus runs.
+#[must_use]
+pub fn heartbeat_warning(state: &State) -> Option<(String, Advice)> {
+    let alerting = &state.alerting;
+    if alerting.connection.is_none() || !alerting.heartbeat.is_empty() || !state.has(Feature::AlertSources) {
+        return None;
+    }
+    let failing = state.groups.values().filter(|group| !group.policy.fail_on_alerts.is_empty());
+    let groups = few(failing.map(|group| group.name.as_str()))?;
+    let text =
+        format!("no heartbeat is named, so a bad release passes fail_on_alerts of {groups} while Prometheus is down");
+    let advice =
+        Advice::run_line("rollcall alertmanager set --heartbeat ALERT").remark(" with an alert that always fires");
+    Some((text, advice))
 }

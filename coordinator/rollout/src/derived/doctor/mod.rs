@@ -23,6 +23,7 @@ mod rollouts;
 
 use std::collections::BTreeSet;
 
+pub use alerts::heartbeat_warning;
 pub use problems::{CHECKS_OF_CONCERNS, LastingErrors};
 
 use rollcall_ident::Millis;
@@ -71,7 +72,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 68] = [
+const CHECKS: [(&str, Check); 70] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
     ("group_drained", concerns::group_drained),
@@ -128,6 +129,8 @@ const CHECKS: [(&str, Check); 68] = [
     ("receiver_missed", receivers::receiver_missed),
     ("alertmanager_missing", alerts::alertmanager_missing),
     ("alerts_unknown", alerts::alerts_unknown),
+    ("alerts_hidden", alerts::alerts_hidden),
+    ("heartbeat_missing", alerts::heartbeat_missing),
     ("silence_failed", alerts::silence_failed),
     ("second_key", access::second_key),
     ("cluster_open", access::cluster_open),

@@ -2,6 +2,7 @@
 //! they are applied, planning again changes nothing.
 
 mod ahead;
+mod alerts;
 mod changes;
 mod notes;
 mod packages;
@@ -16,6 +17,7 @@ use std::collections::BTreeSet;
 use rollcall_ident::PeerId;
 
 pub use ahead::plan_ahead;
+pub use alerts::{AlertsAhead, alerts_ahead, hidden_alerts_warning};
 pub use changes::changes;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};

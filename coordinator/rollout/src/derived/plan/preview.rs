@@ -2,11 +2,12 @@
 
 use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
+use super::alerts::hidden_alerts_warning;
 use super::notes::{PlanNote, not_checked, notes, on_departed, on_downgrades};
 use super::packages::on_known_plans;
 use super::simulation::{PlannedRound, Simulation, propose};
 use crate::model::alerts::AlertWait;
-use crate::model::answer::{Rejection, WaitingOn};
+use crate::model::answer::{NameList, Rejection, WaitingOn};
 use crate::model::log::{Command, RolloutVerb};
 use crate::model::policy::{Closed, covering, openness};
 use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
@@ -95,6 +96,8 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     preview.blockers.extend(waits_on.filter(|on| matches!(on, WaitingOn::RightsMissing { .. })).cloned());
     let is_gated = real.alerting.gated_groups.contains_key(group) && started.kind != RolloutKind::Rollback;
     preview.blockers.extend(is_gated.then(|| known_alert_blocker(real, group, active)).flatten());
+    let warning = hidden_alerts_warning(real, &real.groups[group]).filter(|_| is_gated);
+    preview.notes.extend(warning.map(|text| PlanNote { kind: "alerts_hidden", nodes: NameList::default(), text }));
     let watches = watch_time(real, group).filter(|_| is_gated).unwrap_or_default();
     let id = started.id;
     let mut simulation = Simulation::new(state, id);
