@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Prometheus and promtool, for the test of the alert rules and the dashboard.
+# Prometheus and promtool, for the tests of the alert rules, the dashboard and the alert gate.
 
 need_prometheus() {
     if has prometheus && has promtool; then

@@ -74,6 +74,7 @@ need_for_ignored_tests() {
     need_systemd_machines
     need_browser
     need_tool prometheus-alertmanager prometheus-alertmanager
+    need_prometheus
     need_tool python3 python3
     [ -z "${ROLLCALL_FULL:-}" ] || need_emulator
 }

@@ -35,7 +35,9 @@ mod scale_test;
 pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_revision};
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
-pub use derived::doctor::{CHECKS_OF_CONCERNS, Finding, LastingErrors, STATE_CHECKS, Severity, diagnose};
+pub use derived::doctor::{
+    CHECKS_OF_CONCERNS, Finding, LastingErrors, STATE_CHECKS, Severity, diagnose, heartbeat_warning,
+};
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
 pub use derived::message::Message;
@@ -44,8 +46,9 @@ pub use derived::orders::{
     orders_for, sessions_opened,
 };
 pub use derived::plan::{
-    Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, WindowFit, changes, next_leaders,
-    package_notes, plan, plan_ahead, preview, preview_rollback, preview_upgrade, task_notes, time_left, waves_ahead,
+    AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, WindowFit, alerts_ahead, changes,
+    hidden_alerts_warning, next_leaders, package_notes, plan, plan_ahead, preview, preview_rollback, preview_upgrade,
+    task_notes, time_left, waves_ahead,
 };
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
@@ -56,8 +59,9 @@ pub use model::access::{
     Invitation, Invitee, Key, KeyHolder, NodeAccess, Patterns, Proof, Proved, Role, SecurityMode, User,
 };
 pub use model::alerts::{
-    Alert, AlertCommand, AlertEvent, AlertRejection, AlertReport, AlertSettings, AlertSettingsPatch, AlertWait,
-    Alerting, Connection, MAX_LISTED_ALERTS, Silence, SilenceStage, Watch,
+    Alert, AlertCommand, AlertEvent, AlertEvidence, AlertRejection, AlertReport, AlertSettings, AlertSettingsPatch,
+    AlertSurvey, AlertWait, Alerting, Connection, HeartbeatStage, MAX_DISTINCT_ALERTS, MAX_LISTED_ALERTS, Sighting,
+    Silence, SilenceStage, Watch,
 };
 pub use model::answer::{
     Cause, InnerWait, MaintenanceRejection, NameList, Reason, Rejection, Reply, Time, Waiting, WaitingOn,

@@ -143,6 +143,10 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("Alertmanagers that fail");
             run.judge.monitoring(|monitoring, _| monitoring.fail(which, outage, now_ms + for_ms));
         }
+        Fault::FailPrometheus { for_ms } => {
+            run.judge.count("deaths of Prometheus");
+            run.judge.monitoring(|monitoring, _| monitoring.prometheus.started_at_ms = now_ms + for_ms);
+        }
         Fault::Command(..) => unreachable!("the operator issues commands"),
     }
 }

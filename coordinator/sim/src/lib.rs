@@ -29,6 +29,7 @@ pub mod panics;
 pub mod peer;
 pub mod placement;
 pub mod planted;
+pub mod prometheus;
 mod requests;
 mod restore;
 pub mod run;

@@ -149,8 +149,8 @@ impl Operator {
         }
         for (index, group) in GROUPS[..self.setup.groups].iter().enumerate() {
             let mut policy = v1::Policy { min_healthy_time_ms: Some(group.min_healthy_ms), ..policy.clone() };
-            if let Some(alerts) = self.setup.alerts.filter(|_| index == 0) {
-                policy = alerts.extend(policy);
+            if let Some(alerts) = self.setup.alerts {
+                policy = alerts.extend(index, policy);
             }
             while !matches!(self.caller.apply_group(group.name, group.package, policy.clone()).await, Outcome::Done(_))
             {

@@ -16,7 +16,6 @@ use tempfile::TempDir;
 use turmoil::Sim;
 
 use crate::access::{OPERATOR_HOST, people};
-use crate::alertmanager::Monitoring;
 use crate::judge::{Judge, Violation};
 use crate::machines::{Machines, PeerMachine};
 use crate::node::{self, Machine};
@@ -350,7 +349,7 @@ impl Run<'_> {
     fn heal(&mut self) {
         self.judge.note("--", "faults stop");
         self.armed.clear();
-        self.judge.monitoring(Monitoring::heal);
+        self.judge.heal_monitoring();
         self.join();
         for (_, what) in std::mem::take(&mut self.later) {
             if !matches!(what, Later::Fault(_)) {

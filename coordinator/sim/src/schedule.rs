@@ -54,6 +54,7 @@ pub enum Kind {
     Silence,
     Journals,
     Unattended,
+    BadReleases,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -183,8 +184,10 @@ pub enum Fault {
     JumpClock { peer: usize, by_ms: i64 },
     /// An alert fires for a while. It reaches one Alertmanager, or all.
     FireAlert { name: AlertName, only_on: Option<usize>, for_ms: u64 },
-    /// An Alertmanager fails for a while, and then restarts.
+    /// An Alertmanager fails for a while.
     FailAlertmanager { which: usize, outage: Outage, for_ms: u64 },
+    /// Prometheus is dead for a while.
+    FailPrometheus { for_ms: u64 },
     /// The operator issues a command for the group with this index.
     Command(usize, Verb),
 }

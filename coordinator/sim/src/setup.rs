@@ -9,7 +9,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rollcall_coordinator::raft::Tuning;
 use rollcall_steps::Hook;
 
-use crate::alerts::{self, Alerts};
+use crate::alerts::{self, Alerts, BadReleases};
 use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
 use crate::judge::Limits;
@@ -137,8 +137,11 @@ impl Setup {
             kinds.extend(changes::draw_kinds(seed, size));
             kinds.extend(tasks::draw_kinds(seed));
             kinds.extend((!is_wide && seed % 11 == 7).then_some(Kind::Alerts));
+            kinds.extend((!is_wide && seed % 22 == 18).then_some(Kind::BadReleases));
             kinds.extend(Unattended::draw_kind(seed, size));
         }
+        let has_bad_releases = kinds.contains(&Kind::BadReleases);
+        kinds.extend(has_bad_releases.then_some(Kind::Alerts));
         kinds.retain(|kind| peers > 1 || *kind != Kind::Amnesia);
         // A restore leaves one peer, and no Alertmanager. A simulated cluster has no CA key.
         let can_restore = peers == 1 && !kinds.contains(&Kind::Access) && !kinds.contains(&Kind::Alerts);
@@ -189,21 +192,25 @@ impl Setup {
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
             placement: Placement::draw(seed, nodes, &kinds),
             tasks,
-            alerts: Alerts::draw(seed, peers, &kinds),
+            alerts: Alerts::draw(seed, peers, nodes, &kinds),
             unattended: Unattended::draw(seed, nodes, &kinds),
-            groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages { 2 } else { 1 },
+            groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages || has_bad_releases {
+                2
+            } else {
+                1
+            },
             is_secure: kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3)),
             repairs_by_hand: stream(seed, "repairs").random(),
             max_parallel: rng.random_range(if is_wide { 2..=5 } else { 1..=2 }),
             max_unavailable,
-            failure_action: if rng.random_bool(0.7) { "pause" } else { "rollback" },
+            failure_action: if rng.random_bool(0.7) && !has_bad_releases { "pause" } else { "rollback" },
             lost_after_ms: *[4_000, 8_000, 30_000].choose(rng).expect("the list is not empty"),
             tuning,
             latency_ms: (1, rng.random_range(2..40)),
             sync_ms: (rng.random_range(1..40), rng.random_range(1..40)),
             drift_ppm: (0..peers).map(|_| drift(rng)).collect(),
             rates,
-            faults_ms: faults_ms + changes::extra_ms(&kinds),
+            faults_ms: (if has_bad_releases { BadReleases::FAULTS_MS } else { faults_ms }) + changes::extra_ms(&kinds),
             schedule: Vec::new(),
         };
         setup.schedule = setup.draw_schedule(&kinds);
@@ -248,7 +255,9 @@ impl Setup {
     fn draw_schedule(&self, kinds: &[Kind]) -> Vec<Event> {
         let rng = &mut stream(self.seed, "schedule");
         let restarts = kinds.contains(&Kind::Restarts);
-        let mut events: Vec<_> = (0..self.groups).flat_map(|group| self.draw_commands(group, restarts, rng)).collect();
+        // A run with bad releases has its own commands.
+        let steered = (0..self.groups).filter(|_| !kinds.contains(&Kind::BadReleases));
+        let mut events: Vec<_> = steered.flat_map(|group| self.draw_commands(group, restarts, rng)).collect();
         if kinds.contains(&Kind::Locks) {
             events.extend(self.draw_locks(rng));
         }
@@ -263,7 +272,10 @@ impl Setup {
         }
         let is_scheduled = |kind: &&Kind| {
             !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots | Kind::Unattended)
-                && !matches!(kind, Kind::Dependents | Kind::Majority | Kind::Packages | Kind::Alerts)
+                && !matches!(
+                    kind,
+                    Kind::Dependents | Kind::Majority | Kind::Packages | Kind::Alerts | Kind::BadReleases
+                )
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
                 && !Kind::CHANGES.contains(kind)
@@ -404,6 +416,7 @@ impl Setup {
             | Kind::Runs
             | Kind::Drains
             | Kind::Alerts
+            | Kind::BadReleases
             | Kind::Silence
             | Kind::Journals
             | Kind::Drawn => {

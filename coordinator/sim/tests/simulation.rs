@@ -75,7 +75,7 @@ fn alert_during_an_outage_of_all_alertmanagers_holds_the_rollout_and_each_drain_
         (5_000, Fault::Command(0, Verb::Start(1))),
         (20_000, Fault::KillPeer { peer: 0, for_ms: 1_000 }),
     ];
-    let alerts = Some(Alerts { watch_ms: 3_000, is_leader_timely: true });
+    let alerts = Some(Alerts { watch_ms: 3_000, is_leader_timely: true, bad_releases: None });
     let report =
         run_with(Setup { peers: 1, tick_ms: 50, groups: 1, plain_nodes: 0, alerts, ..Setup::draw(1) }, &faults);
     assert_eq!(report.violation, None);

@@ -23,8 +23,14 @@ install_monitoring() {
 start_alertmanager() {
     cp pager.pl redis-load.pl "$SITE/shared"
     cat >"$SITE/$1/etc/prometheus/alertmanager.yml" <<'END'
-route: { receiver: pager, group_by: ['...'], group_wait: 0s, group_interval: 1s, repeat_interval: 5s }
-receivers: [{ name: pager, webhook_configs: [{ url: "http://127.0.0.1:9099/", send_resolved: false }] }]
+route:
+  receiver: pager
+  group_by: ['...']
+  group_wait: 0s
+  group_interval: 1s
+  repeat_interval: 5s
+  routes: [{ matchers: [alertname=Watchdog], receiver: nobody }]
+receivers: [{ name: nobody }, { name: pager, webhook_configs: [{ url: "http://127.0.0.1:9099/", send_resolved: false }] }]
 END
     echo "ARGS='--cluster.listen-address=10.0.0.${1#m}:9094 --cluster.peer=10.0.0.1:9094 --cluster.peer=10.0.0.2:9094 --cluster.peer-timeout=1s'" \
         >"$SITE/$1/etc/default/prometheus-alertmanager"
@@ -50,6 +56,9 @@ start_monitoring() {
         systemctl restart prometheus'
     eventually expect 6 query 'count(redis_up == 1)'
     eventually expect 6 query 'count(rate(redis_errors_total{err="ERR"}[5s]) > 0)'
+    for machine in $MONITORS; do
+        eventually expect '*Watchdog*' alerts_of "$machine" alertname=Watchdog
+    done
     expect_page_without_a_silence
 }
 
@@ -58,16 +67,21 @@ query() {
     curl -fsS --noproxy '*' http://10.0.0.1:9090/api/v1/query --data-urlencode "query=$1" | sed -n 's/.*"value":\[[0-9.]*,"\([^"]*\)".*/\1/p'
 }
 
+# alerts_of MONITOR MATCHER: prints the matching alerts of that machine's Alertmanager.
+alerts_of() {
+    curl -fsS --noproxy '*' --get "http://10.0.0.${1#m}:9093/api/v2/alerts" --data-urlencode "filter=$2"
+}
+
 pages() {
     cat "$SITE"/m[12]/var/log/pages
 }
 
-# Waits until no alert fires and nothing is silenced, and then empties the record of the pages.
+# Waits until only the heartbeat fires and nothing is silenced, and then empties the record of the pages.
 forget_pages() {
     local machine
-    eventually expect '' query 'count(ALERTS)'
+    eventually expect '' query 'count(ALERTS{alertname!="Watchdog"})'
     for machine in $MONITORS; do
-        eventually expect '[[]]' curl -fsS --noproxy '*' "http://10.0.0.${machine#m}:9093/api/v2/alerts"
+        eventually expect '[[]]' alerts_of "$machine" 'alertname!=Watchdog'
         eventually expect '' on "$machine" amtool --alertmanager.url=http://127.0.0.1:9093 silence query --quiet
         : >"$SITE/$machine/var/log/pages"
     done

@@ -195,6 +195,9 @@ features! {
         FollowedGroups,
         /// Agents count the updates that can't be installed, and report what each step has installed.
         UpdateEvidence,
+        /// Alerts are told apart by their labels and sources, and a heartbeat shows that an answer is complete. A silence
+        /// ends when its member breaks or a person expires it. A connection can have secret headers and a client certificate.
+        AlertSources,
     }
 }
 

@@ -76,7 +76,6 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
 
 use crate::model::access::{AccessCommand, Patterns, Proof};
-use crate::model::alerts::AlertCommand;
 use crate::model::answer::{MaintenanceRejection, Reason, Rejection, Reply};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
@@ -350,7 +349,7 @@ fn may_emit_no_event(command: &Command) -> bool {
         );
     }
     if let Command::Alerts(command) = command {
-        return !matches!(**command, AlertCommand::Connect(_) | AlertCommand::Disconnect | AlertCommand::Configure(_));
+        return !command.is_from_admin();
     }
     matches!(
         command,

@@ -24,6 +24,7 @@ impl Transition<'_> {
             for node in &members {
                 self.verify(*node);
                 self.follow_rechecks(*node, &group);
+                self.end_grace_if_broken(*node, &group);
             }
             let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else { continue };
             for node in members {

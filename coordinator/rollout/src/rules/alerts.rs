@@ -1,10 +1,10 @@
 //! The alert gate, which [`Waiter::admit`] asks, and the alerts that fail a rollout.
 
-use rollcall_ident::{GroupName, Millis, Revision, RolloutId};
+use rollcall_ident::{ClusterTime, Feature, GroupName, Millis, RolloutId};
 
-use crate::model::alerts::{Alert, AlertWait, RolloutAlerts, Watch};
+use crate::model::alerts::{Alert, AlertWait, Exposure, HeartbeatStage, RolloutAlerts, Silence, Suspect, Watch};
 use crate::model::answer::{InnerWait, WaitingOn};
-use crate::model::state::{Group, PauseCause, Rollout, RolloutKind, RolloutOf, Service, State, Way};
+use crate::model::state::{DeadlineKey, Group, PauseCause, Rollout, RolloutKind, RolloutOf, Service, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::waiter::Waiter;
@@ -99,7 +99,7 @@ fn has_no_problem(watch: &Watch) -> Result<(), AlertWait> {
 pub(crate) fn is_quiet(watch: &Watch, group: &GroupName, alerts: Option<&RolloutAlerts>) -> Result<(), AlertWait> {
     let mut firing = watch.firing().map(|(alert, _)| alert);
     match firing.find(|alert| !alerts.is_some_and(|alerts| alerts.passes(alert, group))) {
-        Some(alert) => Err(AlertWait::AlertFiring(Some(Box::new(alert.clone())))),
+        Some(alert) => Err(wait_for(alert)),
         None if watch.has_unlisted => Err(AlertWait::AlertFiring(None)),
         None => Ok(()),
     }
@@ -113,7 +113,11 @@ fn first_is_watched<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>, group: 
     }
     let is_under_way = exposure.is_some_and(|it| it.unwatched_success.is_some())
         || rollout.in_flight.values().any(|node| group.members.contains_key(node));
-    if is_under_way { Err(AlertWait::AlertWatch { is_last: false }) } else { Ok(()) }
+    if !is_under_way {
+        return Ok(());
+    }
+    let extension = exposure.and_then(|exposure| extension_of_watch(state, rollout, &group.name, exposure));
+    Err(extension.unwrap_or(AlertWait::AlertWatch { is_last: false }))
 }
 
 /// How long after a step's success the group's alerts are watched. A silence hides them during its grace.
@@ -125,37 +129,108 @@ pub(crate) fn watch_time(state: &State, name: &GroupName) -> Option<Millis> {
     (policy.alert_watch_time.0 > 0).then(|| Millis(policy.alert_watch_time.0.saturating_add(grace)))
 }
 
-/// What a rollout whose steps are all done still waits for.
-pub(crate) fn last_watch<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> Option<AlertWait> {
-    let mut exposures = rollout.alerts.exposures.iter().filter(|_| rollout.going_back.is_none());
-    let (group, exposure) = exposures.find(|(_, exposure)| exposure.unwatched_success.is_some())?;
-    let alert = || failing_alert(state, rollout, group).map(|it| AlertWait::AlertFiring(Some(Box::new(it.clone()))));
-    let obstacle = answer_of(state, group).err().or_else(alert).filter(|_| exposure.awaits_answer);
-    Some(obstacle.unwrap_or(AlertWait::AlertWatch { is_last: true }))
+/// When the time of the exposure's watch is over. It starts again when a missing heartbeat returns, because a restarted
+/// Prometheus waits for each rule's `for` again.
+pub(crate) fn end_of_watch(state: &State, group: &GroupName, exposure: &Exposure) -> Option<ClusterTime> {
+    let after = |start: ClusterTime, time: Millis| ClusterTime(start.0.saturating_add(time.0));
+    let end = after(exposure.unwatched_success?, watch_time(state, group)?);
+    let returned_at = state.alerting.watches.get(group).and_then(|watch| watch.heartbeat_returned_at);
+    Some(returned_at.map_or(end, |start| end.max(after(start, state.groups[group].policy.alert_watch_time))))
 }
 
-/// An alert of the group's `fail_on_alerts` that fires, however old it is, and that the rollout may not pass.
-pub(crate) fn failing_alert<'a, Of: RolloutOf>(
+/// The last silence to end, of those for which other work takes down a member that this rollout has changed.
+pub(crate) fn silence_of_other_work<'a, Of: RolloutOf>(
     state: &'a State,
     rollout: &Rollout<Of>,
     group: &GroupName,
-) -> Option<&'a Alert> {
-    let mut firing = state.alerting.watches.get(group)?.firing().map(|(alert, _)| alert);
-    firing.find(|alert| alert.fails && !rollout.alerts.passes(alert, group))
+) -> Option<(&'a Silence, ClusterTime)> {
+    let hiding = state.alerting.silences.iter().filter(|((node, _), silence)| {
+        silence.rollout != Some(rollout.id)
+            && silence.scope.contains(group)
+            && rollout.steps.get(node).is_some_and(|step| step.is_disturbed)
+    });
+    let ends = hiding
+        .filter_map(|((node, fence), silence)| Some((silence, state.deadline(&DeadlineKey::Silence(*node, *fence))?)));
+    ends.max_by_key(|(_, end)| *end)
 }
 
-/// The firing alerts that count against the rollout, with their groups and the revision at which each was first seen.
+/// Why a watch goes on although its time is over: the answers may lack an alert. INVARIANT I-67
+pub(crate) fn extension_of_watch<Of: RolloutOf>(
+    state: &State,
+    rollout: &Rollout<Of>,
+    group: &GroupName,
+    exposure: &Exposure,
+) -> Option<AlertWait> {
+    if !state.has(Feature::AlertSources) || end_of_watch(state, group, exposure)? > state.now().cluster_time {
+        return None;
+    }
+    let watch = state.alerting.watches.get(group)?;
+    let of_member = silence_of_other_work(state, rollout, group).map(|(silence, _)| &silence.comment);
+    let reported = watch.hidden_by.as_ref().filter(|_| !is_planted(Planted::OtherGroupsSilencesIgnored));
+    if let Some(comment) = of_member.or(reported) {
+        return Some(AlertWait::AlertWatchSilenced(comment.clone()));
+    }
+    let heartbeat = &state.alerting.heartbeat;
+    let is_awaited = !heartbeat.is_empty() && watch.heartbeat != HeartbeatStage::Advanced;
+    (is_awaited && !is_planted(Planted::HeartbeatIgnored)).then(|| AlertWait::AlertWatchHeartbeat(heartbeat.clone()))
+}
+
+/// What a rollout whose steps are all done still waits for.
+pub(crate) fn last_watch<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> Option<AlertWait> {
+    if rollout.going_back.is_some() {
+        return None;
+    }
+    let watched = rollout.alerts.exposures.iter().find(|(_, exposure)| exposure.unwatched_success.is_some());
+    let Some((group, exposure)) = watched else {
+        // This alert fails the rollout as soon as it is repeated.
+        let (group, suspect) = suspects(state, rollout).find(|(_, suspect)| !suspect.is_current)?;
+        return Some(answer_of(state, group).err().unwrap_or_else(|| wait_for(suspect.alert)));
+    };
+    let obstacle = answer_of(state, group).err().or_else(|| failing_alert(state, rollout, group));
+    let obstacle =
+        obstacle.filter(|_| exposure.awaits_answer).or_else(|| extension_of_watch(state, rollout, group, exposure));
+    Some(obstacle.unwrap_or(AlertWait::AlertWatch { is_last: true }))
+}
+
+/// The wait for an alert of the group's `fail_on_alerts` that fires, however old it is, and that the rollout may not pass.
+pub(crate) fn failing_alert<Of: RolloutOf>(
+    state: &State,
+    rollout: &Rollout<Of>,
+    group: &GroupName,
+) -> Option<AlertWait> {
+    let watch = state.alerting.watches.get(group)?;
+    match watch.suspects().find(|suspect| !rollout.alerts.passes(suspect.alert, group)) {
+        Some(suspect) => Some(wait_for(suspect.alert)),
+        None => watch.has_unlisted_suspect().then_some(AlertWait::AlertFiring(None)),
+    }
+}
+
+fn wait_for(alert: &Alert) -> AlertWait {
+    AlertWait::AlertFiring(Some(Box::new(alert.clone())))
+}
+
+/// The firing alerts that count against the rollout, with their groups. INVARIANT I-67
 pub(crate) fn culprits<'a, Of: RolloutOf>(
     state: &'a State,
     rollout: &'a Rollout<Of>,
-) -> impl Iterator<Item = (&'a GroupName, &'a Alert, Revision)> {
+) -> impl Iterator<Item = (&'a GroupName, Suspect<'a>)> {
+    suspects(state, rollout).filter(|(_, suspect)| suspect.is_current)
+}
+
+/// The alerts that are newer than the rollout's first stop. The log's order decides that. An alert's own start is by
+/// another clock, so it can only excuse the alert.
+fn suspects<'a, Of: RolloutOf>(
+    state: &'a State,
+    rollout: &'a Rollout<Of>,
+) -> impl Iterator<Item = (&'a GroupName, Suspect<'a>)> {
     rollout.alerts.exposures.iter().flat_map(move |(group, exposure)| {
-        let firing = state.alerting.watches.get(group).into_iter().flat_map(Watch::firing);
-        firing
-            .filter(move |(alert, first_seen)| {
-                alert.fails && *first_seen > exposure.since && !rollout.alerts.passes(alert, group)
-            })
-            .map(move |(alert, first_seen)| (group, alert, first_seen))
+        let exposed_at = rollout.alerts.exposed_at.get(group).copied();
+        let is_new = move |suspect: &Suspect<'_>| {
+            let is_excused = suspect.started_at.zip(exposed_at).is_some_and(|(start, stop)| start < stop);
+            suspect.first_seen > exposure.since && !is_excused && !rollout.alerts.passes(suspect.alert, group)
+        };
+        let all = state.alerting.watches.get(group).into_iter().flat_map(Watch::suspects);
+        all.filter(is_new).map(move |suspect| (group, suspect))
     })
 }
 

@@ -90,7 +90,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,
         Command::StartTask(request) if request.job.removes_old_kernels() => Feature::PatchRemovals,
         Command::StartTask(_) => Feature::Tasks,
-        Command::Alerts(_) => Feature::Alerts,
+        Command::Alerts(command) => command.feature(),
         _ => return None,
     })
 }

@@ -85,7 +85,7 @@ pub(crate) fn pace_of_wait(state: &State, on: &WaitingOn) -> Pace {
         WaitingOn::Delay
         | WaitingOn::OutsideWindow { opens_at: Some(_) }
         | WaitingOn::Frozen { until: Some(_), .. }
-        | WaitingOn::Alerts(AlertWait::AlertWatch { .. })
+        | WaitingOn::Alerts(AlertWait::AlertWatch { .. } | AlertWait::AlertWatchSilenced(_))
         | WaitingOn::Downloading { .. }
         // If the work in front stands still, that has the concern.
         | WaitingOn::NodeLocked { .. }

@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 24] = [
+const NOT_OF_THE_MODEL: [Planted; 28] = [
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,
@@ -31,6 +31,10 @@ const NOT_OF_THE_MODEL: [Planted; 24] = [
     Planted::GrownPlanGoesOn,
     Planted::NoAnswerIsNoAlert,
     Planted::DrainBeforeSilence,
+    Planted::HeartbeatIgnored,
+    Planted::OtherGroupsSilencesIgnored,
+    Planted::WantedSilencesIgnored,
+    Planted::AlertSourcesForgotten,
     Planted::TaskKillsIgnored,
     Planted::FinishedMachinesUnwatched,
     Planted::OtherWorkIgnored,

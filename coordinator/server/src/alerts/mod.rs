@@ -6,30 +6,31 @@
 //! - No other task waits for Alertmanager.
 //! - Text from an alert enters the log only bounded, and without control characters.
 
+mod answer;
 mod api;
 mod connection;
+mod heartbeat;
 mod matcher;
 mod pattern;
 mod poller;
 mod report;
 mod selection;
 mod silencer;
+mod source;
+mod survey;
+mod text;
 mod trial;
-
-use std::collections::BTreeSet;
-use std::sync::Mutex;
+mod wanted;
 
 use rollcall_rollout::{AlertCommand, Command};
 
 pub use connection::{Alertmanagers, make_connection};
+pub use heartbeat::Heartbeat;
 pub use matcher::{Matchers, Purpose, check_lists};
 pub use trial::try_all;
 
 use crate::leader::propose;
 use crate::raft::Consensus;
-
-/// The ids of the silences that should have ended, and that Alertmanager may still have. They hide no alert from the gate.
-type Outlived = Mutex<BTreeSet<String>>;
 
 /// Asks for alerts and keeps the silences while this peer is the leader. Each new connection starts both again.
 pub async fn run(consensus: Consensus) {
@@ -37,12 +38,11 @@ pub async fn run(consensus: Consensus) {
     while applied.wait_until(|state| state.alerting().connection.is_some()).await {
         let Some(connection) = applied.current().state.alerting().connection.clone() else { continue };
         let alertmanagers = Alertmanagers::new(consensus.clone(), connection.clone());
-        let outlived = Outlived::default();
-        let mut silencer = silencer::Silencer::new(&consensus, &alertmanagers, &outlived);
+        let mut silencer = silencer::Silencer::new(&consensus, &alertmanagers);
         let is_running = tokio::select! {
             biased;
             is_running = applied.wait_until(|state| state.alerting().connection.as_ref() != Some(&connection)) => is_running,
-            () = poller::run(&consensus, &alertmanagers, &outlived) => false,
+            () = poller::run(&consensus, &alertmanagers) => false,
             () = silencer.run() => false,
         };
         if !is_running {
@@ -67,6 +67,11 @@ pub async fn distrust_old_answers(consensus: &Consensus) {
             _ => tokio::time::sleep(crate::leader::RETRY_DELAY).await,
         }
     }
+}
+
+/// The `createdBy` of this cluster's silences.
+fn author_of(consensus: &Consensus) -> String {
+    format!("rollcall {}", consensus.cluster_id())
 }
 
 async fn log(consensus: &Consensus, command: AlertCommand) -> bool {

@@ -1,55 +1,59 @@
 //! Asks the Alertmanagers for the alerts of the watched groups, and logs what has changed. The API has no way to subscribe.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use futures::{StreamExt as _, stream};
-use rollcall_ident::{GroupName, Millis};
-use rollcall_rollout::{AlertCommand, AlertReport, State, Watch};
+use rollcall_ident::{Feature, GroupName};
+use rollcall_rollout::{AlertCommand, AlertReport, AlertSurvey, Group, State, Watch};
 use tokio::time::{Instant, timeout};
 
-use super::api::{Alertmanager, FiringAlert};
-use super::report::{is_news, report_of};
+use super::answer::{Answer, Authorship, Question};
+use super::report::{by_name, is_news, within_bounds};
 use super::selection::{Selector, selectors_of, still_hold};
-use super::{Alertmanagers, Outlived, log};
+use super::survey::{Round, Surveyor};
+use super::wanted::WantedSilences;
+use super::{Alertmanagers, Heartbeat, author_of, log};
 use crate::environment::run_blocking;
 use crate::raft::{Consensus, View};
-use crate::security::lock;
 
 /// The pause between two rounds.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// BOUND: all requests of one round. A slow Alertmanager must not hold the answers of the others back.
-const LONGEST_ROUND: Duration = Duration::from_secs(7);
-
-/// BOUND: the requests that one Alertmanager has at a time.
-const PARALLEL_REQUESTS: usize = 4;
-
-/// BOUND: the groups in one log entry.
-const GROUPS_PER_ENTRY: usize = 8;
+/// BOUND: the groups in one log entry. A group's report has up to 150 KiB.
+const GROUPS_PER_ENTRY: usize = 4;
 
 /// Each watched group's selectors, or why it has none.
 type Selections = BTreeMap<GroupName, Result<Arc<Vec<Selector>>, String>>;
 
-/// One Alertmanager's answer to each list of filters, or why none of them counts.
-type Answers = Result<BTreeMap<Vec<String>, Result<Vec<FiringAlert>, String>>, String>;
+/// What the leader keeps from one round to the next.
+#[derive(Default)]
+struct Memory {
+    authorship: Authorship,
+    silences: WantedSilences,
+    surveyors: BTreeMap<GroupName, Surveyor>,
+}
 
 /// Runs until the peer stops.
-pub(super) async fn run(consensus: &Consensus, alertmanagers: &Alertmanagers, outlived: &Outlived) {
+pub(super) async fn run(consensus: &Consensus, alertmanagers: &Alertmanagers) {
     let mut applied = consensus.applied();
-    let mut compiled: Option<(View, Selections)> = None;
+    let author = author_of(consensus);
+    let mut last_round: Option<((View, Selections), Memory)> = None;
     while applied.wait_until(|state| !state.alerting().watches.is_empty()).await {
         let view = applied.current();
-        let (own, earlier) = (view.clone(), compiled.take());
-        let Ok(selections) = run_blocking(move || select(&own.state, earlier.as_ref())).await else { return };
-        // A silence that is expired during the round may still be in an answer.
-        let mut ended = lock(outlived).clone();
-        let answers = ask_all(alertmanagers, &selections, view.state.alerting().settings.min_uptime).await;
-        ended.extend(lock(outlived).iter().cloned());
-        let (own, selected) = (view.clone(), selections.clone());
-        let Ok(reports) = run_blocking(move || news(&own.state, &selected, &answers, &ended)).await else { return };
+        let (compiled, memory) = last_round.take().unzip();
+        let mut memory = memory.unwrap_or_default();
+        let before = view.clone();
+        let Ok(selections) = run_blocking(move || select(&before.state, compiled.as_ref())).await else { return };
+        let answers = ask_all(alertmanagers, &view.state, &selections, &author, &memory.authorship).await;
+        let before = view.clone();
+        let after = applied.current();
+        let now = Instant::now();
+        let evaluation = run_blocking(move || {
+            (memory.news(&before.state, &after.state, &selections, &answers, now), selections, memory)
+        });
+        let Ok((reports, selections, memory)) = evaluation.await else { return };
         for reports in reports.chunks(GROUPS_PER_ENTRY) {
             log(consensus, AlertCommand::NoteAlerts { based_on: view.revision, reports: reports.to_vec() }).await;
         }
@@ -57,7 +61,7 @@ pub(super) async fn run(consensus: &Consensus, alertmanagers: &Alertmanagers, ou
             |state: &State| state.alerting().watches.values().any(|watch| watch.asked_at > view.revision);
         // The next round begins after the pause, or at once for a new question.
         let _ = timeout(INTERVAL, applied.wait_until(has_question)).await;
-        compiled = (!applied.current().state.alerting().watches.is_empty()).then_some((view, selections));
+        last_round = (!applied.current().state.alerting().watches.is_empty()).then_some(((view, selections), memory));
     }
 }
 
@@ -75,75 +79,85 @@ fn select(state: &State, earlier: Option<&(View, Selections)>) -> Selections {
     selections.collect()
 }
 
-async fn ask_all(alertmanagers: &Alertmanagers, selections: &Selections, min_uptime: Millis) -> Vec<Answers> {
-    let selectors = selections.values().flatten().flat_map(|selectors| selectors.iter());
-    let queries: BTreeSet<Vec<String>> = selectors.map(|selector| selector.filters.clone()).collect();
-    let ask_in_time = async |alertmanager: &Alertmanager| {
-        let late = |_| Err(format!("{}: its answers are not complete within {LONGEST_ROUND:?}", alertmanager.url));
-        timeout(LONGEST_ROUND, ask(alertmanager, queries.clone(), min_uptime)).await.unwrap_or_else(late)
-    };
-    match alertmanagers.all().await {
-        Ok(all) => join_all(all.iter().map(&ask_in_time)).await,
-        Err(problem) => vec![Err(problem)],
-    }
-}
-
-/// ORDER: the uptime is read after the alerts, so that a restart between the two can't pass an empty list.
-async fn ask(alertmanager: &Alertmanager, queries: BTreeSet<Vec<String>>, min_uptime: Millis) -> Answers {
-    let began = Instant::now();
-    let mut pending = stream::iter(queries)
-        .map(|filters| async move { (alertmanager.alerts(&filters).await, filters) })
-        .buffered(PARALLEL_REQUESTS);
-    let mut answers = BTreeMap::new();
-    while let Some((answer, filters)) = pending.next().await {
-        let is_unanswered = answer.as_ref().is_err_and(|failed| failed.status.is_none());
-        answers.insert(filters, answer.map_err(|failed| alertmanager.describe(&failed)));
-        // One that is down would let every further request time out.
-        if is_unanswered {
-            alertmanager.status().await.map_err(|failed| alertmanager.describe(&failed))?;
-        }
-    }
-    let status = alertmanager.status().await.map_err(|failed| alertmanager.describe(&failed))?;
-    if u128::from(status.uptime.0).saturating_sub(began.elapsed().as_millis()) < u128::from(min_uptime.0) {
-        return Err(format!("{}: it has run for less than {min_uptime}, so it may lack alerts", alertmanager.url));
-    }
-    Ok(answers)
-}
-
-fn news(
+/// Returns one answer for each URL of the connection.
+async fn ask_all(
+    alertmanagers: &Alertmanagers,
     state: &State,
     selections: &Selections,
-    answers: &[Answers],
-    outlived: &BTreeSet<String>,
-) -> Vec<(GroupName, AlertReport)> {
-    let reports = selections.iter().filter_map(|(name, selectors)| {
-        let watch = state.alerting().watches.get(name)?;
-        let report = match selectors {
-            Ok(selectors) => unite(selectors, answers, watch, outlived),
-            Err(problem) => AlertReport::Unanswered(problem.clone()),
-        };
-        is_news(&report, watch).then(|| (name.clone(), report))
-    });
-    reports.collect()
+    author: &str,
+    authorship: &Authorship,
+) -> Vec<Result<Answer, String>> {
+    let alerting = state.alerting();
+    let queries =
+        selections.values().flatten().flat_map(|all| all.iter()).map(|selector| selector.filters.clone()).collect();
+    match (alertmanagers.all().await, Heartbeat::parse(&alerting.heartbeat)) {
+        (Ok(all), Ok(heartbeat)) => {
+            let question = Question { alerting, heartbeat: heartbeat.as_ref(), queries, author, authorship };
+            join_all(all.iter().map(|alertmanager| question.put_to(alertmanager))).await
+        }
+        (Err(problem), _) | (_, Err(problem)) => urls_of(state).iter().map(|_| Err(problem.clone())).collect(),
+    }
 }
 
-/// Alertmanagers don't share alerts, so one that any of them has counts. An answer counts only if it is complete.
-fn unite(selectors: &[Selector], answers: &[Answers], watch: &Watch, outlived: &BTreeSet<String>) -> AlertReport {
-    let (mut complete, mut problems) = (Vec::new(), Vec::new());
-    for of_one in answers {
-        let lists: Result<Vec<_>, &String> = of_one.as_ref().and_then(|answers| {
-            selectors.iter().map(|selector| Ok((selector, answers[&selector.filters].as_ref()?))).collect()
-        });
-        match lists {
-            Ok(lists) => complete.extend(lists),
-            Err(problem) => problems.push(problem.as_str()),
+fn urls_of(state: &State) -> &[String] {
+    state.alerting().connection.as_ref().map_or(&[], |connection| &connection.urls)
+}
+
+impl Memory {
+    /// The reports that change a watch. The answers are from between `state` and `later_state`. Blocks.
+    fn news(
+        &mut self,
+        state: &State,
+        later_state: &State,
+        selections: &Selections,
+        answers: &[Result<Answer, String>],
+        now: Instant,
+    ) -> Vec<(GroupName, AlertReport)> {
+        let urls = urls_of(state);
+        // The connection has just changed, and the poller is about to start again.
+        if urls.len() != answers.len() {
+            return Vec::new();
         }
+        self.authorship = answers.iter().flatten().flat_map(|answer| answer.authorship.clone()).collect();
+        self.surveyors.retain(|name, _| selections.get(name).is_some_and(Result::is_ok));
+        let has_heartbeat = !state.alerting().heartbeat.is_empty();
+        let earlier_silences = &std::mem::take(&mut self.silences);
+        self.silences = earlier_silences.updated([state, later_state]);
+        let round = Round { urls, answers, silences: &self.silences, earlier_silences, has_heartbeat, now };
+        let reports = selections.iter().filter_map(|(name, selectors)| {
+            let watch = state.alerting().watches.get(name)?;
+            let report = match selectors {
+                Ok(selectors) => match self.surveyors.entry(name.clone()).or_default().survey(&round, selectors, watch)
+                {
+                    Ok(survey) if !state.has(Feature::AlertSources) => by_name(survey.alerts, watch),
+                    Ok(survey) => report_of(survey, &round, state.groups().get(name)?, selectors, watch),
+                    Err(unknown) => unknown,
+                },
+                Err(problem) => AlertReport::Unanswered(problem.clone()),
+            };
+            is_news(&report, watch).then(|| (name.clone(), report))
+        });
+        reports.collect()
     }
-    if problems.len() == answers.len() {
-        return AlertReport::Unanswered(problems.join("; "));
+}
+
+/// Only the end of a watch depends on the heartbeat's stage and on our silences. For other groups they are not logged.
+fn report_of(
+    survey: AlertSurvey,
+    round: &Round<'_>,
+    group: &Group,
+    selectors: &[Selector],
+    watch: &Watch,
+) -> AlertReport {
+    let alerts = within_bounds(survey.alerts, watch);
+    if group.policy.alert_watch_time.0 == 0 {
+        return AlertReport::Surveyed(AlertSurvey { alerts, ..AlertSurvey::default() });
     }
-    let selected = complete.into_iter().flat_map(|(selector, alerts)| {
-        alerts.iter().filter(|alert| selector.selects(alert)).map(|alert| (alert, selector.fails))
-    });
-    report_of(selected, watch, outlived)
+    let on_member =
+        || round.silences.overlapping(selectors, |node| group.members.contains_key(node)).map(str::to_owned);
+    AlertReport::Surveyed(AlertSurvey {
+        alerts,
+        heartbeat: survey.heartbeat,
+        hidden_by: survey.hidden_by.or_else(on_member),
+    })
 }

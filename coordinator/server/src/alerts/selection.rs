@@ -8,15 +8,18 @@ use std::collections::BTreeSet;
 use rollcall_rollout::{Group, State};
 
 use super::api::FiringAlert;
-use super::matcher::{Insertion, Matchers, Template};
+use super::matcher::{Insertion, LabelTest, Matcher, Matchers, Template};
 use super::pattern::{MAX_GROUP_BYTES, Pattern, escape};
 
 /// One list of matchers.
+#[derive(Default)]
 pub(super) struct Selector {
     /// The matchers for Alertmanager.
     pub filters: Vec<String>,
     /// The list is one of `fail_on_alerts`.
     pub fails: bool,
+    /// Those filters that the leader can evaluate too.
+    fixed: Vec<(Matcher, LabelTest)>,
     of_members: Vec<MemberMatcher>,
 }
 
@@ -39,10 +42,10 @@ pub(super) fn selectors_of(state: &State, group: &Group) -> Result<Vec<Selector>
     let lists = holding.chain(group.policy.fail_on_alerts.iter().map(|text| (text, true)));
     let mut bytes_left = MAX_GROUP_BYTES;
     let compile = |(text, fails): (&String, bool)| {
-        let mut selector = Selector { filters: Vec::new(), fails, of_members: Vec::new() };
+        let mut selector = Selector { fails, ..Selector::default() };
         for template in Matchers::parse(text)?.0 {
             match template.fill(|_| Vec::new()) {
-                Ok(matcher) => selector.filters.push(matcher.to_filter()),
+                Ok(matcher) => selector.add_filter(matcher),
                 Err(_) => selector.of_members.push(MemberMatcher::compile(&template, state, group, &mut bytes_left)?),
             }
         }
@@ -70,7 +73,27 @@ pub(super) fn still_hold(selectors: Option<&[Selector]>, before: (&State, &Group
             || has_same_members())
 }
 
+/// A missing label is empty.
+pub(super) fn meets_all(alert: &FiringAlert, tests: &[LabelTest]) -> bool {
+    tests.iter().all(|test| test.accepts(alert.labels.get(&test.name).map_or("", String::as_str)))
+}
+
 impl Selector {
+    pub fn add_filter(&mut self, matcher: Matcher) {
+        self.filters.push(matcher.to_filter());
+        self.fixed.extend(matcher.compile().ok().map(|test| (matcher, test)));
+    }
+
+    /// Whether an alert may meet both this list and a silence's. It can't if one demands a value that the other refuses.
+    pub fn may_share_an_alert_with(&self, matchers: &[Matcher], tests: &[LabelTest]) -> bool {
+        let refuses = |test: &LabelTest, demand: &Matcher| {
+            demand.is_equal && !demand.is_regex && demand.name == test.name && !test.accepts(&demand.value)
+        };
+        !self.fixed.iter().any(|(own, own_test)| {
+            matchers.iter().any(|other| refuses(own_test, other)) || tests.iter().any(|other| refuses(other, own))
+        })
+    }
+
     /// Whether an alert that meets the filters also meets the other matchers. A missing label is empty.
     pub fn selects(&self, alert: &FiringAlert) -> bool {
         self.of_members.iter().all(|matcher| match matcher {

@@ -7,16 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{ClusterTime, Fence, Millis, NodeId, WallTime};
-use rollcall_rollout::{AlertCommand, Map, Scope, Silence, SilenceStage, State};
+use rollcall_ident::{ClusterTime, Feature, Millis, WallTime};
+use rollcall_rollout::{AlertCommand, Map, Silence, SilenceStage, State};
 use tokio::time::{Instant, timeout_at};
 
-use super::api::{Alertmanager, READ_TIMEOUT, SilenceText};
-use super::matcher::{Matcher, Matchers};
-use super::{Alertmanagers, Outlived, log};
+use super::api::{Alertmanager, READ_TIMEOUT, SilenceText, StoredSilence};
+use super::matcher::Matcher;
+use super::text::digest_of;
+use super::wanted::{Turn, matchers_of};
+use super::{Alertmanagers, author_of, log};
 use crate::outbound::Failed;
-use crate::raft::Consensus;
-use crate::security::lock;
+use crate::raft::{Consensus, View};
 
 /// How far ahead a silence ends at most.
 const LEASE: Millis = Millis::from_secs(120);
@@ -36,8 +37,14 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// BOUND: the turns, and the ended silences, that one round sends requests for.
 const PER_ROUND: usize = 32;
 
-/// A node, and the grant of its turn.
-type Turn = (NodeId, Fence);
+/// What has become of one silence.
+#[derive(Clone)]
+enum Renewal {
+    /// It has this id.
+    InPlace(String),
+    /// It stays expired for its turn.
+    ExpiredByPerson,
+}
 
 /// The silences of one turn.
 struct Wanted {
@@ -61,12 +68,13 @@ struct Chore {
 pub(super) struct Silencer<'a> {
     consensus: &'a Consensus,
     alertmanagers: &'a Alertmanagers,
-    outlived: &'a Outlived,
     /// The `createdBy` of this cluster's silences.
     author: String,
     /// The state's silences, as `wanted` has them.
     followed: Map<Turn, Silence>,
     wanted: BTreeMap<Turn, Wanted>,
+    /// The lists whose silence a person has expired, by their turns and digests.
+    expired: BTreeSet<(Turn, String)>,
     /// The silences to expire, by id.
     ended: BTreeMap<String, Chore>,
     /// The search for silences whose ids this leader does not know.
@@ -74,10 +82,10 @@ pub(super) struct Silencer<'a> {
 }
 
 impl<'a> Silencer<'a> {
-    pub fn new(consensus: &'a Consensus, alertmanagers: &'a Alertmanagers, outlived: &'a Outlived) -> Self {
-        let author = format!("rollcall {}", consensus.cluster_id());
-        let (followed, wanted, ended) = Default::default();
-        Self { consensus, alertmanagers, outlived, author, followed, wanted, ended, sweep: Some(Chore::soon()) }
+    pub fn new(consensus: &'a Consensus, alertmanagers: &'a Alertmanagers) -> Self {
+        let author = author_of(consensus);
+        let (followed, wanted, expired, ended) = Default::default();
+        Self { consensus, alertmanagers, author, followed, wanted, expired, ended, sweep: Some(Chore::soon()) }
     }
 
     /// Runs until the peer stops.
@@ -86,6 +94,7 @@ impl<'a> Silencer<'a> {
         loop {
             self.follow(&applied.current().state);
             self.keep_due_turns().await;
+            self.log_expired().await;
             self.expire_ended().await;
             self.sweep_if_due().await;
             let chores = self.ended.values().chain(&self.sweep).map(|chore| chore.due);
@@ -116,8 +125,12 @@ impl<'a> Silencer<'a> {
                     Some(place) => known.swap_remove(place),
                     None => (matchers, None),
                 };
-                let silences: Vec<_> =
-                    matchers_of(state, turn.0, &silence.scope).into_iter().map(&mut with_id).collect();
+                let is_wanted = |matchers: &Vec<Matcher>| {
+                    let list = digest_of_list(matchers);
+                    !is_logged_as_expired(state, turn, &list) && !self.expired.contains(&(*turn, list))
+                };
+                let lists = matchers_of(state, turn.0, &silence.scope).into_iter().filter(is_wanted);
+                let silences: Vec<_> = lists.map(&mut with_id).collect();
                 let is_made =
                     before.is_some() && silence.stage == SilenceStage::Held && silences.iter().all(|it| it.1.is_some());
                 let wanted = Wanted {
@@ -132,6 +145,7 @@ impl<'a> Silencer<'a> {
             }
             self.end(known);
         }
+        self.expired.retain(|(turn, _)| self.wanted.contains_key(turn));
     }
 
     fn end(&mut self, silences: Vec<(Vec<Matcher>, Option<String>)>) {
@@ -139,7 +153,6 @@ impl<'a> Silencer<'a> {
     }
 
     fn end_one(&mut self, id: String) {
-        lock(self.outlived).insert(id.clone());
         self.ended.entry(id).or_insert_with(Chore::now);
     }
 
@@ -157,13 +170,13 @@ impl<'a> Silencer<'a> {
             wanted.due = Instant::now() + if wanted.problem.is_some() { RETRY_PAUSE } else { CHECK_INTERVAL };
             awaited.extend(wanted.is_awaited.then_some(turn));
             has_sent |= !results.is_empty();
-            for ((_, id), result) in wanted.silences.iter_mut().zip(results) {
+            for ((matchers, id), result) in std::mem::take(&mut wanted.silences).into_iter().zip(results) {
+                let may_have_twin = result.as_ref().map_or(true, |(_, may_have_twin)| *may_have_twin);
+                self.sweep = self.sweep.or(may_have_twin.then(Chore::soon));
                 match result {
-                    Ok((new, may_have_twin)) => {
-                        *id = Some(new);
-                        self.sweep = self.sweep.or(may_have_twin.then(Chore::soon));
-                    }
-                    Err(_) => self.sweep = self.sweep.or(Some(Chore::soon())),
+                    Ok((Renewal::InPlace(new), _)) => wanted.silences.push((matchers, Some(new))),
+                    Ok((Renewal::ExpiredByPerson, _)) => drop(self.expired.insert((turn, digest_of_list(&matchers)))),
+                    Err(_) => wanted.silences.push((matchers, id)),
                 }
             }
         }
@@ -176,14 +189,14 @@ impl<'a> Silencer<'a> {
         }
     }
 
-    /// Returns the id of each of the turn's silences, and whether another Alertmanager may have a copy under another id.
-    async fn keep(&self, wanted: &Wanted) -> Vec<Result<(String, bool), String>> {
+    /// Renews each of the turn's silences. Also returns whether an Alertmanager may have a copy under another id.
+    async fn keep(&self, wanted: &Wanted) -> Vec<Result<(Renewal, bool), String>> {
         let left = wanted.end.since(self.consensus.cluster_time());
         let keep_one = async |(matchers, id): &(Vec<Matcher>, Option<String>)| {
             let text = SilenceText { matchers, created_by: &self.author, comment: &wanted.comment };
             let (new, has_failed_over) =
                 self.alertmanagers.on_any(|alertmanager| renew(alertmanager, &text, id.as_deref(), left)).await?;
-            let is_replaced = id.as_ref().is_some_and(|id| *id != new);
+            let is_replaced = id.as_ref().is_some_and(|id| !matches!(&new, Renewal::InPlace(same) if same == id));
             Ok((new, has_failed_over || is_replaced))
         };
         let mut results = Vec::new();
@@ -199,9 +212,8 @@ impl<'a> Silencer<'a> {
         let due: Vec<String> = due.map(|(id, _)| id.clone()).collect();
         let outcomes = join_all(due.iter().map(|id| self.alertmanagers.on_any(|one| one.expire_silence(id)))).await;
         for (id, outcome) in due.into_iter().zip(outcomes) {
-            match self.ended.remove(&id).filter(|_| outcome.is_err()).and_then(Chore::again) {
-                Some(chore) => drop(self.ended.insert(id, chore)),
-                None => drop(lock(self.outlived).remove(&id)),
+            if let Some(chore) = self.ended.remove(&id).filter(|_| outcome.is_err()).and_then(Chore::again) {
+                self.ended.insert(id, chore);
             }
         }
     }
@@ -214,9 +226,9 @@ impl<'a> Silencer<'a> {
         let Some(chore) = self.sweep.filter(|chore| chore.due <= now && !is_busy) else { return };
         let stored = self.alertmanagers.on_any(Alertmanager::silences).await;
         // A deposed leader must not expire the silences of its successor, and a new one may not have seen all turns yet.
-        let view = self.consensus.read(Instant::now() + READ_TIMEOUT).await.ok();
-        let is_leader = self.consensus.leadership().borrow().is_some_and(|leadership| leadership.is_me);
-        let (Ok((stored, _)), Some(view), true) = (stored, view, is_leader) else { return self.sweep = chore.again() };
+        let (Ok((stored, _)), Some(view)) = (stored, self.read_as_leader().await) else {
+            return self.sweep = chore.again();
+        };
         self.follow(&view.state);
         let silences =
             || self.wanted.values().flat_map(|wanted| wanted.silences.iter().map(move |(_, id)| (wanted, id)));
@@ -226,16 +238,33 @@ impl<'a> Silencer<'a> {
             stored.into_iter().filter(|it| it.created_by == self.author && !it.is_expired() && !own.contains(&it.id));
         let (needed, others): (Vec<_>, Vec<_>) = others.partition(|silence| unmade.contains(&silence.comment));
         self.sweep = chore.again().filter(|_| !needed.is_empty());
-        let lasting: BTreeSet<String> = self.wanted.values().map(|wanted| wanted.comment.clone()).collect();
-        for silence in others {
-            // The duplicate of a lasting silence hides alerts rightly, and an answer may not show its successor yet.
-            if lasting.contains(&silence.comment) {
-                self.ended.entry(silence.id).or_insert_with(Chore::now);
-            } else {
-                self.end_one(silence.id);
-            }
+        others.into_iter().for_each(|silence| self.end_one(silence.id));
+    }
+
+    /// The latest state, unless another peer has become the leader.
+    async fn read_as_leader(&self) -> Option<View> {
+        let view = self.consensus.read(Instant::now() + READ_TIMEOUT).await.ok()?;
+        self.consensus.leadership().borrow().is_some_and(|leadership| leadership.is_me).then_some(view)
+    }
+
+    /// Tells later leaders which silences must stay expired.
+    async fn log_expired(&self) {
+        let view = self.consensus.state();
+        let is_unlogged = |(turn, list): &&(Turn, String)| !is_logged_as_expired(&view.state, turn, list);
+        let unlogged: Vec<_> = self.expired.iter().filter(is_unlogged).take(PER_ROUND).cloned().collect();
+        // It is a successor that expires the silences of a deposed leader.
+        if !unlogged.is_empty() && view.state.has(Feature::AlertSources) && self.read_as_leader().await.is_some() {
+            log(self.consensus, AlertCommand::NoteExpired(unlogged)).await;
         }
     }
+}
+
+fn digest_of_list(matchers: &[Matcher]) -> String {
+    digest_of(matchers.iter().map(Matcher::to_filter))
+}
+
+fn is_logged_as_expired(state: &State, turn: &Turn, list: &str) -> bool {
+    state.alerting().expired_silences.get(turn).is_some_and(|lists| lists.contains(list))
 }
 
 impl Chore {
@@ -254,38 +283,26 @@ impl Chore {
     }
 }
 
-/// Makes the silence, or moves its end if that is necessary. Returns its id.
+/// Makes the silence, or moves its end if that is necessary. A lease that has lapsed by itself is made again.
 async fn renew(
     alertmanager: &Alertmanager,
     text: &SilenceText<'_>,
     id: Option<&str>,
     left: Millis,
-) -> Result<String, Failed> {
+) -> Result<Renewal, Failed> {
     let stored = match id {
-        Some(id) => alertmanager.silence(id).await?.filter(|stored| !stored.is_expired()),
+        Some(id) => alertmanager.silence(id).await?,
         None => None,
     };
+    if stored.as_ref().is_some_and(StoredSilence::is_expired_by_request) {
+        return Ok(Renewal::ExpiredByPerson);
+    }
     let end = alertmanager.now().await?.0 + left.min(LEASE).0 + 2 * TOLERANCE.0;
     let early = if left > LEASE { RENEWAL_AFTER } else { TOLERANCE };
-    match stored {
-        Some(stored) if (end - early.0..=end + TOLERANCE.0).contains(&stored.end().0) => Ok(stored.id),
-        stored => alertmanager.put_silence(text, stored.as_ref(), WallTime(end)).await,
-    }
-}
-
-/// The matchers of the node's services in the scope, and of the machine if that goes down. `doctor` names a list that the
-/// node can't fill.
-fn matchers_of(state: &State, node: NodeId, scope: &Scope) -> Vec<Vec<Matcher>> {
-    let Some(node) = state.nodes().get(&node) else { return Vec::new() };
-    let groups = node.services.keys().filter(|name| scope.contains(name)).filter_map(|name| state.groups().get(name));
-    let of_groups = groups.flat_map(|group| group.policy.silence_alerts.iter().map(move |text| (text, Some(group))));
-    let of_machine = state.alerting().settings.machine_silences.iter().filter(|_| *scope == Scope::Machine);
-    let mut lists: Vec<Vec<Matcher>> = Vec::new();
-    for (text, group) in of_groups.chain(of_machine.map(|text| (text, None))) {
-        match Matchers::parse(text).and_then(|matchers| matchers.for_node(node, group)) {
-            Ok(matchers) => lists.extend(matchers.filter(|matchers| !lists.contains(matchers))),
-            Err(problem) => tracing::warn!(node = %node.name, problem, "a silence is left out"),
+    match stored.filter(|stored| !stored.is_expired()) {
+        Some(stored) if (end - early.0..=end + TOLERANCE.0).contains(&stored.end().0) => {
+            Ok(Renewal::InPlace(stored.id))
         }
+        stored => alertmanager.put_silence(text, stored.as_ref(), WallTime(end)).await.map(Renewal::InPlace),
     }
-    lists
 }

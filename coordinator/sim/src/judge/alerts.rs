@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::Fence;
-use rollcall_rollout::{AlertEvent, Disruption, Health, Node, RolloutKind, SilenceStage, State, Way, Work};
+use rollcall_ident::{Fence, ReleaseIdent, RolloutId};
+use rollcall_rollout::{AlertEvent, Disruption, Event, Health, Node, RolloutKind, SilenceStage, State, Way, Work};
 
-use super::{Judge, Violation};
+use super::verdicts::Verdicts;
+use super::{Inner, Judge, Violation};
 use crate::alertmanager::Monitoring;
 use crate::alerts::{ALERTMANAGERS, Alerts, MIN_UPTIME_MS, Outage};
 use crate::groups::GROUPS;
@@ -24,6 +25,7 @@ const SLOW_NOTICE_MS: u64 = NOTICE_MS + 2 * 7_000;
 pub(super) struct AlertCheck {
     setup: Option<Alerts>,
     monitoring: Monitoring,
+    verdicts: Verdicts,
     judged_up_to: Fence,
     /// The turns for which the log has asked for a silence, while it knew of no problem with silences.
     promised: BTreeSet<Fence>,
@@ -32,7 +34,24 @@ pub(super) struct AlertCheck {
 
 impl AlertCheck {
     pub fn new(setup: Option<Alerts>) -> Self {
-        Self { setup, ..Self::default() }
+        let mut check = Self { setup, ..Self::default() };
+        check.verdicts.bad_releases = setup.and_then(|alerts| alerts.bad_releases);
+        check.monitoring.gossip_ms = check.verdicts.bad_releases.map_or(0, |bad| bad.gossip_ms);
+        check
+    }
+
+    pub fn advance(&mut self, now_ms: u64) {
+        if self.setup.is_some_and(|alerts| alerts.bad_releases.is_some()) {
+            self.monitoring.advance(now_ms);
+        }
+    }
+
+    /// Judges an event of the log.
+    pub fn follow(&self, event: &Event) -> Option<Violation> {
+        if matches!(event, Event::Alerts(inner) if matches!(**inner, AlertEvent::SilenceExpired { .. })) {
+            return Some(Violation::new("R22", format_args!("no person touches a silence, and the log says: {event}")));
+        }
+        self.setup.filter(|alerts| alerts.is_leader_timely).and_then(|_| self.verdicts.follow(event))
     }
 
     /// Judges the grants that are new in `state`.
@@ -46,7 +65,8 @@ impl AlertCheck {
         let known = self.judged_up_to;
         self.judged_up_to = state.disruptions().values().map(|open| open.fence).fold(known, Fence::max);
         let mut grants = state.disruptions().iter().filter(|(_, open)| setup.is_leader_timely && open.fence > known);
-        grants.find_map(|(id, open)| self.judge_grant(state, &state.nodes()[id], open))
+        let of_grant = grants.find_map(|(id, open)| self.judge_grant(state, &state.nodes()[id], open));
+        of_grant.or(self.verdicts.reached(state, &self.monitoring.prometheus))
     }
 
     fn judge_grant(&self, state: &State, node: &Node, open: &Disruption) -> Option<Violation> {
@@ -91,6 +111,24 @@ impl Judge {
     pub fn monitoring<T>(&self, give: impl FnOnce(&mut Monitoring, u64) -> T) -> T {
         let inner = &mut *self.lock();
         give(&mut inner.alerts.monitoring, inner.at_ms)
+    }
+
+    /// Ends all alerts and outages. No release makes errors any more.
+    pub fn heal_monitoring(&self) {
+        self.monitoring(Monitoring::heal);
+        self.lock().alerts.verdicts.bad_releases = None;
+    }
+
+    pub(super) fn show_start_to_monitoring(
+        &self,
+        node: &str,
+        release: &ReleaseIdent,
+        step: Option<(RolloutId, Fence)>,
+    ) {
+        let Inner { alerts, at_ms, .. } = &mut *self.lock();
+        if self.group == 0 {
+            alerts.verdicts.starts(node, release, step, &mut alerts.monitoring.prometheus, *at_ms);
+        }
     }
 
     /// Checks that a member's silence exists when its `drain` starts, unless the log or an outage says why not.

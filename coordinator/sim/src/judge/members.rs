@@ -140,6 +140,7 @@ impl Judge {
 
     /// Judges the start of a member's process. `step` is its last one.
     pub fn starts(&self, node: &str, release: &ReleaseIdent, step: Option<(RolloutId, Fence)>) {
+        self.show_start_to_monitoring(node, release, step);
         let found = self.lock().versions[self.group].starts(node, release, step);
         found.into_iter().for_each(|violation| self.report(violation));
     }

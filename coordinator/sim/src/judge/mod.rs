@@ -5,6 +5,7 @@
 //! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken, and `Harms` that a task
 //! stops at a service that it has killed or broken.
 //! [`Jobs`] checks what the machines do for tasks, `AlertCheck` the alerts and silences, and `Needs` the list of concerns.
+//! `Verdicts` checks that alerts fail the bad releases, and no others.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles.
 //! The judge also holds the run's clock.
@@ -28,6 +29,7 @@ mod trail;
 mod trail_placement;
 mod trail_state;
 mod turns;
+mod verdicts;
 mod versions;
 mod witness;
 mod writes;
@@ -212,7 +214,9 @@ impl Judge {
 
     /// Sets the simulated time.
     pub fn advance(&self, at_ms: u64) {
-        self.lock().at_ms = at_ms;
+        let inner = &mut *self.lock();
+        inner.at_ms = at_ms;
+        inner.alerts.advance(at_ms);
     }
 
     /// The simulated time.
@@ -420,6 +424,7 @@ impl Inner {
             self.follow_waiver(event, actor, Fence(revision.0));
             self.versions.iter_mut().for_each(|versions| versions.follow(event, trail::is_operator(actor)));
             counter_of(event).into_iter().for_each(|what| *self.counts.entry(what).or_default() += 1);
+            found.extend(self.alerts.follow(event));
             // A restore may lose the commit point at which the log recorded the neighbours.
             if self.restored_at.is_none() {
                 found.extend(self.neighbours.iter_mut().filter_map(|neighbours| neighbours.follow(event)));

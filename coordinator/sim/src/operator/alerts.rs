@@ -5,7 +5,7 @@ use rollcall_proto::v1::alert_service_client::AlertServiceClient;
 
 use super::Operator;
 use crate::alertmanager::url_of;
-use crate::alerts::{ALERTMANAGERS, MIN_UPTIME_MS};
+use crate::alerts::{ALERTMANAGERS, AlertName, MIN_UPTIME_MS};
 use crate::call::Outcome;
 
 /// How long a silence outlasts its turn.
@@ -22,9 +22,11 @@ impl Operator {
         });
         let is_connected = matches!(connected.await, Outcome::Done(_));
         let options = self.caller.options();
+        let heartbeat = self.setup.alerts.and_then(|alerts| alerts.bad_releases).map(|_| AlertName::Watchdog);
         let configured = self.caller.write("configure Alertmanager", options, |channel, options| async move {
             let (min_uptime_ms, grace_ms) = (Some(MIN_UPTIME_MS), Some(GRACE_MS));
-            let settings = Some(v1::AlertmanagerSettings { min_uptime_ms, grace_ms, ..Default::default() });
+            let heartbeat = heartbeat.map(|name| name.to_string());
+            let settings = Some(v1::AlertmanagerSettings { min_uptime_ms, grace_ms, heartbeat, ..Default::default() });
             let request = v1::ConfigureAlertmanagerRequest { settings, options: Some(options) };
             Ok(AlertServiceClient::new(channel).configure(request).await?.into_inner().revision)
         });

@@ -1,7 +1,15 @@
-//! Real peers and agents beside an Alertmanager that misbehaves. `real.rs` has the tests with a real one.
+//! Real peers and agents beside an Alertmanager that misbehaves. The modules that use `servers.rs` test with real ones.
 
+mod blame;
+mod gated_rollout;
+mod heartbeat;
+mod prometheus;
 mod real;
+mod servers;
+mod silences;
+mod sources;
 mod stand_in;
+mod surfaces;
 
 use rollcall_tls::files::write_private;
 use serde_json::{Value, json};

@@ -1,89 +1,15 @@
-//! Debian's Alertmanager behind a private CA and a password. curl plays Prometheus, and reads the silences.
+//! Debian's Alertmanager behind a private CA, with a password or a client certificate.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
-
-use rollcall_jepsen::ports::free_port;
-use rollcall_jepsen::process::Process;
-use rollcall_tls::files::write_private;
-use serde_json::{Value, json};
-
-use crate::notifications::open_cluster;
-use crate::support::{done, eventually};
+use super::gated_rollout::{GatedRollout, POLICY, SILENCE_NODE, release, test_connection};
+use super::servers::{Access, Alertmanager};
+use crate::notifications::{files_with, open_cluster};
+use crate::support::eventually;
 use crate::traced_cluster::{TracedCluster, assert_mentions};
-
-const CREDENTIALS: &str = "ann:secret";
-
-/// The bcrypt hash of the password.
-const PASSWORD_HASH: &str = "$2b$04$rollcallrollcallrollcu4xEdZ0EWtM5pNBb6POt8KcE8pUlsUku";
-
-const MAKE_CERTIFICATES: &str = "
-    key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1'
-    openssl req -x509 $key -subj /CN=ca -keyout ca.key -out ca.pem
-    openssl req -x509 $key -subj /CN=am -keyout am.key -out am.pem -CA ca.pem -CAkey ca.key \
-        -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:false";
-
-struct Alertmanager {
-    url: String,
-    folder: PathBuf,
-    _process: Process,
-}
-
-impl Alertmanager {
-    fn start(folder: PathBuf) -> Self {
-        std::fs::create_dir(&folder).unwrap();
-        done(&Command::new("sh").args(["-ec", MAKE_CERTIFICATES]).current_dir(&folder).output().unwrap());
-        let web = format!(
-            "tls_server_config: {{cert_file: am.pem, key_file: am.key}}\nbasic_auth_users: {{ann: '{PASSWORD_HASH}'}}"
-        );
-        std::fs::write(folder.join("web.yml"), web).unwrap();
-        std::fs::write(folder.join("am.yml"), "route: {receiver: nobody}\nreceivers: [{name: nobody}]").unwrap();
-        write_private(&folder.join("credentials"), CREDENTIALS).unwrap();
-        let (address, at) = (format!("127.0.0.1:{}", free_port().unwrap()), folder.display());
-        let line = format!(
-            "--config.file={at}/am.yml --web.config.file={at}/web.yml --storage.path={at}/data \
-             --web.listen-address={address} --cluster.listen-address="
-        );
-        let arguments: Vec<&str> = line.split_whitespace().collect();
-        let process = Process::start(Path::new("prometheus-alertmanager"), &arguments, &folder.join("log")).unwrap();
-        eventually("Alertmanager listens", || std::net::TcpStream::connect(&address).ok());
-        Self { url: format!("https://{address}"), folder, _process: process }
-    }
-
-    /// The start of a command line that calls the API.
-    fn curl(&self) -> String {
-        format!(
-            "curl -fsS --noproxy '*' --cacert {}/ca.pem -u {CREDENTIALS} {}/api/v2",
-            self.folder.display(),
-            self.url
-        )
-    }
-
-    fn call(&self, path: &str, body: Option<Value>) -> Value {
-        let data = body.map(|body| format!("-H content-type:application/json -d '{body}'")).unwrap_or_default();
-        let output = Command::new("sh").args(["-c", &format!("{}/{path} {data}", self.curl())]).output().unwrap();
-        serde_json::from_str(&done(&output)).unwrap_or_default()
-    }
-
-    fn fire(&self, name: &str, node: &str) {
-        let labels = json!({ "alertname": name, "instance": format!("{node}:9121") });
-        self.call("alerts", Some(json!([{ "labels": labels, "generatorURL": "http://prometheus.test/graph" }])));
-    }
-
-    /// The comments of the silences that last, in order.
-    fn silences(&self) -> Vec<String> {
-        let all = self.call("silences", None);
-        let active = all.as_array().unwrap().iter().filter(|silence| silence["status"]["state"] != "expired");
-        let mut comments: Vec<_> = active.map(|silence| silence["comment"].as_str().unwrap().to_owned()).collect();
-        comments.sort();
-        comments
-    }
-}
 
 /// A cluster with two nodes on release 1 of `db`. Its `drain` saves the silences of that moment.
 fn connected_cluster(peer_count: usize, policy: &str) -> (TracedCluster, Alertmanager) {
     let mut cluster = open_cluster(peer_count, &[]);
-    let alertmanager = Alertmanager::start(cluster.path("alertmanager"));
+    let alertmanager = Alertmanager::start(cluster.path("alertmanager"), Access::Password);
     let drain = format!("{}/silences >$SHARED/seen-by-$ROLLCALL_NODE", alertmanager.curl());
     cluster.group("db", "");
     cluster.release("db", 1, "", &[("drain", &drain)]);
@@ -100,10 +26,7 @@ fn connected_cluster(peer_count: usize, policy: &str) -> (TracedCluster, Alertma
         ),
     ] {
         cluster.cli(&format!("alertmanager connect {url}{options}"));
-        assert_mentions(
-            &String::from_utf8(cluster.run(&["-o", "json", "alertmanager", "test"]).stdout).unwrap(),
-            &[result],
-        );
+        assert_mentions(&test_connection(&cluster).1, &[result]);
     }
     cluster.group("db", &format!("silence_alerts = ['instance=~\"{{{{node}}}}:.*\"']\n{policy}"));
     (cluster, alertmanager)
@@ -121,23 +44,23 @@ fn silence_precedes_the_drain_survives_the_leader_and_ends_when_the_step_fails()
     assert_mentions(&std::fs::read_to_string(cluster.path("seen-by-node-1")).unwrap(), &[&comment]);
     for (node, is_silenced) in [("node-1", true), ("node-2", false)] {
         alertmanager.fire("Down", node);
-        let alerts = alertmanager.call(&format!("alerts?filter=instance%3D{node}:9121"), None);
+        let alerts = alertmanager.get(&format!("alerts?filter=instance%3D{node}:9121"));
         assert_eq!(alerts[0]["status"]["state"] == "suppressed", is_silenced, "{alerts}");
     }
 
     let ids = || {
-        let all = alertmanager.call("silences", None);
+        let all = alertmanager.get("silences");
         let active = all.as_array().unwrap().iter().filter(|silence| silence["status"]["state"] == "active");
         active.map(|silence| silence["id"].clone()).collect::<Vec<_>>()
     };
     let (before, leader) = (ids(), cluster.leader());
     cluster.peers.machines[leader].kill();
     eventually("the new leader replaces the silence", || Some(ids()).filter(|now| now.len() == 1 && *now != before));
-    assert_eq!(alertmanager.silences(), [comment]);
+    assert_eq!(alertmanager.silence_comments(), [comment]);
 
     cluster.touch("fail");
     cluster.until_status(id.trim(), "paused");
-    eventually("the broken member pages", || alertmanager.silences().is_empty().then_some(()));
+    eventually("the broken member pages", || alertmanager.silence_comments().is_empty().then_some(()));
 }
 
 #[test]
@@ -156,11 +79,7 @@ fn young_alertmanager_and_an_incident_hold_and_an_alert_after_the_grace_rolls_ba
     cluster.cli("alertmanager set --min-uptime 0s");
     cluster.until_explained("db", "http://prometheus.test/graph");
     assert_eq!(cluster.trace(" drain 1"), [""; 0]);
-    let matchers = json!([{ "name": "alertname", "value": "Incident", "isRegex": false }]);
-    let (starts, ends) = ("2020-01-01T00:00:00Z", "2100-01-01T00:00:00Z");
-    let by_hand =
-        json!({ "matchers": matchers, "createdBy": "ann", "comment": "known", "startsAt": starts, "endsAt": ends });
-    alertmanager.call("silences", Some(by_hand));
+    alertmanager.silence("Incident", "elsewhere");
 
     cluster.until_traced("node-1 db init 2");
     alertmanager.fire("Errors", "node-1");
@@ -168,5 +87,40 @@ fn young_alertmanager_and_an_incident_hold_and_an_alert_after_the_grace_rolls_ba
     cluster.until_status(&id, "rolled_back");
     assert_eq!(cluster.trace("db undrain 2").len(), 1, "the silence hides the alert until the step has succeeded");
     assert_eq!(cluster.trace("node-2 db drain"), [""; 0]);
-    eventually("only the person's silence is left", || (alertmanager.silences() == ["known"]).then_some(()));
+    eventually("only the person's silence is left", || (alertmanager.silence_comments() == ["known"]).then_some(()));
+}
+
+#[test]
+#[ignore = "needs Alertmanager"]
+fn client_certificate_reads_alerts_and_makes_silences_and_its_key_stays_secret() {
+    let mut cluster = open_cluster(1, &["--log", "debug"]);
+    cluster.group("web", &format!("{POLICY}{SILENCE_NODE}\napproval_required = false"));
+    release(&cluster, "web", 1);
+    release(&cluster, "web", 2);
+    cluster.add_node(&["web"]);
+    cluster.roll("web", 1);
+    let alertmanager = Alertmanager::start(cluster.path("alertmanager"), Access::ClientCertificate);
+    let at = alertmanager.folder.display();
+    let connect = format!("alertmanager connect {} --ca-file {at}/ca.pem", alertmanager.url);
+    let with_certificate = format!("{connect} --client-cert-file {at}/client.pem --client-key-file {at}/client.key");
+    cluster.cli("alertmanager set --min-uptime 0s");
+    for (line, expected_code) in [(connect, 1), (with_certificate, 0)] {
+        cluster.cli(&line);
+        let (code, result) = test_connection(&cluster);
+        assert_eq!(code, expected_code, "{result}");
+    }
+
+    alertmanager.fire("Errors", "node-1");
+    let rollout = GatedRollout::start(&cluster);
+    rollout.until_explained("Errors");
+    alertmanager.resolve("Errors", "node-1");
+    rollout.expect_success();
+    eventually("node-1 is silenced", || alertmanager.silence_of("node-1"));
+
+    let key = std::fs::read_to_string(cluster.path("alertmanager/client.key")).unwrap();
+    cluster.remove("alertmanager/client.key");
+    cluster.cli(&format!("snapshot save {}", cluster.path("backup").display()));
+    let printed = ["alertmanager status", "events", "audit"].map(|command| cluster.json(command).to_string());
+    std::fs::write(cluster.path("printed"), printed.concat()).unwrap();
+    assert_eq!(files_with(cluster.peers.path(), &[key.lines().nth(2).unwrap()]), [""; 0]);
 }

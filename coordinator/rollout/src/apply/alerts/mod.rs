@@ -23,6 +23,14 @@ impl Transition<'_> {
                 reports.iter().for_each(|(group, report)| self.note_alerts(group, *based_on, report));
             }
             AlertCommand::NoteSilences { turns, problem } => self.note_silences(turns, problem),
+            AlertCommand::ConfigureWithHeartbeat(patch, heartbeat) => {
+                self.configure_alerting(patch)?;
+                self.state.alerting.heartbeat.clone_from(heartbeat);
+                self.emit_alert(AlertEvent::HeartbeatChanged { heartbeat: heartbeat.clone() });
+            }
+            AlertCommand::NoteExpired(lists) => {
+                lists.iter().for_each(|(turn, list)| self.note_expired_silence(*turn, list))
+            }
         }
         Ok(Reply::Done)
     }
@@ -32,6 +40,9 @@ impl Transition<'_> {
             Some(connection) => AlertEvent::AlertmanagerConnected { urls: connection.urls.clone() },
             None => AlertEvent::AlertmanagerDisconnected,
         });
+        if self.state.alerting.connection.as_ref().map(|old| &old.urls) != connection.as_ref().map(|new| &new.urls) {
+            self.forget_alert_sources();
+        }
         self.state.alerting.connection = connection;
         self.state.alerting.silence_failure = None;
         self.ask_again_for_all();

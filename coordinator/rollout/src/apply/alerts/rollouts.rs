@@ -1,20 +1,35 @@
 //! What alerts do to a rollout or a task that has begun: they fail it, it watches them, or an operator lets it pass one.
 
-use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision, RolloutId};
+use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, RolloutId};
 
 use crate::apply::Transition;
-use crate::model::alerts::{Alert, AlertEvent, AlertRejection, Exposure, MAX_PASSED_ALERTS, RolloutAlerts};
+use crate::model::alerts::{Alert, AlertEvent, AlertRejection, Exposure, MAX_PASSED_ALERTS, RolloutAlerts, Suspect};
 use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::policy::FailureAction;
 use crate::model::state::{DeadlineKey, PauseCause, Rollout, RolloutKind, RolloutOf, State, Way};
-use crate::rules::alerts::{answer_of, culprits, failing_alert, watch_time};
+use crate::rules::alerts::{
+    answer_of, culprits, end_of_watch, extension_of_watch, failing_alert, silence_of_other_work, watch_time,
+};
+
+/// When the alerts are judged.
+#[derive(Clone, Copy)]
+enum Occasion<'a> {
+    /// An answer has brought the alerts with these keys. The others were judged before.
+    NewAlerts(&'a [String]),
+    EndOfWatch,
+}
 
 impl Transition<'_> {
     /// Records that the node's step has passed commit point B. From now on, a new alert counts against its rollout.
     pub(in crate::apply) fn expose_to_alerts(&mut self, id: RolloutId, node: NodeId) {
         let since = self.revision;
         for group in self.judging_groups(id, node) {
-            self.alerts_mut(id).exposures.entry(group).or_insert_with(|| Exposure { since, ..Exposure::default() });
+            let wall_time = self.state.has(Feature::AlertSources).then_some(self.now.wall_time);
+            let alerts = self.alerts_mut(id);
+            if !alerts.exposures.contains_key(&group) {
+                alerts.exposed_at.extend(wall_time.map(|time| (group.clone(), time)));
+                alerts.exposures.insert(group, Exposure { since, ..Exposure::default() });
+            }
         }
     }
 
@@ -79,12 +94,16 @@ impl Transition<'_> {
         exposure: &mut Exposure,
         is_complete: bool,
     ) -> Option<ClusterTime> {
-        let success = exposure.unwatched_success?;
-        let hidden_until = self.end_of_other_silences::<Of>(id, group);
-        match watch_time(self.state, group).map(|time| ClusterTime(success.0.saturating_add(time.0))) {
+        exposure.unwatched_success?;
+        let hidden_until = silence_of_other_work(self.state, &Of::table(self.state)[&id], group).map(|(_, end)| end);
+        match end_of_watch(self.state, group, exposure) {
             None => exposure.unwatched_success = None,
             Some(_) if exposure.is_first_watched && !is_complete => {}
-            Some(end) if end > self.clock() => return Some(end),
+            Some(end) if end > self.clock() => {
+                // If the end has moved, the question came too early.
+                exposure.awaits_answer &= !self.state.has(Feature::AlertSources);
+                return Some(end);
+            }
             Some(_) if hidden_until.is_some() => {
                 exposure.awaits_answer = false;
                 return hidden_until;
@@ -95,9 +114,11 @@ impl Transition<'_> {
             }
             Some(_) if answer_of(self.state, group).is_ok() && !self.state.has_failed(id) => {
                 // An alert that began while the rollout was paused for another failure has not been judged yet.
-                self.fail_by_alert(id, group, Revision(0));
+                self.fail_by_alert(id, group, Occasion::EndOfWatch);
+                let rollout = &Of::table(self.state)[&id];
                 // After the last member, no gate is left that could hold the rollout.
-                if !is_complete || failing_alert(self.state, &Of::table(self.state)[&id], group).is_none() {
+                let is_held = is_complete && failing_alert(self.state, rollout, group).is_some();
+                if !is_held && extension_of_watch(self.state, rollout, group, exposure).is_none() {
                     *exposure = Exposure { since: exposure.since, is_first_watched: true, ..Exposure::default() };
                     self.emit_alert(AlertEvent::AlertWatchEnded { rollout: id, group: group.clone() });
                 }
@@ -107,39 +128,30 @@ impl Transition<'_> {
         None
     }
 
-    /// When the last silence ends by which other work hides the alerts of a member that this rollout has changed.
-    fn end_of_other_silences<Of: RolloutOf>(&self, id: RolloutId, group: &GroupName) -> Option<ClusterTime> {
-        let (state, steps) = (&*self.state, &Of::table(self.state)[&id].steps);
-        let hiding = state.alerting.silences.iter().filter(|((node, _), silence)| {
-            silence.rollout != Some(id)
-                && silence.scope.contains(group)
-                && steps.get(node).is_some_and(|it| it.is_disturbed)
-        });
-        hiding.filter_map(|((node, fence), _)| state.deadline(&DeadlineKey::Silence(*node, *fence))).max()
-    }
-
     /// Fails the group's rollout, and the tasks on its machines, if this entry has shown a new alert against them.
-    pub(super) fn fail_by_new_alerts(&mut self, name: &GroupName) {
+    pub(super) fn fail_by_new_alerts(&mut self, name: &GroupName, keys: &[String]) {
         let of_group = self.state.groups[name].active_rollout;
         for id in of_group.into_iter().chain(self.state.open_tasks.keys().copied()).collect::<Vec<_>>() {
-            self.fail_by_alert(id, name, self.revision);
+            self.fail_by_alert(id, name, Occasion::NewAlerts(keys));
         }
     }
 
-    /// Fails the rollout if an alert of the group counts against it, and was first seen at `since` or later.
+    /// Fails the rollout if an alert of the group counts against it.
     ///
     /// A rollout that has failed already does not fail again. The alert may be that of its broken member, and a second
     /// cause would keep `retry` from the repair.
-    fn fail_by_alert(&mut self, id: RolloutId, name: &GroupName, since: Revision) {
+    fn fail_by_alert(&mut self, id: RolloutId, name: &GroupName, occasion: Occasion<'_>) {
         let state = &*self.state;
         let culprit = match state.tasks.get(&id) {
-            Some(task) => culprit_of(state, task, name, since),
-            None => culprit_of(state, &state.rollouts[&id], name, since),
+            Some(task) => culprit_of(state, task, name, occasion),
+            None => culprit_of(state, &state.rollouts[&id], name, occasion),
         };
         let Some(alert) = culprit.filter(|_| !state.has_known_failure(id)).cloned() else { return };
         let why = Reason::from(Cause::AlertFires { alert: alert.to_string() });
         // The end of a watch asks again for as long as the alert fires.
-        if std::mem::replace(&mut self.alerts_mut(id).failure, why.clone()) == why && since == Revision(0) {
+        if std::mem::replace(&mut self.alerts_mut(id).failure, why.clone()) == why
+            && matches!(occasion, Occasion::EndOfWatch)
+        {
             return;
         }
         self.emit_alert(AlertEvent::AlertFailedRollout { rollout: id, group: name.clone(), alert });
@@ -180,7 +192,7 @@ impl Transition<'_> {
 
     /// Returns advice while an alert that counts against the rollout fires.
     pub(in crate::apply) fn unresolved_alert<Of: RolloutOf>(&self, rollout: &Rollout<Of>) -> Option<Reason> {
-        let (_, alert, _) = culprits(self.state, rollout).next()?;
+        let (_, Suspect { alert, .. }) = culprits(self.state, rollout).next()?;
         Some(Cause::AwaitOrPassAlert { rollout: rollout.id, alert: alert.name.clone() }.into())
     }
 
@@ -197,8 +209,12 @@ fn culprit_of<'a, Of: RolloutOf>(
     state: &'a State,
     rollout: &'a Rollout<Of>,
     name: &GroupName,
-    since: Revision,
+    occasion: Occasion<'_>,
 ) -> Option<&'a Alert> {
     let mut culprits = culprits(state, rollout).filter(|_| rollout.is_active() && rollout.going_back.is_none());
-    culprits.find(|(group, _, first_seen)| *group == name && *first_seen >= since).map(|(_, alert, _)| alert)
+    let is_judged = |suspect: &Suspect<'_>| match occasion {
+        Occasion::NewAlerts(keys) => keys.iter().any(|key| key == suspect.key),
+        Occasion::EndOfWatch => true,
+    };
+    culprits.find(|(group, suspect)| *group == name && is_judged(suspect)).map(|(_, suspect)| suspect.alert)
 }

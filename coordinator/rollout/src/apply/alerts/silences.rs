@@ -1,17 +1,18 @@
 //! Begins and ends the silences of turns. The leader makes Alertmanager's silences match these records.
 //!
 //! ```text
-//! ─asks for A→ awaited ─made, or 5 s→ held ─the work ends→ grace ─deadline→ removed
+//! ─asks for A→ awaited ─made, or 5 s→ held ─the work ends→ grace ─deadline, or the member breaks→ removed
 //!                                       └─ failure, pause or maximum → ended ─the work ends→ removed
 //! ```
 
-use rollcall_ident::{Fence, NodeId, RolloutId};
+use rollcall_ident::{Feature, Fence, GroupName, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::alerts::{AlertEvent, SILENCE_WAIT, Silence, SilenceStage};
 use crate::model::disruption::{Disruption, Scope, Stage, Work};
 use crate::model::state::{DeadlineKey, Node, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::aftermath::Aftermath;
 
 /// A node, and the grant of its turn.
 type Turn = (NodeId, Fence);
@@ -46,6 +47,17 @@ impl Transition<'_> {
     pub(super) fn note_silences(&mut self, turns: &[Turn], problem: &str) {
         self.note_silence_problem(Some(problem).filter(|problem| !problem.is_empty()));
         turns.iter().for_each(|turn| self.stop_awaiting_silence(*turn));
+    }
+
+    /// The record stays as it is, so the gate still ignores what the silence has matched.
+    pub(super) fn note_expired_silence(&mut self, turn: Turn, list: &str) {
+        let alerting = &mut self.state.alerting;
+        let Some(comment) = alerting.silences.get(&turn).map(|silence| silence.comment.clone()) else { return };
+        let mut lists = alerting.expired_silences.get(&turn).cloned().unwrap_or_default();
+        if lists.insert(list.to_owned()) {
+            alerting.expired_silences.insert(turn, lists);
+            self.emit_alert(AlertEvent::SilenceExpired { comment });
+        }
     }
 
     fn note_silence_problem(&mut self, problem: Option<&str>) {
@@ -105,6 +117,28 @@ impl Transition<'_> {
         }
     }
 
+    /// Ends the grace of a member that has broken after its turn, whatever the work was. INVARIANT I-60
+    pub(in crate::apply) fn end_grace_if_broken(&mut self, node: NodeId, name: &GroupName) {
+        let state = &*self.state;
+        if state.alerting.silences.is_empty() || !state.has(Feature::AlertSources) {
+            return;
+        }
+        let own = state.alerting.silences.range((node, Fence(0))..=(node, Fence(u64::MAX)));
+        let graces =
+            own.filter(|(_, silence)| matches!(silence.stage, SilenceStage::Grace(_)) && silence.scope.contains(name));
+        let is_broken = || {
+            let member = state.nodes.get(&node).filter(|member| member.services.contains_key(name));
+            state
+                .groups
+                .get(name)
+                .zip(member)
+                .is_some_and(|(group, member)| Aftermath::of(state, group, member).needs_repair())
+        };
+        for turn in graces.filter(|_| is_broken()).map(|(turn, _)| *turn).collect::<Vec<Turn>>() {
+            self.end_silence(turn);
+        }
+    }
+
     /// Ends the silences of a rollout that needs a person. INVARIANT I-60
     pub(in crate::apply) fn end_silences_of_rollout(&mut self, id: RolloutId) {
         let own = self.state.alerting.silences.iter().filter(|(_, silence)| silence.rollout == Some(id));
@@ -143,6 +177,9 @@ impl Transition<'_> {
             self.touched.extend(self.state.group_names_of(node));
         }
         self.state.deadlines.put(key, due);
+        if silence.is_none() {
+            self.state.alerting.expired_silences.remove(&turn);
+        }
         self.state.alerting.silences.put(turn, silence);
     }
 }

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{GroupName, Revision, RolloutId};
 
 use crate::apply::Transition;
-use crate::model::alerts::{Alert, AlertEvent, AlertReport, MAX_LISTED_ALERTS, Watch};
+use crate::model::alerts::{
+    Alert, AlertEvent, AlertEvidence, AlertReport, AlertSurvey, HeartbeatStage, MAX_LISTED_ALERTS, Suspect, Watch,
+};
 use crate::model::policy::Policy;
 use crate::model::state::{Rollout, RolloutKind, Seniority, State};
 
@@ -49,6 +51,17 @@ impl Transition<'_> {
     pub(super) fn ask_again(&mut self, name: &GroupName) {
         if let Some(watch) = self.state.alerting.watches.get_mut(name) {
             (watch.asked_at, watch.is_answered) = (self.revision, false);
+            if watch.heartbeat == HeartbeatStage::Advanced {
+                watch.heartbeat = HeartbeatStage::Unchanged;
+            }
+        }
+    }
+
+    /// Another connection has other Alertmanagers, so any answer without an alert ends it.
+    pub(super) fn forget_alert_sources(&mut self) {
+        for name in self.state.alerting.watches.clone().keys() {
+            let watch = self.state.alerting.watches.get_mut(name).expect("the name is from this map");
+            watch.sightings.values_mut().for_each(|sighting| sighting.sources = 0);
         }
     }
 
@@ -60,28 +73,65 @@ impl Transition<'_> {
             AlertReport::Unanswered(problem) => watch.problem = Some(problem.clone()),
             AlertReport::Answered { alerts, has_unlisted } => {
                 (watch.problem, watch.has_unlisted) = (None, *has_unlisted || alerts.len() > MAX_LISTED_ALERTS);
-                watch.alerts = Some(self.with_first_sights(&before, alerts));
+                let entry = |alert: &Alert| {
+                    (alert.name.clone(), (alert.clone(), self.first_sight(&before, &alert.name, alert)))
+                };
+                watch.alerts = Some(alerts.iter().take(MAX_LISTED_ALERTS).map(entry).collect());
+                watch.sightings.clear();
+            }
+            AlertReport::Surveyed(survey) => watch = self.surveyed(&before, survey),
+            AlertReport::HeartbeatMissing(problem) => {
+                watch.problem = Some(problem.clone());
+                watch.heartbeat = HeartbeatStage::Missing;
             }
         }
+        // A survey also lists the alerts that can't fail a rollout yet. Each is judged as soon as it can.
+        let is_new = |suspect: &Suspect<'_>| match report {
+            AlertReport::Surveyed(_) => !before.suspects().any(|known| known.key == suspect.key && known.is_current),
+            AlertReport::Answered { .. } => suspect.first_seen == self.revision,
+            AlertReport::Unanswered(_) | AlertReport::HeartbeatMissing(_) => false,
+        };
+        let new_keys: Vec<String> = watch.suspects().filter(is_new).map(|suspect| suspect.key.to_owned()).collect();
         self.emit_differences(name, &before, &watch);
         self.state.alerting.watches.insert(name.clone(), watch);
         self.touch(name);
-        self.fail_by_new_alerts(name);
+        self.fail_by_new_alerts(name, &new_keys);
     }
 
-    /// An alert of the first answer may have fired for any time, so no rollout is to blame for it.
-    fn with_first_sights(&self, before: &Watch, alerts: &[Alert]) -> BTreeMap<String, (Alert, Revision)> {
-        let first_seen = |alert: &Alert| match &before.alerts {
-            None => Revision(0),
-            Some(known) => {
-                let same = known.get(&alert.name).filter(|(known, _)| known.fails || !alert.fails);
-                same.map_or(self.revision, |(_, first_seen)| *first_seen)
-            }
-        };
-        let listed = alerts.iter().take(MAX_LISTED_ALERTS);
-        listed.map(|alert| (alert.name.clone(), (alert.clone(), first_seen(alert)))).collect()
+    fn surveyed(&self, before: &Watch, survey: &AlertSurvey) -> Watch {
+        let mut alerts = BTreeMap::new();
+        let mut sightings = BTreeMap::new();
+        for (key, (alert, sighting)) in survey.alerts.iter().take(Watch::MAX_ENTRIES) {
+            let is_summary = sighting.evidence == AlertEvidence::Summary;
+            let first_seen = if is_summary { Revision(0) } else { self.first_sight(before, key, alert) };
+            alerts.insert(key.clone(), (alert.clone(), first_seen));
+            sightings.insert(key.clone(), *sighting);
+        }
+        let has_returned = before.heartbeat == HeartbeatStage::Missing;
+        Watch {
+            asked_at: before.asked_at,
+            is_answered: true,
+            problem: None,
+            has_unlisted: survey.alerts.len() > alerts.len()
+                || alerts.get("").is_some_and(|(rest, _)| !rest.is_silenced),
+            alerts: Some(alerts),
+            other_rollouts: before.other_rollouts.clone(),
+            sightings,
+            heartbeat: survey.heartbeat,
+            heartbeat_returned_at: if has_returned { Some(self.clock()) } else { before.heartbeat_returned_at },
+            hidden_by: survey.hidden_by.clone(),
+        }
     }
 
+    /// An alert of the first answer may have fired for any time, so no rollout is to blame for it. A later one is as old
+    /// as the entry that may have stood for it.
+    fn first_sight(&self, before: &Watch, key: &str, alert: &Alert) -> Revision {
+        let Some(known) = &before.alerts else { return Revision(0) };
+        let mut entries = [key, &alert.name, ""].into_iter().filter_map(|key| known.get(key));
+        entries.find(|(known, _)| known.fails || !alert.fails).map_or(self.revision, |(_, first_seen)| *first_seen)
+    }
+
+    /// The events go by name, so that one alert on many machines makes only two.
     fn emit_differences(&mut self, name: &GroupName, before: &Watch, now: &Watch) {
         let group = || name.clone();
         match (&before.problem, &now.problem) {
@@ -91,11 +141,12 @@ impl Transition<'_> {
             }
             _ => {}
         }
-        let lacks = |watch: &Watch, alert: &Alert| watch.firing().all(|(other, _)| other.name != alert.name);
-        for (alert, _) in before.firing().filter(|(alert, _)| lacks(now, alert)) {
-            self.emit_alert(AlertEvent::AlertEnded { group: group(), name: alert.name.clone() });
+        let later_names: BTreeSet<&str> = now.names().collect();
+        for ended in before.names().filter(|name| !later_names.contains(name)) {
+            self.emit_alert(AlertEvent::AlertEnded { group: group(), name: ended.to_owned() });
         }
-        for (alert, _) in now.firing().filter(|(alert, _)| lacks(before, alert)) {
+        let mut announced: BTreeSet<&str> = before.names().collect();
+        for (alert, _) in now.firing().filter(|(alert, _)| announced.insert(&alert.name)) {
             self.emit_alert(AlertEvent::AlertFired { group: group(), alert: alert.clone() });
         }
     }

@@ -4,7 +4,7 @@ use rollcall_ident::RolloutId;
 
 use super::Chain;
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::model::alerts::{Alert, AlertWait};
+use crate::model::alerts::{Alert, AlertWait, Suspect};
 use crate::model::state::{PauseCause, Rollout, RolloutOf, State};
 use crate::rules::alerts::culprits;
 
@@ -22,6 +22,9 @@ pub(crate) fn alert_advice(wait: &AlertWait, rollout: Option<RolloutId>) -> Advi
             .or(drop_lists()),
         AlertWait::AlertmanagerMissing => connection_advice().or(drop_lists()),
         AlertWait::AlertWatch { .. } => Advice::wait("wait for the silence's grace and alert_watch_time").into(),
+        AlertWait::AlertWatchSilenced(_) => Advice::wait("wait for the end of that turn and of its grace").into(),
+        AlertWait::AlertWatchHeartbeat(_) => Advice::wait("wait; by default, Prometheus repeats it within two minutes")
+            .or(Advice::manual("check that Prometheus runs, and reaches Alertmanager")),
     }
 }
 
@@ -31,7 +34,7 @@ pub(crate) fn connection_advice() -> Advice {
 
 /// What removes the pause that an alert has caused, while that alert fires.
 pub(super) fn culprit_advice<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>) -> AdviceList {
-    let Some((_, alert, _)) = culprits(state, rollout).next() else { return AdviceList::default() };
+    let Some((_, Suspect { alert, .. })) = culprits(state, rollout).next() else { return AdviceList::default() };
     Advice::manual(format!("remove the cause of alert {}, and then resume", alert.name)).or(pass(rollout.id, alert))
 }
 

@@ -3,9 +3,9 @@
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, Millis, NodeId, Revision, RolloutId};
+use rollcall_ident::{Feature, Fence, GroupName, Millis, NodeId, Revision, RolloutId};
 
-use super::{Alert, AlertSettings, Connection, MAX_PASSED_ALERTS};
+use super::{Alert, AlertSettings, AlertSurvey, Connection, MAX_PASSED_ALERTS};
 
 /// An admin's change, or what the leader has learnt from Alertmanager.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -23,6 +23,37 @@ pub enum AlertCommand {
     NoteAlerts { based_on: Revision, reports: Vec<(GroupName, AlertReport)> },
     /// The leader has tried to make the silences of these turns. `problem` is empty if Alertmanager takes silences.
     NoteSilences { turns: Vec<(NodeId, Fence)>, problem: String },
+    /// Changes the settings, and names the heartbeat. An empty one is none. Since feature level 8.
+    ConfigureWithHeartbeat(AlertSettingsPatch, String),
+    /// A person has expired the silences of these turns, for the lists of matchers with these digests. Since feature level 8.
+    NoteExpired(Vec<((NodeId, Fence), String)>),
+}
+
+impl AlertCommand {
+    /// Whether it is an admin's change. The leader proposes the others.
+    pub(crate) fn is_from_admin(&self) -> bool {
+        match self {
+            Self::Connect(_) | Self::Disconnect | Self::Configure(_) | Self::ConfigureWithHeartbeat(..) => true,
+            Self::AskAgain | Self::NoteAlerts { .. } | Self::NoteSilences { .. } | Self::NoteExpired(_) => false,
+        }
+    }
+
+    pub(crate) fn feature(&self) -> Feature {
+        let has_sources =
+            |report: &AlertReport| matches!(report, AlertReport::Surveyed(_) | AlertReport::HeartbeatMissing(_));
+        match self {
+            Self::NoteAlerts { reports, .. } if reports.iter().any(|(_, report)| has_sources(report)) => {
+                Feature::AlertSources
+            }
+            Self::ConfigureWithHeartbeat(..) | Self::NoteExpired(_) => Feature::AlertSources,
+            Self::Connect(_)
+            | Self::Disconnect
+            | Self::Configure(_)
+            | Self::AskAgain
+            | Self::NoteAlerts { .. }
+            | Self::NoteSilences { .. } => Feature::Alerts,
+        }
+    }
 }
 
 /// A change of the [`AlertSettings`]. `None` keeps a value.
@@ -38,15 +69,19 @@ pub struct AlertSettingsPatch {
 /// The united answers for one group.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub enum AlertReport {
-    /// At least one Alertmanager that has run for long enough has answered.
+    /// At least one Alertmanager that has run for long enough has answered. Only level 7 uses it.
     Answered {
         /// In the order of their names.
         alerts: Vec<Alert>,
         /// More alerts fire.
         has_unlisted: bool,
     },
-    /// Why none has.
+    /// Why the alerts are unknown.
     Unanswered(String),
+    /// The alerts are known. Since feature level 8.
+    Surveyed(AlertSurvey),
+    /// Like `Unanswered`, and no Alertmanager is known to have the heartbeat. Since feature level 8.
+    HeartbeatMissing(String),
 }
 
 /// An [`Event`](crate::Event) that concerns Alertmanager.
@@ -66,6 +101,8 @@ pub enum AlertEvent {
     AlertWatchEnded { rollout: RolloutId, group: GroupName },
     SilencesFailed { problem: String },
     SilencesRecovered,
+    HeartbeatChanged { heartbeat: String },
+    SilenceExpired { comment: String },
 }
 
 impl AlertEvent {
@@ -82,7 +119,9 @@ impl AlertEvent {
             | Self::AlertmanagerDisconnected
             | Self::AlertmanagerConfigured(_)
             | Self::SilencesFailed { .. }
-            | Self::SilencesRecovered => None,
+            | Self::SilencesRecovered
+            | Self::HeartbeatChanged { .. }
+            | Self::SilenceExpired { .. } => None,
         }
     }
 
@@ -116,6 +155,9 @@ impl fmt::Display for AlertEvent {
             Self::AlertWatchEnded { rollout, group } => write!(f, "{rollout} has watched the alerts of {group}"),
             Self::SilencesFailed { problem } => write!(f, "a silence can't be made: {problem}"),
             Self::SilencesRecovered => f.write_str("Alertmanager takes silences again"),
+            Self::HeartbeatChanged { heartbeat } if heartbeat.is_empty() => f.write_str("no alert is the heartbeat"),
+            Self::HeartbeatChanged { heartbeat } => write!(f, "the heartbeat alert is {heartbeat}"),
+            Self::SilenceExpired { comment } => write!(f, "a person has expired a silence of the {comment}"),
         }
     }
 }

@@ -6,6 +6,8 @@
 //! # Invariants
 //! - INVARIANT I-59: a step that takes a healthy member down begins only after an answer without its groups' alerts.
 //! - INVARIANT I-60: every silence ends. It has a deadline, and outlasts neither a failure nor its maximum.
+//! - INVARIANT I-67: a watch ends only with a complete answer, and only a current alert that is newer than the first stop fails
+//!   a rollout.
 //! - The state holds the connection's credentials only as ciphertext.
 //!
 //! # Deliberately absent
@@ -13,15 +15,19 @@
 
 mod command;
 mod wait;
+mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, Fence, GroupName, Millis, NodeId, Revision, RolloutId};
+use rollcall_ident::{ClusterTime, Fence, GroupName, Millis, NodeId, Revision, RolloutId, WallTime};
 
 pub use command::{AlertCommand, AlertEvent, AlertRejection, AlertReport, AlertSettingsPatch};
 pub use wait::AlertWait;
+pub(crate) use watch::Suspect;
+pub use watch::{
+    Alert, AlertEvidence, AlertSurvey, HeartbeatStage, MAX_DISTINCT_ALERTS, MAX_LISTED_ALERTS, Sighting, Watch,
+};
 
 use crate::model::access::Patterns;
 use crate::model::answer::Reason;
@@ -30,9 +36,6 @@ use crate::model::log::Stamp;
 use crate::model::map::Map;
 use crate::model::notify::SealingKeyId;
 use crate::model::state::State;
-
-/// BOUND: the names of alerts that a watch lists. Further ones are only counted, and hold steps too.
-pub const MAX_LISTED_ALERTS: usize = 32;
 
 /// BOUND: the alerts that operators may let one rollout pass.
 pub(crate) const MAX_PASSED_ALERTS: usize = 64;
@@ -55,6 +58,10 @@ pub struct Alerting {
     pub silences: Map<(NodeId, Fence), Silence>,
     /// Since when silences can't be made, and the latest problem.
     pub silence_failure: Option<(Stamp, String)>,
+    /// The name or the matchers of an alert that always fires, or empty. An answer without it does not count.
+    pub heartbeat: String,
+    /// For each turn, the digests of the lists of matchers whose silence a person has expired.
+    pub expired_silences: Map<(NodeId, Fence), BTreeSet<String>>,
 }
 
 /// How to reach one Alertmanager, or the several of one cluster.
@@ -64,7 +71,7 @@ pub struct Connection {
     pub urls: Vec<String>,
     /// The certificates of a private CA as PEM, or empty.
     pub ca: String,
-    /// The key, and the `Authorization` header that it encrypts.
+    /// The key, and the credentials that it encrypts.
     pub sealed_header: Option<(SealingKeyId, Vec<u8>)>,
 }
 
@@ -93,56 +100,6 @@ impl Default for AlertSettings {
     }
 }
 
-/// The alerts of one group, as the leader has last reported them.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Watch {
-    /// Only an answer to a question from this revision on counts.
-    pub asked_at: Revision,
-    /// Whether that answer, or its problem, has arrived.
-    pub is_answered: bool,
-    /// Why no Alertmanager's answer counts. `alerts` are then those of the last answer.
-    pub problem: Option<String>,
-    /// The alerts by name, each with the revision at which it was first seen. That is zero for the first answer's.
-    pub alerts: Option<BTreeMap<String, (Alert, Revision)>>,
-    /// More alerts fire than are listed.
-    pub has_unlisted: bool,
-    /// The rollouts of other groups that take this group's members down.
-    pub(crate) other_rollouts: BTreeSet<RolloutId>,
-}
-
-/// The firing alerts of one name.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct Alert {
-    /// The label `alertname`.
-    pub name: String,
-    /// The other labels of one of them, as text.
-    pub labels: String,
-    /// That one's `generatorURL`, or empty.
-    pub link: String,
-    /// Whether one of them matches `fail_on_alerts`.
-    pub fails: bool,
-    /// All are silenced. The watch keeps the name, so that the alert is not new when the silence ends.
-    pub is_silenced: bool,
-}
-
-impl fmt::Display for Alert {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "alert {}", self.name)?;
-        if !self.labels.is_empty() {
-            write!(f, " {{{}}}", self.labels)?;
-        }
-        if self.link.is_empty() { Ok(()) } else { write!(f, " ({})", self.link) }
-    }
-}
-
-impl Watch {
-    /// The listed alerts that are not silenced, with the revision at which each was first seen.
-    pub fn firing(&self) -> impl Iterator<Item = (&Alert, Revision)> {
-        let listed = self.alerts.iter().flat_map(BTreeMap::values);
-        listed.filter(|(alert, _)| !alert.is_silenced).map(|(alert, first_seen)| (alert, *first_seen))
-    }
-}
-
 /// What a rollout remembers of alerts.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct RolloutAlerts {
@@ -152,6 +109,8 @@ pub(crate) struct RolloutAlerts {
     pub exposures: BTreeMap<GroupName, Exposure>,
     /// The alert that has last failed it.
     pub failure: Reason,
+    /// The wall time at which each exposure began.
+    pub exposed_at: BTreeMap<GroupName, WallTime>,
 }
 
 impl RolloutAlerts {

@@ -23,12 +23,19 @@ pub enum AlertWait {
         /// It is the watch at the end of the rollout, and not that of the first member.
         is_last: bool,
     },
+    /// The watch's time is over, and our silence with this comment can hide its alerts. Since feature level 8.
+    AlertWatchSilenced(String),
+    /// The watch's time is over, and this heartbeat has not been repeated since. Since feature level 8.
+    AlertWatchHeartbeat(String),
 }
 
 impl AlertWait {
     /// Whether the wait ends although nobody repairs the monitoring, so that it needs no deadline.
     pub(crate) fn is_expected(&self) -> bool {
-        matches!(self, Self::AlertFiring(_) | Self::AlertWatch { .. })
+        matches!(
+            self,
+            Self::AlertFiring(_) | Self::AlertWatch { .. } | Self::AlertWatchSilenced(_) | Self::AlertWatchHeartbeat(_)
+        )
     }
 }
 
@@ -43,6 +50,12 @@ impl fmt::Display for AlertWait {
             Self::AlertmanagerMissing => f.write_str("an Alertmanager: none is connected"),
             Self::AlertWatch { is_last: false } => f.write_str("the watch for alerts after the first member"),
             Self::AlertWatch { is_last: true } => f.write_str("the watch for alerts after the last member"),
+            Self::AlertWatchSilenced(comment) => {
+                write!(f, "the end of a silence that can hide the watched alerts: {comment}")
+            }
+            Self::AlertWatchHeartbeat(heartbeat) => {
+                write!(f, "the next heartbeat {heartbeat}, which shows that Prometheus still runs")
+            }
         }
     }
 }

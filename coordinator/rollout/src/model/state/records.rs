@@ -215,15 +215,20 @@ record! { Receiver {
 
 record! { Alerting {
     required: [],
-    optional: [1 connection, 2 settings, 3 gated_groups, 4 watches, 5 silences, 6 silence_failure],
+    optional: [
+        1 connection, 2 settings, 3 gated_groups, 4 watches, 5 silences, 6 silence_failure, 7 heartbeat, 8 expired_silences,
+    ],
 }}
 
 record! { Watch {
     required: [asked_at],
-    optional: [1 is_answered, 2 problem, 3 alerts, 4 has_unlisted, 5 other_rollouts],
+    optional: [
+        1 is_answered, 2 problem, 3 alerts, 4 has_unlisted, 5 other_rollouts, 6 sightings, 7 heartbeat,
+        8 heartbeat_returned_at, 9 hidden_by,
+    ],
 }}
 
 record! { RolloutAlerts {
     required: [],
-    optional: [1 passed, 2 exposures, 3 failure],
+    optional: [1 passed, 2 exposures, 3 failure, 4 exposed_at],
 }}

@@ -106,6 +106,14 @@ pub enum Planted {
     OutagesUnreported,
     /// Work that stands still is no concern.
     StandstillsUnreported,
+    /// An answer counts, and a watch ends, whatever the heartbeat does.
+    HeartbeatIgnored,
+    /// A watch waits only for the silences of turns that take a member of its own group down.
+    OtherGroupsSilencesIgnored,
+    /// Our silences hide an alert only in the Alertmanagers that have them.
+    WantedSilencesIgnored,
+    /// An alert ends when its Alertmanager stops answering, and is new when it returns.
+    AlertSourcesForgotten,
 }
 
 #[cfg(debug_assertions)]

@@ -6,7 +6,7 @@ use rollcall_ident::{Feature, GroupName, RolloutId};
 
 use super::Identity;
 use crate::model::access::{AccessCommand, AccessRejection, Proof, Role, SecurityMode};
-use crate::model::alerts::{AlertCommand, AlertRejection};
+use crate::model::alerts::AlertRejection;
 use crate::model::answer::Rejection;
 use crate::model::log::{Command, Hello, Proposal, RolloutVerb, Stamp};
 use crate::model::notify::NotifyCommand;
@@ -88,14 +88,8 @@ impl Rules<'_> {
                 | NotifyCommand::NoteQuorumLost { .. }
                 | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
             },
-            Command::Alerts(command) => match **command {
-                AlertCommand::Connect(_) | AlertCommand::Disconnect | AlertCommand::Configure(_) => {
-                    self.is_proved_admin()
-                }
-                AlertCommand::AskAgain | AlertCommand::NoteAlerts { .. } | AlertCommand::NoteSilences { .. } => {
-                    Err(AccessRejection::CoordinatorOnly.into())
-                }
-            },
+            Command::Alerts(command) if command.is_from_admin() => self.is_proved_admin(),
+            Command::Alerts(_) => Err(AccessRejection::CoordinatorOnly.into()),
 
             Command::AddPeer { .. }
             | Command::ConfirmPeerHost { .. }

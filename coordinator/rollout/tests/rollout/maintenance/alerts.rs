@@ -1,10 +1,12 @@
-//! Tests of the alert gate and of silences. The scenarios are in `tests/maintenance/alerts.txt` and `silences.txt`.
+//! Tests of the alert gate and of silences. The scenarios are in `tests/maintenance/alerts.txt`, `silences.txt` and
+//! `verdicts.txt`.
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use rollcall_ident::{ClusterId, PeerId, Revision};
+use rollcall_ident::{ClusterId, Feature, PeerId, Revision, WallTime};
 use rollcall_rollout::{
-    Actor, Alert, AlertCommand, AlertReport, AlertSettingsPatch, Command, Connection, Recovery, SilenceStage,
+    Actor, Alert, AlertCommand, AlertEvidence, AlertReport, AlertSettingsPatch, AlertSurvey, Command, Connection,
+    HeartbeatStage, Recovery, Sighting, SilenceStage,
 };
 
 use super::fleet::Fleet;
@@ -19,18 +21,21 @@ use crate::support::{World, group};
 
 const GATE: &str = include_str!("../../maintenance/alerts.txt");
 const SILENCES: &str = include_str!("../../maintenance/silences.txt");
+const VERDICTS: &str = include_str!("../../maintenance/verdicts.txt");
 
 const WITH_LISTS: &str = "upgrade a b c d; alertmanager connect; group hold_on_alerts=x fail_on_alerts=y";
 const WITH_SILENCES: &str = "upgrade a b c d; alertmanager connect; group silence_alerts=x";
 
 /// Parses `alertmanager connect|disconnect|ask-again`, `alertmanager grace|max-silence TIME`, `alertmanager machines`,
-/// the leader's `silenced [PROBLEM]`, and its answer for the group: `alerts [late] unknown|NAME…`. `NAME!` is an alert of
-/// `fail_on_alerts`, and `NAME~` a silenced one. A late answer is to a question from the start of the log.
+/// `alertmanager heartbeat NAME`, the leader's `silenced [PROBLEM]` and `expired`, and its answer for the group:
+/// `alerts [late] REPORT`. A late answer is to a question from the start of the log.
 pub fn command(world: &World, words: &[&str]) -> Option<Command> {
     let configure = |patch| AlertCommand::Configure(patch);
     let none = AlertSettingsPatch::default;
-    let answer =
-        |based_on, words| AlertCommand::NoteAlerts { based_on, reports: vec![(world.group.clone(), report(words))] };
+    let answer = |based_on, words| AlertCommand::NoteAlerts {
+        based_on,
+        reports: vec![(world.group.clone(), report(world, words))],
+    };
     let command = match words {
         ["alertmanager", "connect"] => AlertCommand::Connect(Connection {
             urls: vec!["http://am".to_owned()],
@@ -46,6 +51,10 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
         ["alertmanager", "machines"] => {
             configure(AlertSettingsPatch { machine_silences: Some(vec!["x".to_owned()]), ..none() })
         }
+        ["alertmanager", "heartbeat", name] => AlertCommand::ConfigureWithHeartbeat(none(), (*name).to_owned()),
+        ["expired"] => AlertCommand::NoteExpired(
+            world.state.alerting().silences.keys().map(|turn| (*turn, "x".to_owned())).collect(),
+        ),
         ["alerts", "late", words @ ..] => answer(Revision(0), words),
         ["alerts", words @ ..] => answer(world.state.revision(), words),
         ["silenced", problem @ ..] => {
@@ -57,18 +66,42 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
     Some(Command::Alerts(Box::new(command)))
 }
 
-fn report(words: &[&str]) -> AlertReport {
-    if words == ["unknown"] {
-        return AlertReport::Unanswered("no route".to_owned());
+/// Parses `unknown`, `lifeless` for a missing heartbeat, or `[beat] [hidden] ENTRY…`.
+fn report(world: &World, words: &[&str]) -> AlertReport {
+    let entries = words.iter().filter(|word| !["beat", "hidden"].contains(word)).map(|word| entry(word));
+    match words {
+        ["unknown"] => AlertReport::Unanswered("no route".to_owned()),
+        ["lifeless"] => AlertReport::HeartbeatMissing("no heartbeat".to_owned()),
+        _ if !world.state.has(Feature::AlertSources) => {
+            AlertReport::Answered { alerts: entries.map(|(_, (alert, _))| alert).collect(), has_unlisted: false }
+        }
+        _ => AlertReport::Surveyed(AlertSurvey {
+            alerts: entries.collect(),
+            heartbeat: if words.contains(&"beat") { HeartbeatStage::Advanced } else { HeartbeatStage::Unchanged },
+            hidden_by: words.contains(&"hidden").then(|| "restart of web".to_owned()),
+        }),
     }
-    let alert = |word: &&str| Alert {
-        name: word.trim_end_matches(['!', '~']).to_owned(),
+}
+
+/// Parses `NAME[/NODE]` with marks: `!` for `fail_on_alerts`, `~` for silenced, `?` for maybe stale, `*` for a summary,
+/// and `<` or `>` for a start in the far past or future.
+fn entry(word: &str) -> (String, (Alert, Sighting)) {
+    let labels = word.trim_end_matches(['!', '~', '?', '*', '<', '>']);
+    let (name, node) = labels.split_once('/').unwrap_or((labels, ""));
+    let alert = Alert {
+        name: name.to_owned(),
         labels: "job=\"redis\"".to_owned(),
         link: "http://prometheus/graph".to_owned(),
         fails: word.contains('!'),
         is_silenced: word.contains('~'),
     };
-    AlertReport::Answered { alerts: words.iter().map(alert).collect(), has_unlisted: false }
+    let (key, evidence) = match (word.contains('*'), word.contains('?')) {
+        (true, _) => (name.to_owned(), AlertEvidence::Summary),
+        (false, true) => (format!("{name}\n{node}"), AlertEvidence::MaybeStale),
+        (false, false) => (format!("{name}\n{node}"), AlertEvidence::Current),
+    };
+    let started_at = word.contains(['<', '>']).then(|| WallTime(if word.contains('<') { 0 } else { u64::MAX }));
+    (key, (alert, Sighting { sources: 1, started_at, evidence }))
 }
 
 /// The stage of each node's latest silence.
@@ -86,7 +119,7 @@ pub fn silences(world: &World) -> String {
 }
 
 pub fn logs() -> Vec<Log> {
-    [run(WITH_LISTS, GATE), run(WITH_SILENCES, SILENCES)].concat()
+    [run(WITH_LISTS, GATE), run(WITH_SILENCES, SILENCES), run(WITH_LISTS, VERDICTS)].concat()
 }
 
 #[test]
@@ -97,6 +130,20 @@ fn gate_scenarios_hold() {
 #[test]
 fn silence_scenarios_hold() {
     run(WITH_SILENCES, SILENCES);
+}
+
+#[test]
+fn verdict_scenarios_hold() {
+    run(WITH_LISTS, VERDICTS);
+}
+
+#[test]
+fn alert_from_level_7_is_not_new_after_the_level_rises() {
+    let mut fleet = Fleet::at_level(7);
+    fleet.expect(&format!("{WITH_LISTS}; alertmanager heartbeat Watchdog => level_too_low"));
+    fleet.expect("start 3; alerts Errors!~; run; ? steps => verifying");
+    fleet.world.raise_level();
+    fleet.expect("alerts Errors/a!; ? rollout => not paused; alerts Errors/a! Errors/b!; ? rollout => paused");
 }
 
 #[test]
@@ -127,6 +174,8 @@ fn only_admins_connect_and_choose_silences_and_only_the_leader_reports() {
          machine a
          oli alertmanager connect => role_missing
          oli alertmanager machines => role_missing
+         oli alertmanager heartbeat Watchdog => role_missing
+         ada expired => coordinator_only
          ada alertmanager connect
          ada alerts => coordinator_only
          ada silenced => coordinator_only
@@ -148,6 +197,9 @@ const NEVER_QUIET: &[&str] = &[
     "in redis.default;alerts Incident",
     "in redis.default;alerts Errors! Other~",
     "in redis.default;alerts late",
+    "in redis.default;alerts lifeless",
+    "in redis.default;alerts Errors!? Other*",
+    "expired",
     "alertmanager ask-again",
     "alertmanager disconnect",
     "alertmanager connect",
@@ -168,6 +220,25 @@ const QUIET: &[&str] = &[
     "clock 3m",
 ];
 
+/// Answers after which nobody can say whether the release is good.
+const INCONCLUSIVE: &[&str] = &[
+    "alerts",
+    "alerts beat hidden",
+    "alerts beat Errors/a!?",
+    "alerts beat Errors/b!<",
+    "alerts beat Errors!*",
+    "alerts beat !*",
+    "alerts late beat",
+    "alerts lifeless",
+    "alerts unknown",
+    "alertmanager ask-again",
+    "alertmanager connect",
+    "clock 1m",
+    "clock 11m",
+    "pause",
+    "resume",
+];
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: crate::sampled(32), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
@@ -179,6 +250,17 @@ proptest! {
         for line in lines.into_iter().filter(|line| line != "start 2") {
             perform(&mut fleet, &line);
             prop_assert_eq!(fleet.down(&group()), [""; 0], "after {}", line);
+        }
+    }
+
+    #[test]
+    fn inconclusive_answers_neither_pass_nor_fail_a_release(lines in prop::collection::vec(prop::sample::select(INCONCLUSIVE), 1..30)) {
+        let mut fleet = Fleet::new();
+        fleet.expect(&format!("{WITH_LISTS} alert_watch_time=1m failure_action=rollback; alertmanager heartbeat Watchdog"));
+        fleet.expect("start 3; alerts; settle; clock 1m; alerts beat; settle");
+        for line in lines {
+            perform(&mut fleet, line);
+            fleet.expect("run; ? versions => 3 3 3 3; ? rollout => not succeeded; ? watched => [redis.default]");
         }
     }
 
