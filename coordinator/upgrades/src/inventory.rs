@@ -19,6 +19,8 @@ pub struct Inventory {
     pub outdated_process: Option<String>,
     /// The other units that still use files which a package has replaced.
     pub stale_units: Vec<String>,
+    /// The machine lacks the user that was asked for.
+    pub lacks_user: bool,
 }
 
 /// An installed package, and what the repositories have of it.
@@ -62,6 +64,8 @@ pub struct Unit {
     pub is_active: bool,
     /// The group for which the agent manages it.
     pub group: Option<String>,
+    /// Its `User=`, if the agent names one.
+    pub user: Option<String>,
 }
 
 impl Inventory {

@@ -17,6 +17,27 @@ fn script_timeout() -> &'static str {
     if std::env::var_os("ROLLCALL_FULL").is_some() { "45m" } else { "23m" }
 }
 
+/// The release of Debian that the machines run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Suite {
+    /// That of `ROLLCALL_SUITE`, or else the default of `scripts/machines`.
+    Default,
+    /// It has dnf 4.23 and Valkey.
+    Debian13,
+    /// The next release. It has dnf5, and the apt of the newest Ubuntu.
+    Testing,
+}
+
+impl Suite {
+    fn environment(self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self::Default => None,
+            Self::Debian13 => Some(("ROLLCALL_SUITE", "trixie")),
+            Self::Testing => Some(("ROLLCALL_SUITE", "forky")),
+        }
+    }
+}
+
 /// Dropping it removes the machines.
 #[derive(Debug)]
 pub struct Machines {
@@ -26,9 +47,10 @@ pub struct Machines {
 
 impl Machines {
     /// Moves this thread, and threads that it starts later, into the machines' network.
-    pub fn start(repository: &Path) -> Result<Self> {
+    pub fn start(repository: &Path, suite: Suite) -> Result<Self> {
         let mut run = Command::new(repository.join("scripts/machines"))
             .args(["run", "bash", "-c", "echo ready; cat"])
+            .envs(suite.environment())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -68,8 +90,11 @@ impl Drop for Machines {
 
 /// Downloads Debian packages with what the machines lack to install them, and returns their folder. Call it before
 /// [`Machines::start`], whose network reaches no other host.
-pub fn download(repository: &Path, packages: &[&str]) -> Result<String> {
-    let output = Command::new(repository.join("jepsen/tests/machines/download")).args(packages).output()?;
+pub fn download(repository: &Path, suite: Suite, packages: &[&str]) -> Result<String> {
+    let output = Command::new(repository.join("jepsen/tests/machines/download"))
+        .args(packages)
+        .envs(suite.environment())
+        .output()?;
     ensure!(output.status.success(), "can't download {packages:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }

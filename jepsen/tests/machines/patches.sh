@@ -34,7 +34,7 @@ start_with_library() {
 
 # withdraw NAME VERSION
 withdraw() {
-    rm -f "$SITE/apt/$1_$2_all.deb" "$SITE/shared/rpms/noarch/$1-$2-1.noarch.rpm"
+    rm -f "$SITE/apt/$1_$2"_*.deb "$SITE/shared/rpms/noarch/$1-$2-1.noarch.rpm"
     index_packages
 }
 
@@ -128,6 +128,7 @@ command_runs_drained_and_a_drained_machine_returns() {
 
 # The package's other plugins lack their configs on Debian, and then fail.
 add_needs_restarting() {
+    [ ! -e "$SITE/$1/usr/bin/dnf5" ] || return 0
     free_localtime "$1"
     on "$1" apt -qqy --no-install-recommends install dnf-plugins-core &>"$SITE/install.log" || { cat "$SITE/install.log" >&2; return 1; }
     on "$1" find /usr/lib/python3/dist-packages/dnf-plugins -name '*.py' ! -name needs_restarting.py -delete

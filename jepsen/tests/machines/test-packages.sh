@@ -5,6 +5,7 @@
 # package NAME VERSION [DEPENDENCY…]: each dependency is needed in at least this version.
 package() {
     name=$1 version=$2 dependencies=("${@:3}") before_install='' after_install='' before_removal='' obsoletes='' provides=''
+    architecture=all further_fields=''
     files=$SITE/package-files
     rm -rf "$files" && mkdir "$files"
 }
@@ -33,12 +34,12 @@ ship() {
 
 ship_for_apt() {
     local needs=("${dependencies[@]/%/ (>= $version)}")
-    printf '%s\n' "Package: $name" "Version: $version" "Architecture: all" "Maintainer: Test <root@localhost>" "Description: test" \
+    printf '%s\n' "Package: $name" "Version: $version" "Architecture: $architecture" ${further_fields:+"$further_fields"} "Maintainer: Test <root@localhost>" "Description: test" \
         "Depends: $(IFS=,; echo "${needs[*]}")" | grep -v ': $' | with_file /DEBIAN/control
     printf '#!/bin/sh -e\n[ "$1" = configure ] || exit 0\n%s\n' "$after_install" | with_file /DEBIAN/postinst 755
     printf '#!/bin/sh -e\n%s\n' "$before_install" | with_file /DEBIAN/preinst 755
     printf '#!/bin/sh -e\n%s\n' "$before_removal" | with_file /DEBIAN/prerm 755
-    dpkg-deb -Znone --build "$files" "$SITE/apt/${name}_${version}_all.deb" >/dev/null
+    dpkg-deb -Znone --build "$files" "$SITE/apt/${name}_${version}_$architecture.deb" >/dev/null
 }
 
 # rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
@@ -67,11 +68,17 @@ install_shipped() {
     if [ "$MANAGER" = apt ]; then install_from_debian "$@"; else on_each "$1" dnf -qy --refresh install "${@:2}" >/dev/null; fi
 }
 
-# use_dnf "MACHINE…": the machines then have Debian's dnf in place of apt.
+# use_dnf "MACHINE…": the machines then have the dnf that their source offers in place of apt.
 use_dnf() {
-    local machine
-    install_from_debian "$1" dnf rpm createrepo-c
+    local machine packages
+    mapfile -t packages < <(sed -nE 's/^Package: (dnf5?|gnupg)$/\1/p' "$SITE/apt/Packages")
+    install_from_debian "$1" "${packages[@]}" rpm createrepo-c
     for machine in $1; do
+        if [ -e "$SITE/$machine/usr/bin/dnf5" ]; then
+            # Fedora has this link, and lacks the plugin that keeps each installed package on offer.
+            ln -s dnf5 "$SITE/$machine/usr/bin/dnf"
+            printf '[main]\nname = local\nenabled = 0\n' >"$SITE/$machine/etc/dnf/libdnf5-plugins/local.conf"
+        fi
         rm "$SITE/$machine/usr/bin/apt-get"
         echo 1 | install -D -m 644 /dev/stdin "$SITE/$machine/etc/dnf/vars/releasever"
         printf '[test]\nname=test\nbaseurl=file:///mnt/rpms\ngpgcheck=0\n' | install -D -m 644 /dev/stdin "$SITE/$machine/etc/yum.repos.d/test.repo"

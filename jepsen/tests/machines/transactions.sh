@@ -58,7 +58,9 @@ finishes() {
 
 # The neighbour's script stops it before the installation, and starts it afterwards.
 unit_of_no_group_runs_afterwards() {
-    local version
+    local version background='setsid sleep 3000'
+    # dnf5 itself waits for a process that has the output of a script.
+    if on m1 test -x /usr/bin/dnf5; then background+=' >/dev/null 2>&1'; fi
     for version in 1 2; do
         package loner $version && with_daemon
         before_removal='systemctl stop loner' after_install='systemctl daemon-reload; systemctl start loner'
@@ -66,7 +68,7 @@ unit_of_no_group_runs_afterwards() {
         ship
         # The other unit runs a program from this package, and nothing restarts it.
         package tools $version && with_file /usr/lib/tools/sleep 755 </usr/bin/sleep && ship
-        daemon first $version 'setsid sleep 3000 &' loner tools
+        daemon first $version "$background &" loner tools
         [ $version = 2 ] || { install_shipped m1 first; adopt_unit first m1 first first; }
     done
     on m1 systemd-run --quiet --unit user /usr/lib/tools/sleep infinity

@@ -47,7 +47,7 @@ pub use patch::{
 pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};
 pub use platform::platform;
-pub use processes::StaleUnit;
-pub use survey::{FoundPackage, Staleness, Survey, SurveyRequest, find_stale, survey};
+pub use processes::{StaleUnit, has_pidfds, watch_exit};
+pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, find_stale, survey};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, run_guarded_systemctl};

@@ -8,12 +8,12 @@ use std::time::SystemTime;
 use serde::{Deserialize, Serialize};
 
 use crate::apt::Apt;
-use crate::dnf::Dnf;
+use crate::dnf::{Dnf, find_dnf};
 use crate::error::{Error, Result};
 use crate::plan::{Change, Pin, Request};
 use crate::shelf::Shelf;
 use crate::tool::find_program;
-use crate::updates::{Asker, Updates};
+use crate::updates::{Asker, NewerRelease, Updates};
 
 /// A package that has files on the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,6 +111,9 @@ pub trait Manager {
     /// The platform that the machine would have after this update, if it is that of the package which decides that.
     fn platform_after(&self, update: &Pin, shelf: &Shelf) -> Result<Option<String>>;
 
+    /// The release to which the machine must move for further updates, if its sources are locked to one.
+    fn newer_release(&self, installed: &Installed) -> Result<Option<NewerRelease>>;
+
     /// The packages of the kernels that the distribution's own tools would remove beside these changes, except those of
     /// the `kept` releases.
     fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>>;
@@ -191,7 +194,7 @@ pub(crate) fn detect() -> Result<Box<dyn Manager>> {
 pub(crate) fn detect_if_any() -> Result<Option<Box<dyn Manager>>> {
     Ok(if find_program("apt-get").is_some() {
         Some(Box::new(Apt::new()?))
-    } else if find_program("dnf").is_some() {
+    } else if find_dnf().is_some() {
         Some(Box::new(Dnf::new()?))
     } else {
         None

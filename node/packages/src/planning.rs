@@ -6,6 +6,7 @@ use crate::error::{Error, Result};
 use crate::history::{Entry, History};
 use crate::manager::{Installed, Manager, Offer};
 use crate::plan::{Change, Claim, Pin, Request, Wanted, Wish};
+use crate::platform::platform;
 use crate::shelf::Shelf;
 
 /// What planning reads.
@@ -172,6 +173,12 @@ impl Planner<'_> {
         let manager = self.manager.name();
         let versions: Vec<&str> = offer.iter().flat_map(|offer| offer.versions()).map(String::as_str).collect();
         let offered = if versions.is_empty() { "none".to_owned() } else { versions.join(" ") };
+        if let Some(earlier) = self.shelf.refused_platform_of(&self.manager.file_names(pin)) {
+            return Error::Failed(format!(
+                "the kept copy of {pin} is for {earlier}, but this machine now runs {}; {manager} offers: {offered}",
+                platform()
+            ));
+        }
         Error::Failed(match source_problems.first() {
             Some(problem) => {
                 format!("{manager} is offline or can't read a repository, and does not know {pin}: {problem}")

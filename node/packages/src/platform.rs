@@ -1,16 +1,20 @@
 //! Names the kind of machine. Machines of one kind are offered the same versions.
 
-use std::sync::OnceLock;
-
-/// The distribution, its release and the architecture, such as `debian-12/amd64`.
+/// The distribution, its release and the architecture, such as `debian-12/amd64`. It changes with a release upgrade.
 #[must_use]
-pub fn platform() -> &'static str {
-    static PLATFORM: OnceLock<String> = OnceLock::new();
-    PLATFORM.get_or_init(|| {
-        let read = std::fs::read_to_string;
-        let os_release = read("/etc/os-release").or_else(|_| read("/usr/lib/os-release")).unwrap_or_default();
-        platform_in(&os_release)
-    })
+pub fn platform() -> String {
+    let read = std::fs::read_to_string;
+    platform_in(&read("/etc/os-release").or_else(|_| read("/usr/lib/os-release")).unwrap_or_default())
+}
+
+/// The platform for which this machine's packages are built. Oracle Linux has a platform for each minor release, but their
+/// packages are the same.
+pub(crate) fn platform_of_packages() -> String {
+    let platform = platform();
+    match platform.split_once('.').zip(platform.split_once('/')) {
+        Some(((major, _), (_, architecture))) if major.starts_with("ol-") => format!("{major}/{architecture}"),
+        _ => platform,
+    }
 }
 
 /// The platform of this machine with that `os-release`.
@@ -20,8 +24,9 @@ pub(crate) fn platform_in(os_release: &str) -> String {
 
 /// Whether `other` is another release of this machine's distribution. A derivative may keep its parent's `base-files`.
 pub(crate) fn is_other_release(other: &str) -> bool {
-    let [own_id, other_id] = [platform(), other].map(|platform| platform.rsplit_once('-').map(|(id, _)| id));
-    own_id == other_id && other != platform()
+    let own = platform();
+    let [own_id, other_id] = [own.as_str(), other].map(|platform| platform.rsplit_once('-').map(|(id, _)| id));
+    own_id == other_id && other != own
 }
 
 fn name(os_release: &str, architecture: &str) -> String {

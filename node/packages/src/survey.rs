@@ -34,6 +34,17 @@ pub struct FoundPackage {
     pub offer: Offer,
 }
 
+/// A systemd service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundService {
+    /// Its real name.
+    pub name: String,
+    /// Its `ActiveState`.
+    pub state: String,
+    /// Its `User=`, which is a name or a number. Empty if it has none, or if that user exists only while it runs.
+    pub user: String,
+}
+
 /// What was found.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
@@ -43,8 +54,8 @@ pub struct Survey {
     pub packages: Vec<FoundPackage>,
     /// The packages with the service's unit or program, if the first package is a meta package.
     pub unit_packages: Vec<FoundPackage>,
-    /// Each service with its state, under its real name.
-    pub units: Vec<(String, String)>,
+    /// The services.
+    pub units: Vec<FoundService>,
     /// What went wrong without ending the survey.
     pub warnings: Vec<String>,
 }
@@ -79,7 +90,7 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
         None => find_units(&request.units, &mut survey)?,
     }
     // A service that is being adopted has no unit of its own yet.
-    let only_unit = if let [(unit, _)] = &survey.units[..] { Some(unit) } else { None };
+    let only_unit = if let [unit] = &survey.units[..] { Some(&unit.name) } else { None };
     let unit = request.own_unit.as_ref().or(only_unit);
     let mut holders = names.first().map(|first| unit_holders(manager, first, unit)).transpose()?.unwrap_or_default();
     holders.retain(|name| !names.iter().any(|own| own == name || installed.siblings_of(own).any(|it| it == name)));
@@ -152,7 +163,7 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
         names.extend(systemd::loaded_among(std::slice::from_ref(&pattern))?);
         names.extend(systemd::unit_files(&pattern)?);
     }
-    let units = match systemd::show("Id,Type,LoadState,ActiveState", &names) {
+    let units = match systemd::show("Id,Type,LoadState,ActiveState,User,DynamicUser", &names) {
         Err(error) if !systemd::is_running() => {
             survey.warnings.push(format!("systemd can't list the units: {error}"));
             return Ok(());
@@ -165,8 +176,9 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
         let id = property("Id");
         if property("Type") == "oneshot" {
             oneshot = Some(id);
-        } else if property("LoadState") != "not-found" && !survey.units.iter().any(|(known, _)| *known == id) {
-            survey.units.push((id, property("ActiveState")));
+        } else if property("LoadState") != "not-found" && !survey.units.iter().any(|known| known.name == id) {
+            let user = if property("DynamicUser") == "yes" { String::new() } else { property("User") };
+            survey.units.push(FoundService { name: id, state: property("ActiveState"), user });
         }
     }
     if let Some(id) = oneshot.filter(|_| survey.units.is_empty()) {

@@ -15,6 +15,7 @@ use crate::manager::{Installed, Lock, Manager, Scripts, detect};
 use crate::patch::Owed;
 use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish, listed};
 use crate::planning::{Planner, Solved, moved_groups};
+use crate::platform::platform_of_packages;
 use crate::processes::Processes;
 use crate::shelf::Shelf;
 use crate::store::{digest_of, load_json, store_json};
@@ -118,7 +119,7 @@ impl Transactions {
     /// There is none, or the kept packages can't be read.
     pub fn open(folders: Folders) -> Result<Self> {
         let manager = detect()?;
-        Ok(Self { shelf: Shelf::open(&manager.shelves(), &folders.group)?, manager, folders })
+        Ok(Self { shelf: Shelf::open(&manager.shelves(), &folders.group, &platform_of_packages())?, manager, folders })
     }
 
     /// The package manager.

@@ -28,6 +28,14 @@ pub enum Standing {
     Optional,
 }
 
+/// The release beyond the one to which a machine's sources are locked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NewerRelease {
+    Known(String),
+    /// No refresh has found out whether there is one.
+    Unknown,
+}
+
 /// Who asks for the updates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asker {

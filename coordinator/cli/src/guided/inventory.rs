@@ -25,6 +25,7 @@ impl Inspected {
             is_active: unit.state == "active",
             name: unit.name,
             group: unless_empty(unit.group),
+            user: unless_empty(unit.user),
         });
         Ok(Inventory {
             platform: inventory.platform,
@@ -33,6 +34,7 @@ impl Inspected {
             units: units.collect(),
             outdated_process: unless_empty(inventory.outdated_process),
             stale_units: inventory.stale_units,
+            lacks_user: inventory.lacks_user,
         })
     }
 }

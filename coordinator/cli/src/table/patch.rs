@@ -32,7 +32,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 8] {
         (None, None) if plan.has_work() => "no".to_owned(),
         (None, None) => String::new(),
     };
-    let warnings = plan.warnings.iter().filter(|_| plan.has_work()).map(|text| escape_controls(text));
+    let warnings = plan.warnings.iter().map(|text| escape_controls(text));
     [
         ("installs", change_lines(page, plan)),
         ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),

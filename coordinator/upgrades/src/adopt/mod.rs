@@ -1,7 +1,11 @@
 //! The decisions of `adopt`: which package and unit are the service, and what becomes of each node.
 
+mod account;
 mod placement;
+mod platforms;
 mod search;
 
+pub use account::Proposed;
 pub use placement::{CatchUp, Effect, Placement};
-pub use search::{Finding, Search};
+pub use platforms::pins_across_platforms;
+pub use search::{Adoptee, Finding, Search};

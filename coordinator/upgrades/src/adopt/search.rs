@@ -26,6 +26,17 @@ pub struct Finding {
     pub unit: String,
 }
 
+/// A node on which the service was found.
+#[derive(Debug, Clone, Copy)]
+pub struct Adoptee<'a> {
+    /// Its name.
+    pub name: &'a str,
+    /// Its answer.
+    pub inventory: &'a Inventory,
+    /// The service there.
+    pub finding: &'a Finding,
+}
+
 impl Search {
     /// Finds the service on each node, which comes with its name and its answer.
     ///

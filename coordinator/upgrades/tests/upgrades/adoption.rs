@@ -1,6 +1,6 @@
 //! What `adopt` finds, and what becomes of a node.
 
-use rollcall_upgrades::adopt::{CatchUp, Effect, Finding, Placement, Search};
+use rollcall_upgrades::adopt::{Adoptee, CatchUp, Effect, Finding, Placement, Proposed, Search, pins_across_platforms};
 use rollcall_upgrades::{Inventory, Unit};
 
 use crate::support::{inventory, package, pins, release, words};
@@ -18,7 +18,7 @@ fn search() -> Search {
 fn node(packages: &str, units: &[&str]) -> Inventory {
     let units = units.iter().map(|text| {
         let words = words(text);
-        Unit { name: words[0].clone(), is_active: words[1] == "active", group: words.get(2).cloned() }
+        Unit { name: words[0].clone(), is_active: words[1] == "active", group: words.get(2).cloned(), user: None }
     });
     Inventory { units: units.collect(), ..inventory(packages) }
 }
@@ -76,4 +76,53 @@ fn only_a_catch_up_of_a_new_member_restarts_something() {
     assert_eq!(effect(None, Some(&found), CatchUp::Update), Effect::Nothing);
     assert_eq!(Placement::of(&found, Some(&target), Some(&target), CatchUp::Update), Placement::Stays(target.clone()));
     assert_eq!(Placement::of(&found, Some(&target), None, CatchUp::Update), Placement::Joins, "no rollout yet");
+}
+
+fn with_adoptees<T>(nodes: &[Inventory], decide: impl FnOnce(&[Adoptee<'_>]) -> T) -> T {
+    let findings: Vec<Finding> = nodes.iter().map(|node| find(&search(), node).unwrap()).collect();
+    let adoptee = |(name, (inventory, finding))| Adoptee { name, inventory, finding };
+    decide(&["m1", "m2", "m3"].into_iter().zip(nodes.iter().zip(&findings)).map(adoptee).collect::<Vec<_>>())
+}
+
+#[test]
+fn units_give_the_user_unless_it_is_named_missing_or_root() {
+    // Each node has its unit's user, and whether it lacks the proposed one.
+    let chosen = |proposed: Proposed<'static>, nodes: &[(Option<&str>, bool)]| {
+        let with_user = |&(user, lacks_user): &(Option<&str>, bool)| {
+            let mut inventory = Inventory { lacks_user, ..node("web 1, mod 1", &["a active"]) };
+            inventory.units[0].user = user.map(str::to_owned);
+            inventory
+        };
+        with_adoptees(&nodes.iter().map(with_user).collect::<Vec<_>>(), |nodes| {
+            proposed.choose("web.default", nodes).map_or_else(|refusal| refusal.to_string(), str::to_owned)
+        })
+    };
+    let default = Proposed::Default("redis");
+    assert_eq!(chosen(default, &[(Some("valkey"), true), (Some("valkey"), false)]), "valkey");
+    assert_eq!(chosen(default, &[(Some("root"), false), (None, false), (Some("redis"), false)]), "redis");
+    assert_eq!(chosen(Proposed::Named("app"), &[(Some("valkey"), false)]), "app");
+    assert_eq!(chosen(Proposed::Earlier("app"), &[(Some("valkey"), false)]), "app");
+    assert_eq!(chosen(Proposed::Earlier("redis"), &[(Some("valkey"), true)]), "valkey");
+    assert!(chosen(Proposed::Named("app"), &[(Some("valkey"), true)]).contains("m1: it has no user app"));
+    assert!(chosen(default, &[(None, false), (Some("root"), true)]).contains("m2: it has no user redis"));
+    assert!(
+        chosen(default, &[(Some("valkey"), true), (None, false)]).contains("m1: its service needs the user valkey")
+    );
+}
+
+#[test]
+fn one_release_describes_nodes_whose_versions_differ_only_between_platforms() {
+    let described = |nodes: &[(&str, &str)]| {
+        let on = |&(platform, packages): &(&str, &str)| Inventory {
+            platform: platform.to_owned(),
+            ..node(packages, &["a active"])
+        };
+        let pins = with_adoptees(&nodes.iter().map(on).collect::<Vec<_>>(), pins_across_platforms)?;
+        Some(pins.all().map(|pin| format!("{} ({})", pin.version, pin.versions_text())).collect::<Vec<_>>().join(", "))
+    };
+    let mixed = [("new", "web 10, mod 1"), ("old", "web 9, mod 1"), ("old", "web 9, mod 1")];
+    assert_eq!(described(&mixed).unwrap(), "10 (10 on new, 9 on old), 1 (1)");
+    assert_eq!(described(&[("new", "web 9, mod 1"), ("old", "web 9, mod 1")]).unwrap(), "9 (9), 1 (1)");
+    assert_eq!(described(&[("old", "web 8, mod 1"), ("old", "web 9, mod 1")]), None);
+    assert_eq!(described(&[("", "web 8, mod 1"), ("old", "web 9, mod 1")]), None, "an older agent names no platform");
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use rollcall_harness::machines::{Machines, download};
+use rollcall_harness::machines::{Machines, Suite, download};
 use serde_json::Value;
 
 use crate::limit::Limit::{self, AtLeast, AtMost, AtMostTimes};
@@ -31,11 +31,11 @@ struct Patched {
 /// Runs the benchmark.
 pub async fn measure(quick: bool) -> Result<Findings> {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let downloads = download(&repository, &PACKAGES)?;
+    let downloads = download(&repository, Suite::Default, &PACKAGES)?;
     let (send, result) = tokio::sync::oneshot::channel();
     // Only this thread and its own runtime enter the machines' network.
     std::thread::spawn(move || {
-        let measured = Machines::start(&repository).and_then(|machines| {
+        let measured = Machines::start(&repository, Suite::Default).and_then(|machines| {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(compare(&Site(Arc::new(machines)), &downloads, if quick { 1 } else { 10 }))
         });

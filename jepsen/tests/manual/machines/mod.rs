@@ -6,6 +6,7 @@ mod patches;
 mod reader;
 mod shares;
 mod systemd_machines;
+mod systems;
 mod tasks;
 mod transactions;
 mod twins;

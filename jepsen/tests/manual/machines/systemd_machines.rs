@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use rollcall_harness::machines::{Machines, address};
+use rollcall_harness::machines::{Machines, Suite, address, download};
 
 use crate::tree;
 
@@ -12,7 +12,17 @@ pub struct SystemdMachines(Machines);
 impl SystemdMachines {
     /// Moves this thread, and threads that it starts later, into the machines' network.
     pub fn start() -> Self {
-        Self(Machines::start(tree::root()).unwrap())
+        Self::offering(Suite::Default, &[])
+    }
+
+    /// The same, with these packages of Debian in the machines' source.
+    pub fn offering(suite: Suite, packages: &[&str]) -> Self {
+        let downloads = (!packages.is_empty()).then(|| download(tree::root(), suite, packages).unwrap());
+        let machines = Self(Machines::start(tree::root(), suite).unwrap());
+        if let Some(downloads) = downloads {
+            machines.run(&format!("publish_downloads '{downloads}'"));
+        }
+        machines
     }
 
     /// Runs a script that must succeed, with the functions of `common.sh` and `pages.sh`. Returns its output.

@@ -132,10 +132,7 @@ pub fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
 
 /// The machines have no network, so these Debian packages and their dependencies go into their apt source.
 pub fn machines_offering(packages: &[&str]) -> SystemdMachines {
-    let downloads = rollcall_harness::machines::download(tree::root(), packages).unwrap();
-    let machines = SystemdMachines::start();
-    machines.run(&format!("publish_downloads '{downloads}'"));
-    machines
+    SystemdMachines::offering(rollcall_harness::machines::Suite::Default, packages)
 }
 
 fn installed_machines(packages: &[&str]) -> SystemdMachines {

@@ -4,4 +4,5 @@ pub mod backoff;
 pub mod disk;
 pub(crate) mod marks;
 pub mod process;
+pub mod selinux;
 pub mod systemd;

@@ -20,11 +20,13 @@ use crate::host::disk::{
     DataDirLock, DiskError, Identity, Layout, Located, LockError, SessionMemory, boot_id, create_data_dir,
     highest_fence, machine_id, protect_service_files,
 };
+use crate::host::selinux;
 use crate::program::http;
 use crate::program::installations::report_installations;
 use crate::program::inventory::Inspector;
 use crate::program::pending::PendingReporter;
 use crate::program::session::{Router, Security, run_session};
+use crate::program::shortcomings::log_shortcomings;
 use crate::tools::metrics::Metrics;
 use crate::tools::releases::Downloader;
 
@@ -53,12 +55,16 @@ pub enum AppError {
 /// # Errors
 /// [`AppError`] names the cause and the fix. Stored data stays intact.
 pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppError> {
+    log_shortcomings();
     // ORDER: lock first. Preparing the folder removes temporary files, which another agent may still be writing.
     create_data_dir(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir)?;
     let setup = DataDirLock::for_setup(&config.data_dir)?;
     let layout = Layout::prepare(&config.data_dir)?;
     protect_service_files(&layout)?;
+    if let Err(problem) = selinux::allow_programs_in(&layout.packages()) {
+        tracing::warn!("{problem}");
+    }
     let mut memory = SessionMemory::load(&layout)?;
     let node = Arc::new(node_context(&config, &layout, &mut memory)?);
     drop(setup);

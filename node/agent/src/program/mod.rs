@@ -11,3 +11,4 @@ pub mod join;
 pub(crate) mod pending;
 pub mod retire;
 pub mod session;
+mod shortcomings;

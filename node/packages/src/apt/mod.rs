@@ -24,7 +24,7 @@ use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
 use crate::store::{entries_of, store_text, text_of};
 use crate::tool::{Ended, read, read_match, run, tool};
-use crate::updates::{Asker, Updates};
+use crate::updates::{Asker, NewerRelease, Updates};
 use crate::versions::compare_deb;
 
 /// With these options apt knows only the installed packages and the files on its command line. It also starts faster.
@@ -130,10 +130,8 @@ impl Apt {
         let scratch = shelf.scratch()?;
         let ended =
             run(tool("apt-get", ["-q", "download"]).args(pins.iter().map(Pin::to_string)).current_dir(&scratch))?;
-        for name in pins.iter().flat_map(|pin| self.file_names(pin)).filter(|_| ended.is_ok()) {
-            if scratch.join(&name).is_file() {
-                shelf.keep(&scratch.join(&name), &name)?;
-            }
+        for file in entries_of(&scratch)?.iter().filter(|_| ended.is_ok()) {
+            shelf.keep(file, &name_on_shelf(file)?)?;
         }
         shelf.scratch()?;
         Ok(ended)
@@ -160,6 +158,12 @@ fn locked(mut command: Command) -> Command {
 /// `NAME_VERSION`, as in apt's file names.
 fn file_stem(pin: &Pin) -> String {
     format!("{}_{}", pin.name.split(':').next().unwrap_or_default(), pin.version.replace(':', "%3a"))
+}
+
+/// The name under which a package's file is kept. apt may give it another, such as that of a variant of the architecture.
+fn name_on_shelf(file: &Path) -> Result<String> {
+    let mut command = tool("dpkg-deb", ["--show", "--showformat", "${Package}_${Version}_${Architecture}.deb"]);
+    Ok(read(command.arg(file))?.replace(':', "%3a"))
 }
 
 fn held_in_the_way(changes: &[Change], request: &Request, installed: &Installed) -> Option<Error> {
@@ -219,6 +223,10 @@ impl Manager for Apt {
 
     fn platform_after(&self, update: &Pin, shelf: &Shelf) -> Result<Option<String>> {
         if update.name == "base-files" { self.platform_of(update, shelf) } else { Ok(None) }
+    }
+
+    fn newer_release(&self, _: &Installed) -> Result<Option<NewerRelease>> {
+        Ok(None)
     }
 
     fn old_kernels(&self, _: &Installed, _: &[Change], kept: &[String]) -> Result<Vec<String>> {
@@ -363,8 +371,12 @@ impl Manager for Apt {
 
     fn keep_installed(&self, pin: &Pin, installed: &Installed, shelf: &Shelf) -> Result<()> {
         let names = self.file_names(pin);
-        if let Some(name) = names.iter().find(|name| self.is_intact(&self.archives.join(name))) {
-            return shelf.keep(&self.archives.join(name), name).map(drop);
+        let stem = format!("{}_", file_stem(pin));
+        let has_stem = |file: &&PathBuf| file.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&stem));
+        for file in entries_of(&self.archives)?.iter().filter(has_stem).filter(|file| self.is_intact(file)) {
+            if let Some(name) = Some(name_on_shelf(file)?).filter(|name| names.contains(name)) {
+                return shelf.keep(file, &name).map(drop);
+            }
         }
         self.fetch(std::slice::from_ref(pin), shelf)?;
         if shelf.find(&names).is_some() {

@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::generation::Generation;
 use super::parse::{self, Build};
-use super::{dnf, run_dnf};
+use super::{dnf, run_dnf, updates};
 use crate::error::{Error, Result};
 use crate::known_sources;
 use crate::manager::Offer;
 use crate::tool::{read, run, tool};
+use crate::updates::Asker;
 
 /// The exit code of `check-update` if it has found upgrades.
 pub(super) const HAS_UPDATES: i32 = 100;
@@ -42,7 +44,36 @@ pub(super) fn ranks(versions: &[String]) -> Result<Vec<usize>> {
     if ranks.len() == versions.len() { Ok(ranks) } else { Err(Error::Failed("rpm can't compare versions".to_owned())) }
 }
 
+/// Returns a message for each repository that could not be read. It has the repository's id in single quotes.
 pub(super) fn refresh() -> Result<Vec<String>> {
+    match Generation::installed() {
+        Generation::Four => refresh_with_dnf4(),
+        Generation::Five => refresh_with_dnf5(),
+    }
+}
+
+/// dnf5 names no repository that it skips, and stops at the first that it must not skip. Each run thus finds one failure.
+fn refresh_with_dnf5() -> Result<Vec<String>> {
+    let mut failures: BTreeMap<String, String> = BTreeMap::new();
+    // BOUND: each round disables another repository.
+    loop {
+        let mut command = dnf(["--setopt=*.skip_if_unavailable=False"]);
+        command.args(failures.keys().map(|id| format!("--disablerepo={id}"))).args(["makecache", "--refresh"]);
+        let ended = run_dnf(&mut command)?;
+        if ended.is_ok() {
+            return Ok(failures.into_values().collect());
+        }
+        let failed = ended.text.lines().find_map(|line| line.split_once("for repository \"")?.1.split('"').next());
+        let Some(id) = failed.filter(|id| !failures.contains_key(*id)) else {
+            return Err(Error::Failed(ended.quote(&[])));
+        };
+        let cause = ended.text.lines().rev().find_map(|line| line.strip_prefix(">>> Curl error ")?.split(" [").next());
+        let cause = cause.map_or_else(|| ended.quote(&[]), |cause| format!("Curl error {cause}"));
+        failures.insert(id.to_owned(), format!("Failed to download metadata for repo '{id}': {cause}"));
+    }
+}
+
+fn refresh_with_dnf4() -> Result<Vec<String>> {
     let ended = run_dnf(&mut dnf(["makecache", "--refresh"]))?;
     if !ended.is_ok() {
         return Err(Error::Failed(ended.quote(&[])));
@@ -79,6 +110,9 @@ pub(super) fn offers(
         return Err(Error::Failed(format!("dnf can't list upgrades: {}", ended.quote(&[]))));
     }
     let mut updates = parse::updates(&ended.text, native);
+    if Generation::installed() == Generation::Five {
+        updates.successors = updates::successors(native, Asker::Plan)?;
+    }
     let mut offers = BTreeMap::new();
     for name in names {
         let [found, installed, candidates] = [&found, &installed, &updates.candidates]

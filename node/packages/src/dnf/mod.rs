@@ -1,35 +1,40 @@
 //! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
 
 mod contents;
+mod generation;
 mod lists;
+mod locks;
 mod parse;
+mod release_lock;
 mod side_by_side;
 mod turn;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
+use self::generation::Generation;
+pub(crate) use self::generation::find_dnf;
+use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::package_log::run_logged;
+use crate::patch::Urgency;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
 use crate::store::{entries_of, text_of};
 use crate::tool::{Ended, SYSTEM_PATH, read, run, tool};
-use crate::updates::{Asker, Updates};
+use crate::updates::{Asker, Newer, NewerRelease, Standing, Updates};
 use crate::versions::compare_rpm;
 
-/// The files in which dnf 4 names the process that uses it.
-const LOCK_FILES: [&str; 3] = ["/var/lib/dnf/rpmdb_lock.pid", QUERY_LOCK_FILE, "/var/cache/dnf/download_lock.pid"];
-const QUERY_LOCK_FILE: &str = "/var/cache/dnf/metadata_lock.pid";
-
-const CACHES: [&str; 2] = ["/var/cache/dnf", "/var/cache/libdnf5"];
 const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
+
+/// The lines in which dnf says why it can't make a transaction have one of these.
+const SOLVER_PHRASES: [&str; 5] = ["Error", "Problem", " - ", "No match", "Argument "];
 
 /// The architectures that a machine can have beside its own.
 const FOREIGN_ARCHITECTURES: [&str; 4] = ["i686", "i386", "s390", "ppc"];
@@ -40,14 +45,18 @@ pub(crate) struct Dnf {
 
 /// A dnf command that waits for no lock, and goes on without a source that is down.
 fn dnf<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Command {
-    let mut command =
-        tool("dnf", ["--setopt=color=never", "--setopt=exit_on_lock=True", "--setopt=install_weak_deps=False"]);
+    let options = ["--setopt=color=never", "--setopt=exit_on_lock=True", "--setopt=install_weak_deps=False"];
+    let mut command = tool(Generation::installed().program(), options);
     command.arg("--setopt=*.skip_if_unavailable=True").args(arguments);
     command
 }
 
 fn run_dnf(command: &mut Command) -> Result<Ended> {
     let _turn = turn::take();
+    // dnf5 ignores `exit_on_lock`.
+    if Generation::installed() == Generation::Five {
+        locks::expect_free(false)?;
+    }
     let ended = run(command)?;
     if !ended.is_ok() && ended.says("already locked") {
         return Err(Error::Busy(format!("dnf is locked: {}", ended.quote(&["already locked"]))));
@@ -75,15 +84,19 @@ fn specification(pin: &Pin) -> String {
 
 fn refusal(request: &Request, ended: &Ended) -> Error {
     let wanted = listed(&request.install);
-    Error::Failed(if ["Failed to download", "Error downloading", "Curl error"].iter().any(|it| ended.says(it)) {
+    let says_any = |phrases: &[&str]| phrases.iter().any(|phrase| ended.says(phrase));
+    Error::Failed(if says_any(&["GPG check FAILED", "Signature verification failed"]) {
+        let cause = ended.quote(&["has failed:", "not signed", "Public key for", "Failing package"]);
+        format!("dnf refuses the signature of a package for {wanted}: {cause}")
+    } else if says_any(&["Failed to download", "Error downloading", "Curl error"]) {
         format!("dnf is offline or can't download {wanted}: {}", ended.quote(&["Error", "Failed"]))
-    } else if ended.says("exclude filtering") || ended.says("by versionlock") {
+    } else if says_any(&["exclude filtering", "by versionlock", "only excluded packages"]) {
         format!(
             "dnf's versionlock or exclude forbids {wanted}: remove it; {}",
-            ended.quote(&["filtered", "versionlock"])
+            ended.quote(&["filtered", "versionlock", "excluded"])
         )
     } else {
-        format!("dnf can't install {wanted}: {}", ended.quote(&["Error", "Problem", " - "]))
+        format!("dnf can't install {wanted}: {}", ended.quote(&SOLVER_PHRASES))
     })
 }
 
@@ -104,10 +117,12 @@ impl Dnf {
         command
     }
 
-    /// Runs a command with `--downloadonly`, and keeps what has arrived.
+    /// Lets a command only download, and keeps what has arrived.
     fn fetch(&self, mut command: Command, shelf: &Shelf) -> Result<Ended> {
         let scratch = shelf.scratch()?;
-        let ended = run_dnf(command.args(["-y", "--downloadonly", "--destdir"]).arg(&scratch))?;
+        let mut folder = OsString::from(Generation::installed().folder_option());
+        folder.push(&scratch);
+        let ended = run_dnf(command.arg("-y").args(Generation::installed().download_options()).arg(folder))?;
         let is_package = |file: &&PathBuf| ended.is_ok() && file.extension().is_some_and(|it| it == "rpm");
         for file in entries_of(&scratch)?.iter().filter(is_package) {
             shelf.keep(file, &read(tool("rpm", ["-qp", "--nosignature", "--qf", FILE_NAME_FORMAT]).arg(file))?)?;
@@ -116,8 +131,11 @@ impl Dnf {
         Ok(ended)
     }
 
-    /// dnf ignores its version locks for a file. Without the plugin, the command fails.
+    /// dnf 4 ignores its version locks for a file. Without the plugin, the command fails.
     fn check_version_locks(&self, changes: &[Change]) -> Result<()> {
+        if Generation::installed() == Generation::Five {
+            return Ok(());
+        }
         let locks = run_dnf(&mut dnf(["-q", "--cacheonly", "--disablerepo=*", "versionlock", "list"]))?;
         if !locks.is_ok() && !lacks_plugin(&locks) {
             return Err(Error::Failed(format!("dnf can't list its version locks: {}", locks.quote(&[]))));
@@ -159,20 +177,15 @@ impl Manager for Dnf {
 
     fn lock(&self, _: Option<File>) -> Result<Lock> {
         // An installation takes its turn after the agent's own query.
-        for file in LOCK_FILES.iter().filter(|file| **file != QUERY_LOCK_FILE || !turn::is_taken()) {
-            let Ok(pid) = text_of(file)?.trim().parse::<u32>() else { continue };
-            // A process that has died leaves its file.
-            if let Ok(name) = fs::read_to_string(format!("/proc/{pid}/comm")) {
-                return Err(Error::Busy(format!("dnf is locked by process {pid} ({})", name.trim())));
-            }
-        }
-        Ok(Lock::default())
+        locks::expect_free(turn::is_taken()).map(|()| Lock::default())
     }
 
     fn unlock(&self, _: Lock) {}
 
     fn refresh(&self) -> Result<Vec<String>> {
-        lists::refresh()
+        let problems = lists::refresh()?;
+        ReleaseLock::find(&self.shelves())?.map_or(Ok(()), |lock| lock.refresh())?;
+        Ok(problems)
     }
 
     fn installed(&self) -> Result<Installed> {
@@ -187,8 +200,13 @@ impl Manager for Dnf {
         lists::offers(names, problems, &self.architecture, &self.shelves())
     }
 
-    fn updates(&self, _: &Installed, asker: Asker) -> Result<Updates> {
-        updates::updates(&self.architecture, asker)
+    fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates> {
+        let mut updates = updates::updates(&self.architecture, asker)?;
+        if let Some(NewerRelease::Known(version)) = self.newer_release(installed)? {
+            let newer = Newer { version, urgency: Urgency::Unclassified, standing: Standing::Held };
+            updates.entry(RELEASE_PACKAGE.to_owned()).or_default().insert(0, newer);
+        }
+        Ok(updates)
     }
 
     fn upgradable(&self) -> Result<Option<BTreeSet<String>>> {
@@ -204,6 +222,10 @@ impl Manager for Dnf {
         Ok(None)
     }
 
+    fn newer_release(&self, installed: &Installed) -> Result<Option<NewerRelease>> {
+        ReleaseLock::find(&self.shelves())?.map_or(Ok(None), |lock| lock.newer(installed))
+    }
+
     fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>> {
         let old = side_by_side::beyond_limit(installed, changes, kept, side_by_side::limit()?);
         let is_unneeded = old.is_empty() || Self::can_remove(&Vec::from_iter(&old), &[])?;
@@ -211,15 +233,20 @@ impl Manager for Dnf {
     }
 
     fn refreshed_at(&self) -> Result<Option<SystemTime>> {
-        updates::last_refresh()
+        let lists = updates::last_refresh()?;
+        // Fresh lists of a locked release say nothing about updates.
+        ReleaseLock::find(&self.shelves())?.map_or(Ok(lists), |lock| Ok(lists.min(lock.refreshed_at()?)))
     }
 
     /// A query changes the other files in the folder of rpm's database.
     fn state_paths(&self) -> Result<Vec<PathBuf>> {
         let database = PathBuf::from(read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?.trim());
         let files = ["rpmdb.sqlite", "Packages"].map(|file| database.join(file));
-        let others = CACHES.into_iter().chain(["/etc/dnf/dnf.conf", "/etc/dnf/plugins"]).map(PathBuf::from);
-        Ok(files.into_iter().filter(|file| file.is_absolute()).chain(others).collect())
+        let settings =
+            ["/etc/dnf/dnf.conf", "/etc/dnf/plugins", "/etc/dnf/versionlock.toml", release_lock::VARIABLE_FILE];
+        let others = settings.into_iter().chain([Generation::installed().cache()]).map(PathBuf::from);
+        let files = files.into_iter().filter(|file| file.is_absolute());
+        Ok(files.chain(others).chain(updates::list_folders()?).chain([release_lock::note_in(&self.shelves())]).collect())
     }
 
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {
@@ -337,7 +364,7 @@ impl Manager for Dnf {
         let mut command = self.install_command(&request, shelf);
         let ended = run_dnf(command.args(["--allowerasing", "--cacheonly", "--assumeno"]))?;
         if !ended.is_ok() && !ended.says("Operation aborted") {
-            return Err(Error::Failed(ended.quote(&["Error", "Problem", " - "])));
+            return Err(Error::Failed(ended.quote(&SOLVER_PHRASES)));
         }
         let table = parse::transaction(&ended.text, &self.architecture);
         let change = |name: &String, to| Change { name: name.clone(), from: installed.version_of(name).cloned(), to };
@@ -355,8 +382,8 @@ impl Manager for Dnf {
         let header =
             |query: &str, of: &OsStr| read(tool("rpm", [query, "--nosignature", "--qf", "%{SHA256HEADER}"]).arg(of));
         let own_header = header("-q", specification(pin).as_ref())?;
-        let repositories = CACHES.iter().flat_map(fs::read_dir).flatten().flatten();
-        for folder in repositories.map(|entry| entry.path().join("packages")) {
+        let repositories = entries_of(Generation::installed().cache())?;
+        for folder in repositories.iter().map(|folder| folder.join("packages")) {
             for name in self.file_names(pin) {
                 let file = folder.join(&name);
                 if self.is_intact(&file) && header("-qp", file.as_ref())? == own_header {
@@ -405,7 +432,8 @@ impl Manager for Dnf {
         let dependencies: Vec<&String> = request.install.iter().map(|pin| &pin.name).filter(is_dependency).collect();
         if !dependencies.is_empty() {
             let _turn = turn::take();
-            run(dnf(["-qy", "--cacheonly", "--disablerepo=*", "mark", "remove"]).args(dependencies))?;
+            let mark = Generation::installed().dependency_mark();
+            run(dnf(["-qy", "--cacheonly", "--disablerepo=*", "mark", mark]).args(dependencies))?;
         }
         Ok(())
     }
@@ -438,9 +466,10 @@ fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>)
     let _turn = turn::take();
     let ended = run_logged(command, scripts.log)?;
     // rpm counts a package as installed although its last script has failed.
-    if ended.is_ok() && !ended.says("Error in POSTIN scriptlet") && !ended.says("warning: %post(") {
+    let failures = ["in POSTIN scriptlet", "in %post scriptlet", "in post-install scriptlet", "warning: %post("];
+    if ended.is_ok() && !failures.iter().any(|failure| ended.says(failure)) {
         return Ok(());
     }
-    let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed"]);
+    let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed", "Transaction failed"]);
     Err(Error::Failed(format!("dnf can't install {packages}: {cause}")))
 }

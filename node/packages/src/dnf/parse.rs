@@ -55,6 +55,10 @@ pub(super) fn installed(table: &str, native: &str) -> Installed {
     let mut packages = BTreeMap::new();
     for line in lines {
         let [name, architecture, version, source] = line.split(' ').collect::<Vec<_>>()[..] else { continue };
+        // rpm lists each trusted key as a package, and a download may add one.
+        if name == "gpg-pubkey" {
+            continue;
+        }
         let name = short_name(name, architecture, native);
         let package = Package {
             version: version.to_owned(),

@@ -1,15 +1,15 @@
 //! Keeps the agent's own runs of dnf from meeting at dnf's locks, which even a query takes.
 //!
-//! They take turns. A look in the background takes none, because it has a cache folder of its own.
+//! They take turns. A look in the background takes none: with dnf 4 it has a cache folder of its own, and dnf5 shares its lock.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};
-use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
 
-use super::{CACHES, dnf};
+use super::dnf;
+use super::generation::Generation;
 
 const TURN_FILE: &str = "/run/rollcall-dnf.lock";
 
@@ -34,11 +34,11 @@ impl OwnCache {
     pub fn new() -> Option<Self> {
         let settings = fs::read_to_string("/etc/dnf/dnf.conf").unwrap_or_default();
         let has_other_cache = settings.lines().any(|line| line.starts_with("cachedir"));
-        if has_other_cache || Path::new(CACHES[1]).exists() {
+        if has_other_cache || Generation::installed() != Generation::Four {
             return None;
         }
         let folder = tempfile::Builder::new().prefix("rollcall-dnf-").tempdir().ok()?;
-        for entry in fs::read_dir(CACHES[0]).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(Generation::Four.cache()).into_iter().flatten().flatten() {
             let path = entry.path();
             if path.is_dir() || path.extension().is_some_and(|it| it == "solv" || it == "solvx") {
                 symlink(path, folder.path().join(entry.file_name())).ok()?;

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use super::generation::Generation;
 use super::lists::{HAS_UPDATES, ranks};
 use super::parse::{self, Build};
 use super::turn::OwnCache;
-use super::{CACHES, dnf, lacks_plugin, run_dnf};
+use super::{dnf, lacks_plugin, run_dnf};
 use crate::error::{Error, Result};
 use crate::patch::Urgency;
 use crate::plan::{Change, Pin};
@@ -23,6 +24,7 @@ fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     let arguments = [&["-q", "--cacheonly"], arguments].concat();
     match (asker == Asker::Look).then(OwnCache::new).flatten() {
         Some(cache) => run(&mut cache.dnf(&arguments)),
+        None if asker == Asker::Look && Generation::installed() == Generation::Five => run(&mut dnf(arguments)),
         None => run_dnf(&mut dnf(arguments)),
     }
 }
@@ -37,15 +39,33 @@ fn list_upgrades(arguments: &[&str], asker: Asker) -> Result<String> {
 
 /// dnf lists none for a package that its versionlock or its `exclude` protects.
 pub(super) fn successors(native: &str, asker: Asker) -> Result<BTreeMap<String, Pin>> {
-    let mut successors = parse::updates(&list_upgrades(&["check-update"], asker)?, native).successors;
+    let mut successors = match Generation::installed() {
+        Generation::Four => parse::updates(&list_upgrades(&["check-update"], asker)?, native).successors,
+        Generation::Five => successors_in_dnf5(native, asker)?,
+    };
     successors.retain(|obsolete, successor| successor.name != *obsolete);
+    Ok(successors)
+}
+
+/// Its `check-update` may leave them out, and its list ignores the version locks.
+fn successors_in_dnf5(native: &str, asker: Asker) -> Result<BTreeMap<String, Pin>> {
+    let mut successors = parse::updates(&list_upgrades(&["list", "--obsoletes"], asker)?, native).successors;
+    if successors.is_empty() {
+        return Ok(successors);
+    }
+    let ended = run_dnf(&mut dnf(["--cacheonly", "--assumeno", "upgrade"]))?;
+    // If the upgrade as a whole is impossible, a patch's plan says what blocks each successor.
+    if ended.is_ok() || ended.says("Operation aborted") {
+        let replaced = parse::transaction(&ended.text, native).replaced;
+        successors.retain(|obsolete, _| replaced.contains(obsolete));
+    }
     Ok(successors)
 }
 
 pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
     let output = |arguments: &[&str]| list_upgrades(arguments, asker);
     let format = "found %{name} %{arch} %{epoch}:%{version}-%{release} %{repoid}\n";
-    let found = output(&["--setopt=disable_excludes=all", "repoquery", "--upgrades", "--qf", format])?;
+    let found = output(&[Generation::installed().without_excludes(), "repoquery", "--upgrades", "--qf", format])?;
     let found = parse::builds(&found, native);
     if found.is_empty() {
         return Ok(Updates::new());
@@ -103,11 +123,17 @@ fn newer_versions(
 
 /// Each repository with its folder of lists. dnf calls the folder above that `REPOSITORY-HASH`.
 fn cached_repositories() -> Result<Vec<(String, PathBuf)>> {
-    let folders = CACHES.iter().map(entries_of).collect::<Result<Vec<_>>>()?.concat();
+    let folders = entries_of(Generation::installed().cache())?;
     let named = |folder: &PathBuf| {
         Some((folder.file_name()?.to_str()?.rsplit_once('-')?.0.to_owned(), folder.join("repodata")))
     };
     Ok(folders.iter().filter_map(named).collect())
+}
+
+/// The folders that must be watched beside the cache's own, in which a refresh by dnf5 changes nothing.
+pub(super) fn list_folders() -> Result<Vec<PathBuf>> {
+    let repositories = if Generation::installed() == Generation::Five { cached_repositories()? } else { Vec::new() };
+    Ok(repositories.into_iter().map(|(_, lists)| lists).collect())
 }
 
 fn repositories_with_advisories() -> Result<BTreeSet<String>> {

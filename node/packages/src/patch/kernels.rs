@@ -1,9 +1,11 @@
 //! Which kernel runs, which one the next boot takes, and whether `/boot` has room for another.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use super::boot_loader::{Choice, place_in};
 use crate::error::{Error, Result};
 use crate::store::{entries_of, load_json, metadata_of, store_json, text_of};
 use crate::transaction::Folders;
@@ -21,17 +23,6 @@ const CONTAINER_SIGNS: [&str; 3] = ["/run/systemd/container", "/run/.containeren
 
 /// The room for a kernel with its initial file system, if the machine has none to compare with.
 const USUAL_KERNEL_BYTES: u64 = 100 << 20;
-
-/// The kernel that the boot loader takes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-enum Choice {
-    #[default]
-    Newest,
-    /// That of this menu entry, until the next kernel is installed.
-    LastInstalled(String),
-    /// That of this menu entry.
-    Pinned(String),
-}
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Image {
@@ -65,15 +56,10 @@ impl Folders {
 impl Kernels {
     pub fn load(records: &Path) -> Result<Self> {
         let booted_at = text_of("/proc/stat")?.lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
-        let parts =
-            entries_of("/etc/default/grub.d")?.into_iter().filter(|it| it.extension().is_some_and(|it| it == "cfg"));
-        let state = ["/boot/grub/grubenv", "/boot/grub2/grubenv", "/etc/sysconfig/kernel"].map(Into::into);
-        let files = ["/etc/default/grub".into()].into_iter().chain(parts).chain(state);
-        let settings: Vec<String> = files.map(text_of).collect::<Result<_>>()?;
         Ok(Self {
             running: rustix::system::uname().release().to_string_lossy().into_owned(),
             images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX))?,
-            choice: choice_in(&settings.join("\n")),
+            choice: Choice::load()?,
             is_container: CONTAINER_SIGNS.iter().any(|sign| Path::new(sign).exists()),
             failed: load_json(&records.join(FAILED_FILE), "the name of the kernel that has failed to boot")?,
         })
@@ -111,7 +97,9 @@ impl Kernels {
         }
         let releases = self.images.keys();
         match &self.choice {
-            Choice::Newest => releases.max_by_key(|it| (numbers_in(it), flavour_of(it) == flavour_of(&self.running))),
+            Choice::Newest(flavours) => releases.max_by_key(|it| {
+                (Reverse(place_in(flavours, it)), numbers_in(it), flavour_of(it) == flavour_of(&self.running))
+            }),
             Choice::LastInstalled(entry) | Choice::Pinned(entry) => {
                 releases.filter(|release| entry.contains(*release)).max_by_key(|release| release.len())
             }
@@ -122,11 +110,16 @@ impl Kernels {
     pub fn awaiting_boot(&self) -> Option<&String> {
         self.expected().filter(|release| {
             let image = self.images[*release];
-            let is_higher = numbers_in(release) > numbers_in(&self.running);
+            let is_higher = numbers_in(release) > numbers_in(&self.running) || self.has_preferred_flavour(release);
             // The update of any package may rebuild an initial file system.
             let has_become_bootable = image.has_new_initrd && self.failed.as_ref() != Some(*release);
             if is_higher { image.is_new || has_become_bootable } else { **release == self.running && image.is_new }
         })
+    }
+
+    /// Whether the boot loader puts this release's flavour before that of the running one, whatever their versions.
+    fn has_preferred_flavour(&self, release: &str) -> bool {
+        matches!(&self.choice, Choice::Newest(flavours) if place_in(flavours, release) < place_in(flavours, &self.running))
     }
 
     /// Refuses `count` new kernels that do not fit, once the `removed` releases are gone.
@@ -185,26 +178,6 @@ fn flavour_of(release: &str) -> String {
     release.chars().filter(char::is_ascii_alphabetic).collect()
 }
 
-/// Reads GRUB's settings and its saved state. The last assignment of a name counts.
-fn choice_in(settings: &str) -> Choice {
-    let value = |key: &str| {
-        let assigned = |line: &str| {
-            let value = line.trim().trim_start_matches("export ").strip_prefix(key)?.strip_prefix('=')?;
-            Some(shlex::split(value).map_or_else(|| value.to_owned(), |words| words.join(" ")))
-        };
-        settings.lines().rev().find_map(assigned).unwrap_or_default()
-    };
-    let is_saved = value("GRUB_DEFAULT") == "saved";
-    let entry = value(if is_saved { "saved_entry" } else { "GRUB_DEFAULT" });
-    if entry.is_empty() || entry == "0" || entry.starts_with("gnulinux-simple-") {
-        Some(value("GRUB_TOP_LEVEL")).filter(|first| !first.is_empty()).map_or(Choice::Newest, Choice::Pinned)
-    } else if is_saved && value("UPDATEDEFAULT") == "yes" {
-        Choice::LastInstalled(entry)
-    } else {
-        Choice::Pinned(entry)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -219,7 +192,7 @@ mod tests {
         let boot = tempfile::tempdir().unwrap();
         files.iter().for_each(|release| std::fs::write(boot.path().join(format!("vmlinuz-{release}")), "").unwrap());
         let images = images_in(boot.path(), i64::MAX).unwrap();
-        Kernels { running: OLD.to_owned(), images, choice: choice_in(settings), ..Kernels::default() }
+        Kernels { running: OLD.to_owned(), images, choice: Choice::parse(settings), ..Kernels::default() }
     }
 
     fn outlook(kernels: &Kernels) -> (Option<&str>, bool) {
@@ -240,6 +213,29 @@ mod tests {
         ] {
             let kernels = machine(&[OLD, "6.1.0-28-rt-amd64", "9-rescue-4f2a", "7.0.0.dpkg-new"], settings);
             assert_eq!(outlook(&kernels.with(&[NEW.to_owned()])), expected, "{settings}");
+        }
+    }
+
+    #[test]
+    fn order_of_flavours_goes_before_the_version() {
+        const RUNNING: &str = "6.8.0-50-lowlatency";
+        let first = "GRUB_FLAVOUR_ORDER=lowlatency";
+        let extended = format!("{first}\nGRUB_FLAVOUR_ORDER=\"realtime $GRUB_FLAVOUR_ORDER\"");
+        for (settings, new, expected) in [
+            ("", "6.8.0-59-generic", "6.8.0-59-generic"),
+            (first, "6.8.0-59-generic", RUNNING),
+            (first, "6.8.0-59-lowlatency-64k", RUNNING),
+            (first, "6.8.0-59-lowlatency", "6.8.0-59-lowlatency"),
+            (&extended, "6.8.0-59-generic", RUNNING),
+            (&extended, "6.8.0-40-realtime", "6.8.0-40-realtime"),
+            ("GRUB_FLAVOUR_ORDER=oem", "6.8.0-59-generic", "6.8.0-59-generic"),
+        ] {
+            let kernels = Kernels { running: RUNNING.to_owned(), ..machine(&[RUNNING], settings) };
+            assert_eq!(
+                outlook(&kernels.with(&[new.to_owned()])),
+                (Some(expected), expected == new),
+                "{settings}: {new}"
+            );
         }
     }
 
@@ -290,12 +286,6 @@ mod tests {
         fn releases_are_ordered_by_their_numbers(left in any::<[u16; 4]>(), right in any::<[u16; 4]>(), rest in "-amd64|\\.el9_3\\.x86_64") {
             let numbers = |[a, b, c, d]: [u16; 4]| numbers_in(&format!("{a}.{b}.{c}-{d}{rest}"));
             prop_assert_eq!(numbers(left).cmp(&numbers(right)), left.cmp(&right));
-        }
-
-        #[test]
-        fn the_last_default_counts(noise in "(\\PC{0,30}\n){0,4}", entry in "[A-Z][a-z0-9>,.-]{1,20}", quote in "['\"]") {
-            let settings = format!("{noise}GRUB_DEFAULT={quote}{entry}{quote} # comment\n");
-            prop_assert_eq!(choice_in(&settings), Choice::Pinned(entry));
         }
     }
 }

@@ -16,6 +16,7 @@
 //!
 //! A patch upgrades and adds packages, and keeps no way back. It removes only obsolete packages and old kernels.
 
+mod boot_loader;
 mod installation;
 mod kernels;
 mod outcome;
@@ -25,6 +26,7 @@ mod planning;
 mod restarts;
 mod running;
 mod selection;
+mod snaps;
 mod updaters;
 mod warnings;
 mod wish;

@@ -7,7 +7,7 @@ use super::outcome::{LeftOut, Omission, PatchPlan};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
 use super::selection::{Selection, Selector};
-use super::warnings::warnings_for;
+use super::warnings::{Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::History;
@@ -60,7 +60,7 @@ impl Transactions {
         let protected = Protected { spared: wish.no_restart.clone(), of_groups: wish.units_of_groups.clone() };
         self.read_scripts(&mut patch.plan, &protected)?;
         if patch.plan.unguarded_units.is_some() {
-            self.foresee_restarts(&mut patch, wish)?;
+            self.foresee_restarts(&mut patch, wish, &self.manager.installed()?)?;
         }
         store_json(&self.folders.records.join(PLAN_FILE), &patch.plan)?;
         store_json(&self.folders.records.join(PATCH_FILE), &patch)?;
@@ -131,7 +131,7 @@ impl Transactions {
             Plan { occasion: wish.occasion.clone(), changes, fingerprint: installed.fingerprint(), ..Plan::default() };
         let mut patch = PatchPlan { plan, urgencies, left_out, ..PatchPlan::default() };
         self.foresee_reboot(&mut patch, kernels)?;
-        self.foresee_restarts(&mut patch, wish)?;
+        self.foresee_restarts(&mut patch, wish, installed)?;
         Ok(patch)
     }
 
@@ -214,7 +214,7 @@ impl Transactions {
         Ok(())
     }
 
-    fn foresee_restarts(&self, patch: &mut PatchPlan, wish: &PatchWish) -> Result<()> {
+    fn foresee_restarts(&self, patch: &mut PatchPlan, wish: &PatchWish, installed: &Installed) -> Result<()> {
         let plan = &mut patch.plan;
         let replaced: Vec<String> = plan.changes.iter().filter_map(Change::old_pin).map(|pin| pin.name).collect();
         let files = self.manager.files_of(&replaced)?;
@@ -236,7 +236,9 @@ impl Transactions {
         patch.listed_units = needs.listed.into_iter().filter(|unit| !patch.restarted_units.contains(unit)).collect();
         patch.is_init_stale = stale.has_init();
         patch.processes = users.pids;
-        patch.warnings = warnings_for(patch, &needs.units)?;
+        let newer_release = self.manager.newer_release(installed)?;
+        patch.warnings =
+            newer_release.map(Warning::from).into_iter().chain(warnings_for(patch, &needs.units)?).collect();
         Ok(())
     }
 }

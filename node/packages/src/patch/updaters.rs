@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::snaps;
 use crate::error::Result;
 use crate::store::{entries_of, text_of};
 use crate::tool::{read, tool};
@@ -13,13 +14,14 @@ const APT_JOB_FOLDER: &str = "/etc/systemd/system/apt-daily-upgrade.service.d";
 const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
 
 /// Where they are switched on and off.
-pub(super) const SETTINGS: [&str; 6] = [
+pub(super) const SETTINGS: [&str; 7] = [
     "/etc/systemd/system/timers.target.wants",
     "/etc/apt/apt.conf.d",
     APT_JOB_FOLDER,
     DNF_AUTOMATIC_FILE,
     needrestart::CONFIG_FILE,
     needrestart::CONFIG_FOLDER,
+    snaps::STATE_FILE,
 ];
 
 /// Another updater.
@@ -32,6 +34,8 @@ pub enum Updater {
     DnfAutomatic,
     /// It restarts services after each run of apt, without asking.
     Needrestart,
+    /// It refreshes snaps, and restarts their services.
+    Snapd,
 }
 
 impl Updater {
@@ -42,6 +46,7 @@ impl Updater {
             Self::UnattendedUpgrades => "unattended-upgrades",
             Self::DnfAutomatic => "dnf-automatic",
             Self::Needrestart => "needrestart",
+            Self::Snapd => "snapd",
         }
     }
 }
@@ -64,6 +69,7 @@ pub(super) fn active() -> Result<Vec<Updater>> {
         let hook = text_of("/etc/apt/apt.conf.d/99needrestart")?;
         active.extend(restarts_unasked(&needrestart::settings()?, &hook).then_some(Updater::Needrestart));
     }
+    active.extend(snaps::are_refreshed()?.then_some(Updater::Snapd));
     Ok(active)
 }
 

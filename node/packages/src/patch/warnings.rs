@@ -9,12 +9,13 @@ use super::running::RunningServices;
 use crate::error::Result;
 use crate::needrestart;
 use crate::units::Units;
+use crate::updates::NewerRelease;
 
-/// A warning about one unit.
+/// A warning about one unit, or about the machine's release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Warning {
-    /// Its real name.
-    pub unit: String,
+    /// The unit's real name, or the newer release.
+    pub subject: String,
     /// What is the matter with it.
     pub matter: Matter,
 }
@@ -29,11 +30,15 @@ pub enum Matter {
     SparedAndUpdated,
     /// The patch restarts it, and needrestart would not.
     SparedByNeedrestart,
+    /// The machine's sources are locked to an earlier release.
+    NewerRelease,
+    /// They are locked, and the newest release is unknown.
+    UnknownRelease,
 }
 
 /// `units` knows those that the changed packages ship.
 pub(super) fn warnings_for(patch: &PatchPlan, units: &Units) -> Result<Vec<Warning>> {
-    let about = |matter: Matter| move |unit: &String| Warning { unit: unit.clone(), matter };
+    let about = |matter: Matter| move |unit: &String| Warning { subject: unit.clone(), matter };
     let spared = patch.plan.shipped_units.iter().filter(|unit| units.is_spared(unit));
     let overridden = needrestart::spared_among(&needrestart::settings()?, &patch.restarted_units);
     Ok(spared
@@ -43,9 +48,18 @@ pub(super) fn warnings_for(patch: &PatchPlan, units: &Units) -> Result<Vec<Warni
         .collect())
 }
 
+impl From<NewerRelease> for Warning {
+    fn from(newer: NewerRelease) -> Self {
+        match newer {
+            NewerRelease::Known(subject) => Self { subject, matter: Matter::NewerRelease },
+            NewerRelease::Unknown => Self { subject: String::new(), matter: Matter::UnknownRelease },
+        }
+    }
+}
+
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let unit = &self.unit;
+        let unit = &self.subject;
         match self.matter {
             Matter::NotEnabled => write!(f, "{unit} runs but is not enabled, so a reboot leaves it off"),
             Matter::SparedAndUpdated => {
@@ -55,6 +69,16 @@ impl fmt::Display for Warning {
                 f,
                 "needrestart's config spares {unit}, but the patch restarts it; to spare it, add it to no_restart in \
                  the agent's config"
+            ),
+            Matter::NewerRelease => write!(
+                f,
+                "dnf's releasever hides the updates of release {0}; to get them, write {0} or latest into \
+                 /etc/dnf/vars/releasever, and patch again",
+                self.subject
+            ),
+            Matter::UnknownRelease => f.write_str(
+                "dnf's releasever hides the updates of newer releases, and `dnf check-release-update` can't name those; \
+                 to get them, write latest into /etc/dnf/vars/releasever, and patch again",
             ),
         }
     }

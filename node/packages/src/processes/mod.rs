@@ -1,6 +1,7 @@
 //! Finds the services that use a package's files: by the programs and libraries that their processes have mapped, and for
 //! an interpreter by the paths of its modules. It leaves out containers and user sessions.
 
+mod exit;
 mod interpreters;
 mod owned;
 
@@ -10,10 +11,10 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt as _;
 use std::time::{Duration, Instant, SystemTime};
 
+pub use exit::{has_pidfds, watch_exit};
 use interpreters::Interpreter;
 use owned::OwnedFiles;
 use rustix::event::{PollFd, PollFlags, poll};
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -259,8 +260,7 @@ pub(crate) fn stale_units(manager: Option<&dyn Manager>) -> Result<Vec<StaleUnit
 /// Returns when all of the processes have ended, or after `limit`.
 pub(crate) fn await_exits(pids: &[u32], limit: Duration) {
     let deadline = Instant::now() + limit;
-    let open = |pid: &u32| pidfd_open(Pid::from_raw((*pid).try_into().ok()?)?, PidfdFlags::empty()).ok();
-    for process in pids.iter().filter_map(open) {
+    for process in pids.iter().filter_map(|pid| watch_exit(*pid).ok()) {
         let left = deadline.saturating_duration_since(Instant::now()).try_into().unwrap_or_default();
         let _ = poll(&mut [PollFd::new(&process, PollFlags::IN)], Some(&left));
     }

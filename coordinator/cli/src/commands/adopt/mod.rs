@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_upgrades::SettingChange;
-use rollcall_upgrades::adopt::{Effect, Placement};
+use rollcall_upgrades::adopt::{Effect, Placement, Proposed};
 
 use self::catch_up::CatchUps;
 use self::releases::{Releases, earlier_release};
-use self::search::{Found, find_services};
+use self::search::{Found, adoptees, find_services};
 use self::view::{AdoptView, NodeView, policy_text};
 use crate::app::App;
 use crate::args::{Format, WriteArgs};
@@ -26,6 +26,9 @@ use crate::guided::{
     ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say, usable_form,
 };
 use crate::view::{AssignmentView, GroupView, MemberView};
+
+/// The setting with the user of a pack's hooks.
+const USER_SETTING: &str = "user";
 
 /// Make a service that runs as a systemd unit into a group, without restarting it
 #[derive(Debug, clap::Args)]
@@ -90,9 +93,10 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let current = group.and_then(|group| group.assignment.as_ref());
     let package = package_of(name, group)?;
     let earlier = earlier_release(group, app).await?;
-    let recipe = recipe_for(args, earlier.as_ref())?;
+    let mut recipe = recipe_for(args, earlier.as_ref())?;
     let mut request = args.selector.added_to(name, current)?;
     let (answers, found) = find_services(args, &recipe, &request, group, app).await?;
+    choose_user(args, earlier.as_ref(), &found, &mut recipe)?;
     let form = recipe.form(usable_form(name, &answers, app).await?);
     let target: Option<ReleaseIdent> = group.and_then(|group| group.target.as_ref()?.parse().ok());
     let target_release = earlier.as_ref().filter(|_| target.is_some());
@@ -145,6 +149,25 @@ fn recipe_for(args: &AdoptArgs, earlier: Option<&PackRelease>) -> Result<Recipe,
     let mut recipe = kept.map_or_else(|| Recipe::of(pack), |earlier| earlier.recipe.clone());
     recipe.set(&args.settings.values(recipe.pack())?)?;
     Ok(recipe)
+}
+
+/// The hooks of a pack that names a user run as the server does.
+fn choose_user(
+    args: &AdoptArgs,
+    earlier: Option<&PackRelease>,
+    found: &[Found],
+    recipe: &mut Recipe,
+) -> Result<(), Failure> {
+    let Some(user) = recipe.values().remove(USER_SETTING) else { return Ok(()) };
+    let proposed = if args.settings.values(recipe.pack())?.contains_key(USER_SETTING) {
+        Proposed::Named(&user)
+    } else if earlier.is_some_and(|earlier| earlier.recipe.pack().name == recipe.pack().name) {
+        Proposed::Earlier(&user)
+    } else {
+        Proposed::Default(&user)
+    };
+    let chosen = proposed.choose(args.group.as_str(), &adoptees(found))?;
+    recipe.set(&[(USER_SETTING.to_owned(), chosen.to_owned())].into())
 }
 
 /// After a group's first rollout, only another rollout changes its settings.

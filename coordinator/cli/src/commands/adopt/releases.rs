@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_proto::v1;
+use rollcall_upgrades::adopt::pins_across_platforms;
 use rollcall_upgrades::{Form, Pin, Pins, SettingChange};
 
 use super::catch_up::CatchUps;
-use super::search::Found;
+use super::search::{Found, adoptees};
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::commands::pack::{Draft, PackRelease, Recipe, Stored, bare_release};
@@ -32,6 +33,8 @@ pub(super) struct Releases<'a> {
     drafts: BTreeMap<Pins, (Draft, ReleaseIdent)>,
     /// The group's target, if it can describe a node. That node then needs no restart, although the pack may be newer.
     target: Option<&'a PackRelease>,
+    /// Before the group's first rollout: the pins that describe all nodes, if there are such.
+    common_pins: Option<Pins>,
 }
 
 impl<'a> Releases<'a> {
@@ -43,14 +46,16 @@ impl<'a> Releases<'a> {
         write: &WriteArgs,
         app: &App,
     ) -> Result<Self, Failure> {
+        let common_pins = pins_across_platforms(&adoptees(found)).filter(|_| target.is_none() && *form == Form::New);
         let is_usable = |target: &&PackRelease| *form == Form::New || !target.recipe.has_manifest_pins();
         let target = target.filter(|target| target.recipe.changes_in(recipe).is_empty()).filter(is_usable);
-        let mut releases = Self { drafts: BTreeMap::new(), target };
+        let mut releases = Self { drafts: BTreeMap::new(), target, common_pins };
         for found in found {
             if let Some(finding) = found.finding.as_ref().filter(|_| releases.of(found).is_none()) {
-                let draft = Draft::new(recipe, package, &finding.pins, form)?;
+                let pins = releases.common_pins.as_ref().unwrap_or(&finding.pins).clone();
+                let draft = Draft::new(recipe, package, &pins, form)?;
                 let ident = upload(app, &draft.release, true, write).await?.ident;
-                releases.drafts.insert(finding.pins.clone(), (draft, ident));
+                releases.drafts.insert(pins, (draft, ident));
             }
         }
         Ok(releases)
@@ -63,7 +68,8 @@ impl<'a> Releases<'a> {
         let describes = |target: &&PackRelease| {
             target.recipe.settings.pins(&pins.own.package).all().map(on_node).eq(pins.all().cloned())
         };
-        self.target.filter(describes).map(|target| &target.ident).or_else(|| Some(&self.drafts.get(pins)?.1))
+        let draft = || Some(&self.drafts.get(self.common_pins.as_ref().unwrap_or(pins))?.1);
+        self.target.filter(describes).map(|target| &target.ident).or_else(draft)
     }
 
     /// What they change of the earlier settings. Distributions name a package differently, so the closest one counts.

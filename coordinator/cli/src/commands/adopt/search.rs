@@ -2,9 +2,10 @@
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
-use rollcall_upgrades::adopt::{Finding, Search};
+use rollcall_upgrades::Inventory;
+use rollcall_upgrades::adopt::{Adoptee, Finding, Search};
 
-use super::AdoptArgs;
+use super::{AdoptArgs, USER_SETTING};
 use crate::app::App;
 use crate::commands::pack::Recipe;
 use crate::failure::Failure;
@@ -16,8 +17,18 @@ pub(super) struct Found {
     pub node: Inspected,
     /// `None` if the node's own config declares the service.
     pub finding: Option<Finding>,
+    /// Its answer, if it has given one.
+    inventory: Option<Inventory>,
     /// Its release, if it is a member.
     pub running: Option<ReleaseIdent>,
+}
+
+/// The nodes on which the service was found.
+pub(super) fn adoptees(found: &[Found]) -> Vec<Adoptee<'_>> {
+    let adoptees = found.iter().filter_map(|found| {
+        Some(Adoptee { name: &found.node.name, inventory: found.inventory.as_ref()?, finding: found.finding.as_ref()? })
+    });
+    adoptees.collect()
 }
 
 /// Returns all answers, and the nodes with their services. Members that can't be asked are not among those.
@@ -30,7 +41,8 @@ pub(super) async fn find_services(
 ) -> Result<(Vec<Inspected>, Vec<Found>), Failure> {
     let search = search_for(args, recipe, group)?;
     let packages = [search.packages.clone(), search.extra_packages.clone()].concat();
-    let query = v1::InventoryQuery { packages, units: search.units.clone(), ..v1::InventoryQuery::default() };
+    let user = recipe.values().remove(USER_SETTING).unwrap_or_default();
+    let query = v1::InventoryQuery { packages, units: search.units.clone(), user, ..v1::InventoryQuery::default() };
     let answers = args.selector.inspect(request, query, app).await?;
     let mut nodes = Vec::new();
     for node in &answers {
@@ -47,6 +59,7 @@ pub(super) async fn find_services(
     let mut findings = search.find_on(inventories)?.into_iter();
     let found = nodes.into_iter().map(|node| Found {
         node: node.clone(),
+        inventory: node.answer().ok(),
         finding: is_assigned(node).then(|| findings.next()).flatten(),
         running: member_of(group, node).and_then(|member| member.release.as_ref()?.parse().ok()),
     });

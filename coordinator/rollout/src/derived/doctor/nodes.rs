@@ -114,7 +114,10 @@ pub(super) fn other_updater(context: &Context<'_>, found: &mut Findings) {
     }
     for (updater, nodes) in nodes_of {
         let text = format!("{updater} is active on {}, and bypasses every budget", few(nodes).unwrap_or_default());
-        let advice = Advice::manual(format!("switch {updater} off there, and let one timer run `rollcall patch`"));
+        let advice = Advice::manual(match updater {
+            "snapd" => "run `snap refresh --hold` there, and refresh with `rollcall run -- snap refresh`".to_owned(),
+            _ => format!("switch {updater} off there, and let one timer run `rollcall patch`"),
+        });
         found.add(Severity::Warning, "machines".to_owned(), text, advice);
     }
 }

@@ -161,14 +161,17 @@ impl Planner {
             to: change.to.clone().unwrap_or_default(),
             class: class_of(patch.urgencies.get(&change.name)).to_owned(),
         };
-        // The agent starts the units of its groups itself.
-        let applies = |warning: &&Warning| {
-            warning.matter != Matter::NotEnabled
-                || !(rules.reboot == RebootRule::Never || by_unit.contains_key(&warning.unit))
+        let has_work =
+            !patch.is_empty() || !groups.is_empty() || patch.reboot.is_some() || rules.reboot == RebootRule::Always;
+        let may_reboot = has_work && rules.reboot != RebootRule::Never;
+        let applies = |warning: &&Warning| match warning.matter {
+            // The agent starts the units of its groups itself.
+            Matter::NotEnabled => may_reboot && !by_unit.contains_key(&warning.subject),
+            Matter::SparedAndUpdated | Matter::SparedByNeedrestart | Matter::NewerRelease | Matter::UnknownRelease => true,
         };
         let plan = PatchPlan {
             warnings: Warnings(patch.warnings.iter().filter(applies).map(ToString::to_string).collect()),
-            platform: platform().to_owned(),
+            platform: platform(),
             changes: patch.plan.changes.iter().map(change).collect(),
             left_out: patch.left_out.iter().map(left_out).collect(),
             groups: self.with_dependents(groups).into_iter().collect(),

@@ -6,7 +6,8 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus};
 use std::time::Duration;
 
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open};
+use rollcall_packages::watch_exit;
+use rustix::process::Signal;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -24,7 +25,8 @@ const BUSY_PAUSE: Duration = Duration::from_millis(5);
 pub struct Process {
     pid: u32,
     start_time: u64,
-    pidfd: AsyncFd<OwnedFd>,
+    /// Becomes readable when the process exits.
+    exit: AsyncFd<OwnedFd>,
     /// The child to reap. `None` for an adopted process.
     child: Option<Child>,
 }
@@ -89,11 +91,11 @@ impl Process {
         };
         let pid = child.id();
         // The pid cannot be reused before the child is reaped, so both calls refer to the child.
-        let opened = open_pidfd(pid).and_then(|pidfd| {
-            read_stat(pid).map(|stat| (pidfd, stat)).ok_or_else(|| io::Error::other("can't read its status from /proc"))
+        let opened = open_exit_watch(pid).and_then(|exit| {
+            read_stat(pid).map(|stat| (exit, stat)).ok_or_else(|| io::Error::other("can't read its status from /proc"))
         });
         match opened {
-            Ok((pidfd, stat)) => Ok(Self { pid, start_time: stat.start_time, pidfd, child: Some(child) }),
+            Ok((exit, stat)) => Ok(Self { pid, start_time: stat.start_time, exit, child: Some(child) }),
             Err(source) => {
                 let _ = child.kill();
                 let _ = child.wait();
@@ -108,13 +110,13 @@ impl Process {
         if !may_be_ours(pid) {
             return None;
         }
-        let pidfd = open_pidfd(pid).ok()?;
-        // Check the identity after opening the pidfd, which always refers to the same process.
+        let exit = open_exit_watch(pid).ok()?;
+        // Check the identity after opening the watch, which always refers to the same process.
         let stat = read_stat(pid)?;
         (stat.start_time == start_time && stat.group == pid && !stat.is_zombie).then_some(Self {
             pid,
             start_time,
-            pidfd,
+            exit,
             child: None,
         })
     }
@@ -122,8 +124,8 @@ impl Process {
     /// Watches any process that has not been reaped yet.
     #[must_use]
     pub fn watch(pid: u32) -> Option<Self> {
-        let pidfd = open_pidfd(pid).ok()?;
-        Some(Self { pid, start_time: read_stat(pid)?.start_time, pidfd, child: None })
+        let exit = open_exit_watch(pid).ok()?;
+        Some(Self { pid, start_time: read_stat(pid)?.start_time, exit, child: None })
     }
 
     /// Whether the process has not exited yet.
@@ -154,7 +156,7 @@ impl Process {
 
     /// Completes once the process has exited.
     pub async fn exited(&self) {
-        if self.pidfd.readable().await.is_err() {
+        if self.exit.readable().await.is_err() {
             // The runtime is shutting down.
             std::future::pending::<()>().await;
         }
@@ -191,10 +193,10 @@ impl Process {
 /// Completes once every process in the group has exited. The group id is not reused before then.
 pub async fn group_gone(group: u32) {
     while let Some(member) = members_of_group(group).first() {
-        if let Ok(pidfd) = open_pidfd(*member) {
-            // Check membership again after opening the pidfd, in case the pid was reused.
+        if let Ok(exit) = open_exit_watch(*member) {
+            // Check membership again after opening the watch, in case the pid was reused.
             let is_member = read_stat(*member).is_some_and(|stat| stat.group == group && !stat.is_zombie);
-            if is_member && pidfd.readable().await.is_err() {
+            if is_member && exit.readable().await.is_err() {
                 std::future::pending::<()>().await;
             }
         }
@@ -211,9 +213,8 @@ fn uptime() -> Duration {
 /// The deprecated constructor is unsound for types that may close or swap their descriptor; an `OwnedFd` does neither, and
 /// its successor is `unsafe`, which this workspace forbids.
 #[allow(deprecated)]
-fn open_pidfd(pid: u32) -> io::Result<AsyncFd<OwnedFd>> {
-    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(io::ErrorKind::InvalidInput)?;
-    AsyncFd::with_interest(pidfd_open(pid, PidfdFlags::empty())?, Interest::READABLE)
+fn open_exit_watch(pid: u32) -> io::Result<AsyncFd<OwnedFd>> {
+    AsyncFd::with_interest(watch_exit(pid)?, Interest::READABLE)
 }
 
 #[cfg(test)]

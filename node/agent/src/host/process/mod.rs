@@ -1,10 +1,10 @@
 //! Starts, identifies and signals processes. Each leads its own process group, is identified by pid and start time, and
-//! is watched through a pidfd.
+//! is watched through a pidfd, or by a thread where the kernel has none.
 //!
 //! # Invariants
 //! - A process's identity is checked immediately before each signal. Pids 0 and 1 and the agent's own group are never
 //!   signalled.
-//! - Nothing polls. The pidfd reports the exit of both children and adopted processes.
+//! - With pidfds, nothing polls. They report the exit of both children and adopted processes.
 
 mod account;
 mod exit;

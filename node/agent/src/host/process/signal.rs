@@ -14,10 +14,9 @@ use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::unistd::getpgrp;
+use rollcall_packages::{has_pidfds, watch_exit};
 use rustix::io::Errno;
-use rustix::process::{
-    Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, pidfd_send_signal, test_kill_process_group,
-};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group, pidfd_send_signal, test_kill_process_group};
 
 use super::{ProcessStat, find_by_environment, has_in_environment, read_stat};
 
@@ -91,16 +90,20 @@ pub(super) fn group_exists(group: u32) -> bool {
     group.is_some_and(|group| test_kill_process_group(group) != Err(Errno::SRCH))
 }
 
-/// Signals one process and returns its pidfd. The identity is checked after opening that, so a reused pid is never hit.
+/// Signals one process, and returns the watch of its exit.
+///
+/// The identity is checked after opening a pidfd, so a reused pid is never hit. Without pidfds, the kernel would have to give
+/// the pid out again between that check and the signal.
 fn send(key: ProcessKey, signal: Signal, is_still_ours: impl FnOnce() -> bool) -> Option<OwnedFd> {
     let own = Own::get();
     let pid = i32::try_from(key.pid).ok().and_then(Pid::from_raw)?;
-    let pidfd = pidfd_open(pid, PidfdFlags::empty()).ok()?;
+    let exit = watch_exit(key.pid).ok()?;
     if !may_signal_process(key, read_stat(key.pid), own) || !is_still_ours() {
         return None;
     }
     assert!(!is_off_limits(key.pid, own), "refusing to signal protected pid {pid:?}");
-    pidfd_send_signal(&pidfd, signal).ok().map(|()| pidfd)
+    let sent = if has_pidfds() { pidfd_send_signal(&exit, signal) } else { kill_process(pid, signal) };
+    sent.ok().map(|()| exit)
 }
 
 /// Signals one process. Returns whether the signal was sent.
@@ -112,7 +115,7 @@ pub(crate) fn signal_process(key: ProcessKey, signal: Signal) -> bool {
 pub(crate) fn signal_parent(expected: u32, signal: Signal) {
     let parent = rustix::process::getppid().filter(|pid| pid.as_raw_pid().cast_unsigned() == expected);
     if let Some(parent) = parent.filter(|_| may_be_ours(expected)) {
-        let _ = rustix::process::kill_process(parent, signal);
+        let _ = kill_process(parent, signal);
     }
 }
 
@@ -122,8 +125,8 @@ pub(crate) fn kill_all(find: impl Fn() -> Vec<ProcessKey>) -> usize {
     let mut killed = 0;
     for found in std::iter::repeat_with(find).take(ROUNDS).take_while(|found| !found.is_empty()) {
         // ORDER: signal all before waiting, so that a parent can't replace its workers.
-        let pidfds: Vec<_> = found.iter().filter_map(|key| send(*key, Signal::KILL, || true)).collect();
-        killed += pidfds.iter().filter(|pidfd| wait_for_exit(pidfd, END_LIMIT.saturating_sub(begun.elapsed()))).count();
+        let exits: Vec<_> = found.iter().filter_map(|key| send(*key, Signal::KILL, || true)).collect();
+        killed += exits.iter().filter(|exit| wait_for_exit(exit, END_LIMIT.saturating_sub(begun.elapsed()))).count();
     }
     if killed > 0 {
         tracing::warn!(count = killed, "killed processes that were left behind");
@@ -133,12 +136,12 @@ pub(crate) fn kill_all(find: impl Fn() -> Vec<ProcessKey>) -> usize {
 
 /// Kills one process and blocks for up to `limit` until it exits. Returns whether it was killed and has exited.
 fn kill_and_wait(key: ProcessKey, limit: Duration, is_still_ours: impl FnOnce() -> bool) -> bool {
-    send(key, Signal::KILL, is_still_ours).is_some_and(|pidfd| wait_for_exit(&pidfd, limit))
+    send(key, Signal::KILL, is_still_ours).is_some_and(|exit| wait_for_exit(&exit, limit))
 }
 
-fn wait_for_exit(pidfd: &OwnedFd, limit: Duration) -> bool {
+fn wait_for_exit(exit: &OwnedFd, limit: Duration) -> bool {
     let limit = PollTimeout::try_from(limit).unwrap_or(PollTimeout::MAX);
-    poll(&mut [PollFd::new(pidfd.as_fd(), PollFlags::POLLIN)], limit).is_ok_and(|ready| ready > 0)
+    poll(&mut [PollFd::new(exit.as_fd(), PollFlags::POLLIN)], limit).is_ok_and(|ready| ready > 0)
 }
 
 /// Kills every process whose `variable` has a value that `is_ours` accepts, and scans again until none is left. Blocks

@@ -52,7 +52,15 @@ pub async fn until_shutdown_is_cancelled() {
 pub async fn until_booted() {
     let mut command = Command::new("systemctl");
     command.args(["is-system-running", "--wait"]).stdin(Stdio::null()).kill_on_drop(true);
-    let _ = tokio::time::timeout(BOOT_LIMIT, command.output()).await;
+    let _ = tokio::time::timeout(BOOT_LIMIT, until_past_boot(command, POLL_INTERVAL)).await;
+}
+
+/// Before version 240, as in RHEL 8, systemctl ignores `--wait` and prints the present state. The question is then repeated.
+async fn until_past_boot(mut question: Command, interval: Duration) {
+    let is_booting = |state: &[u8]| matches!(state.trim_ascii(), b"initializing" | b"starting");
+    while question.output().await.is_ok_and(|output| is_booting(&output.stdout)) {
+        tokio::time::sleep(interval).await;
+    }
 }
 
 /// Whether systemd manages this machine.
@@ -65,4 +73,19 @@ async fn prints(program: &str, arguments: &str, expected: &str) -> bool {
     let output = Command::new(program).args(arguments.split(' ')).stdin(Stdio::null()).kill_on_drop(true).output();
     let output = tokio::time::timeout(QUERY_LIMIT, output).await;
     matches!(output, Ok(Ok(output)) if output.stdout.trim_ascii() == expected.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn boot_is_awaited_although_systemctl_answers_at_once() {
+        let states = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&states, "initializing\nstarting\ndegraded\nstopping\n").unwrap();
+        let mut question = Command::new("sh");
+        question.args(["-c", r#"head -n 1 "$0"; sed -i 1d "$0"; exit 1"#]).arg(states.path());
+        until_past_boot(question, Duration::ZERO).await;
+        assert_eq!(std::fs::read_to_string(&states).unwrap(), "stopping\n");
+    }
 }

@@ -11,9 +11,13 @@ use zbus::{OwnedObjectPath, OwnedVariant};
 use super::bus::PROPERTIES;
 use super::{Bus, BusError, UnitName};
 use crate::host::process::Exit;
+use crate::host::selinux;
 
 /// `ExecMainCode` for a normal exit. Higher values mean a signal.
 const EXITED: i32 = 1;
+
+/// The exit code with which systemd says that it could not execute the program.
+const NOT_EXECUTED: i32 = 203;
 
 /// The other sides of `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=` and `StopPropagatedFrom=`.
 const STOPPED_WITH_IT: [&str; 5] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo"];
@@ -84,6 +88,8 @@ pub struct UnitState {
     exit_code: i32,
     exit_status: i32,
     has_failed_condition: bool,
+    /// Why SELinux has kept the program from starting.
+    selinux_refusal: Option<String>,
 }
 
 struct Properties(BTreeMap<String, OwnedVariant>);
@@ -138,7 +144,7 @@ impl Bus {
         let reply = self.call_object(path.as_str(), PROPERTIES, "GetAll", &"").await?;
         let mut all = Properties(reply.body().deserialize()?);
         let (job, _): (u32, OwnedObjectPath) = all.take("Job");
-        let state = UnitState {
+        let mut state = UnitState {
             id: all.take("Id"),
             invocation: all.take::<Vec<u8>>("InvocationID").iter().map(|byte| format!("{byte:02x}")).collect(),
             main_pid: all.take("MainPID"),
@@ -167,7 +173,11 @@ impl Bus {
             exit_status: all.take("ExecMainStatus"),
             has_failed_condition: all.take::<u64>("ConditionTimestamp") > 0 && !all.take::<bool>("ConditionResult"),
             refuses_manual_jobs: all.take("RefuseManualStart") || all.take("RefuseManualStop"),
+            selinux_refusal: None,
         };
+        if (state.exit_code, state.exit_status) == (EXITED, NOT_EXECUTED) {
+            state.selinux_refusal = state.command.words.first().and_then(|it| selinux::why_refused(Path::new(it)));
+        }
         Ok((path, state))
     }
 }
@@ -317,6 +327,7 @@ impl fmt::Display for UnitState {
             0 => Ok(()),
             EXITED => write!(f, ": the process exited with {}", self.exit_status),
             _ => write!(f, ": the process was ended by signal {}", self.exit_status),
-        }
+        }?;
+        self.selinux_refusal.as_ref().map_or(Ok(()), |refusal| write!(f, "; {refusal}"))
     }
 }

@@ -48,7 +48,7 @@ impl Inspector {
             managed: self.assignments.is_managed(),
             own_service: self.own_groups.contains(&query.group),
             assignment_problem: problem.map(|(_, problem)| problem.clone()).unwrap_or_default(),
-            platform: rollcall_packages::platform().to_owned(),
+            platform: rollcall_packages::platform(),
             ..Inventory::default()
         };
         let units =

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use rollcall_packages::{FoundPackage, Plan, Survey, SurveyRequest};
+use rollcall_packages::{FoundPackage, FoundService, Plan, Survey, SurveyRequest};
 use rollcall_proto::v1::{FoundUnit, InstalledPackage, Inventory, InventoryQuery, PackagePlan, PatchQuery, PlanQuery};
 
 use crate::context::service::ServiceContext;
 use crate::duties::task::Planner;
+use crate::host::process::Account;
 use crate::tools::package_worker::{Question, ask, wanted_by_wire};
 
 /// BOUND: the time for a query, without and with a refresh. The peer waits a little longer.
@@ -33,6 +34,7 @@ pub(super) async fn add_packages(query: &InventoryQuery, service: Option<&Servic
         Ok(survey) => add_survey(survey, inventory),
         Err(problem) => return inventory.problem = short(&problem),
     }
+    inventory.lacks_user = !query.user.is_empty() && Account::find(&query.user).is_err();
     let Some(service) = service.filter(|service| service.unit.is_some()) else { return };
     let stale = service.look_for_stale_units().await;
     inventory.outdated_process =
@@ -96,7 +98,10 @@ fn add_survey(survey: Survey, inventory: &mut Inventory) {
     };
     inventory.packages = convert(survey.packages);
     inventory.unit_packages = convert(survey.unit_packages);
-    let unit = |(name, state)| FoundUnit { name, state, group: String::new() };
+    let unit = |FoundService { name, state, user }| {
+        let user = Account::find_by_name_or_id(&user).map(|account| account.name).unwrap_or_default();
+        FoundUnit { name, state, user, group: String::new() }
+    };
     inventory.units = survey.units.into_iter().take(MAX_ITEMS).map(unit).collect();
     inventory.warnings.extend(survey.warnings.iter().take(MAX_ITEMS).map(|warning| short(warning)));
 }

@@ -89,7 +89,7 @@ fn is_system_service() -> bool {
 
 /// Returns only on a machine without apt and dnf.
 async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Look>) {
-    let inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
+    let mut inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
         Ok(inputs) => inputs,
         Err(error) => return tracing::info!(%error, "pending updates are not reported"),
     };
@@ -106,5 +106,7 @@ async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Send
             Ok(changes) => changes.settled(&processes, || drop(latest.send_replace(None))).await,
             Err(_) => std::future::pending().await,
         }
+        // A refresh may have added the folder of a repository.
+        inputs = ask(Question::PendingInputs, LIMIT).await.unwrap_or(inputs);
     }
 }

@@ -181,7 +181,7 @@ impl Router {
     /// The orders for tasks, if the node accepts any. Tells the cluster whether it does.
     fn accepted_tasks(&mut self, orders: &Orders, node: &NodeContext) -> Vec<TaskOrder> {
         let is_managed = self.assignments.is_managed();
-        let support = TaskSupport { is_managed, platform: rollcall_packages::platform().to_owned() };
+        let support = TaskSupport { is_managed, platform: rollcall_packages::platform() };
         if Feature::Tasks.is_in(orders.feature_level) && self.task_support.as_ref() != Some(&support) {
             self.task_support = Some(support.clone());
             node.outbox.push(Report::TaskSupport(support), None);

@@ -7,7 +7,7 @@ use rollcall_release::PackagePin;
 use crate::tools::releases::Release;
 
 fn wanted(pin: &PackagePin) -> Wanted {
-    Wanted { names: pin.names().to_vec(), version: pin.version_on(platform()).to_owned() }
+    Wanted { names: pin.names().to_vec(), version: pin.version_on(&platform()).to_owned() }
 }
 
 /// Checks the pins of a query.

@@ -1,0 +1,65 @@
+//! Other systems than the machines' default. Their own cases are in `systems.sh`.
+
+use rollcall_harness::machines::Suite;
+
+use super::systemd_machines::SystemdMachines;
+
+const DNF_4: [&str; 4] = ["dnf", "rpm", "createrepo-c", "gnupg"];
+const DNF_5: [&str; 4] = ["dnf5", "rpm", "createrepo-c", "gnupg"];
+
+fn run_with_dnf5(script: &str, machines: &str, cases: &str) {
+    SystemdMachines::offering(Suite::Testing, &DNF_5).run(&format!(". {script}; run_cases dnf '{machines}' {cases}"));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn debian_13_works_beside_12_and_without_pidfds() {
+    SystemdMachines::offering(Suite::Debian13, &["valkey-server"])
+        .run(". systems.sh; run_cases apt 'm1 m2' $DEBIAN_13_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn newest_apt_installs_an_architecture_variant() {
+    let cases = "package_of_an_architecture_variant_is_installed_and_taken_back library_update_restarts_its_users_once";
+    SystemdMachines::offering(Suite::Testing, &[]).run(&format!(". systems.sh; run_cases apt 'm1 m2' {cases}"));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf4_checks_signatures_and_names_a_locked_release() {
+    let cases = "locked_release_of_amazon_linux_is_pending signature_is_checked_as_the_repository_demands";
+    SystemdMachines::offering(Suite::Debian13, &DNF_4).run(&format!(". systems.sh; run_cases dnf m1 {cases}"));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf5_checks_signatures_and_version_locks() {
+    run_with_dnf5("systems.sh", "m1", "version_lock_of_dnf5_holds signature_is_checked_as_the_repository_demands");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf5_patches_restart_reboot_and_choose_versions() {
+    run_with_dnf5("patches.sh", "m1 m2", "library_update_restarts_its_users_once $PLAN_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf5_patches_survive_faults_and_follow_scripts_and_obsoletes() {
+    let cases = "$SCRIPT_CASES obsolete_package_is_replaced_unless_it_is_protected $FAULT_CASES";
+    run_with_dnf5("whole-machine.sh", "m1 m2", cases);
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf5_transactions_survive_faults_and_are_undone() {
+    let cases = "unit_of_no_group_runs_afterwards $RECOVERY_CASES successor_replaces_an_obsolete_package";
+    run_with_dnf5("transactions.sh", "m1", cases);
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn agent_reports_what_is_pending_with_dnf5() {
+    run_with_dnf5("pending.sh", "m1", "$PENDING_CASES");
+}
