@@ -51,7 +51,7 @@ start_monitoring() {
     on m1 sh -ec 'cd /etc/prometheus
         promtool check config prometheus.yml
         sed -i s/15s/1s/g prometheus.yml
-        sed -i "s/for: 30s/for: 0s/; s/for: 1m/for: 3s/; s/\[1m\]/[5s]/" redis-rules.yml
+        sed -i "s/for: 30s/for: 0s/; s/for: [12]m/for: 3s/; s/\[1m\]/[5s]/" redis-rules.yml
         echo "ARGS=--rules.alert.resend-delay=2s" >/etc/default/prometheus
         systemctl restart prometheus'
     eventually expect 6 query 'count(redis_up == 1)'

@@ -44,5 +44,5 @@ fn standstill_of<Of: RolloutOf>(
         Pace::Undecided => earlier(),
         Pace::Stands => earlier().or(Some(Standstill { since: state.now, progress_mark: work.progress_mark(state) })),
     }?;
-    Some((standstill, work.patience(progress_deadline().unwrap_or_else(|| Policy::default().progress_deadline))))
+    Some((standstill, work.patience(state, progress_deadline().unwrap_or_else(|| Policy::default().progress_deadline))))
 }

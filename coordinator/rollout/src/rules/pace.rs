@@ -31,6 +31,9 @@ impl<Of: RolloutOf> Rollout<Of> {
         if let Some((_, node)) = self.in_flight.first() {
             return pace_of_turn(state, *node);
         }
+        if self.awaits_end_of_silence() {
+            return Pace::Stands;
+        }
         match pace_of_wait(state, &waiting.on) {
             // That deadline pauses the work, and knows of the progress that the nodes report.
             Pace::Stands if state.deadline(&DeadlineKey::ProgressDeadline(self.id)).is_some() => Pace::Undecided,
@@ -38,13 +41,13 @@ impl<Of: RolloutOf> Rollout<Of> {
         }
     }
 
-    /// A number that changes when the planning or a step ends, or when a `drain` hook reports something new.
+    /// A number that changes when the planning, a step or the wait for a silence ends, or when a `drain` hook reports something new.
     pub(crate) fn progress_mark(&self, state: &State) -> u64 {
         let draining = self.in_flight.first().filter(|(_, node)| stage_of(state, **node) == Some(Stage::Drain));
         let said = draining.and_then(|(_, node)| refusal_of_hook(state, *node)).map(|it| blake3::hash(it.as_bytes()));
         let said = said.and_then(|hash| hash.as_bytes().first_chunk().copied()).map_or(0, u64::from_le_bytes);
         let ended = self.tally.of_any(&[Phase::Succeeded, Phase::Skipped]) as u64;
-        said ^ (ended << 1) ^ u64::from(self.is_planning())
+        said ^ (ended << 1) ^ u64::from(self.is_planning()) ^ (u64::from(self.awaits_end_of_silence()) << 63)
     }
 
     fn is_planning(&self) -> bool {
@@ -52,8 +55,19 @@ impl<Of: RolloutOf> Rollout<Of> {
     }
 
     /// How long it may stand still, given its `progress_deadline`.
-    pub(crate) fn patience(&self, progress_deadline: Millis) -> Millis {
-        if self.is_planning() { progress_deadline.max(PLANNING_TIME) } else { progress_deadline }
+    pub(crate) fn patience(&self, state: &State, progress_deadline: Millis) -> Millis {
+        if self.is_planning() {
+            progress_deadline.max(PLANNING_TIME)
+        } else if self.awaits_end_of_silence() {
+            progress_deadline.max(state.alerting.settings.max_silence)
+        } else {
+            progress_deadline
+        }
+    }
+
+    /// One silence ends by itself, but the next may begin before that.
+    fn awaits_end_of_silence(&self) -> bool {
+        self.waiting.as_ref().is_some_and(|it| matches!(it.on, WaitingOn::Alerts(AlertWait::AlertWatchSilenced(_))))
     }
 }
 
@@ -85,7 +99,7 @@ pub(crate) fn pace_of_wait(state: &State, on: &WaitingOn) -> Pace {
         WaitingOn::Delay
         | WaitingOn::OutsideWindow { opens_at: Some(_) }
         | WaitingOn::Frozen { until: Some(_), .. }
-        | WaitingOn::Alerts(AlertWait::AlertWatch { .. } | AlertWait::AlertWatchSilenced(_))
+        | WaitingOn::Alerts(AlertWait::AlertWatch { .. })
         | WaitingOn::Downloading { .. }
         // If the work in front stands still, that has the concern.
         | WaitingOn::NodeLocked { .. }

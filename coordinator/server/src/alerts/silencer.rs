@@ -120,7 +120,7 @@ impl<'a> Silencer<'a> {
         let earlier = std::mem::replace(&mut self.followed, state.alerting().silences.clone());
         for (turn, before, now) in earlier.changes(&state.alerting().silences) {
             let mut known = self.wanted.remove(turn).map(|wanted| wanted.silences).unwrap_or_default();
-            if let Some(silence) = now.filter(|silence| silence.stage != SilenceStage::Ended) {
+            if let Some(silence) = now.filter(|silence| silence.stage.silences()) {
                 let mut with_id = |matchers| match known.iter().position(|(other, _)| *other == matchers) {
                     Some(place) => known.swap_remove(place),
                     None => (matchers, None),

@@ -120,14 +120,12 @@ impl Source {
 
     fn trace_of(&self, observation: &Observation<'_>, before: Option<Trace>, answer: &Answer, now: Instant) -> Trace {
         let receipt = Receipt::of(observation.alert);
+        let earlier_doubt = before.and_then(|before| before.doubted).filter(|earlier| !receipt.repeats(*earlier));
         // A planned outage has ended by the end of its silence, and an Alertmanager that was away has missed the ends.
-        let doubted = if observation.is_planned || !self.is_complete {
-            Some(receipt)
-        } else {
-            before.and_then(|before| before.doubted).filter(|earlier| !receipt.repeats(*earlier))
-        };
-        // Without a heartbeat, the sender may be one that never repeats an alert.
-        let needs_repetition = !answer.heartbeats.is_empty() || observation.is_disputed;
+        let doubted = if observation.is_planned || !self.is_complete { Some(receipt) } else { earlier_doubt };
+        // Without a heartbeat, the sender may be one that never repeats an alert. A dispute still counts while the
+        // Alertmanager that has raised it hangs.
+        let needs_repetition = !answer.heartbeats.is_empty() || observation.is_disputed || earlier_doubt.is_some();
         Trace { receipt, lapses_at: now + time_left(receipt, answer), doubted: doubted.filter(|_| needs_repetition) }
     }
 

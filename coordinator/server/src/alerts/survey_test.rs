@@ -206,6 +206,8 @@ fn planned_alert_that_another_alertmanager_has_ended_does_not_blame() {
     leader.round(["Down/a", "Down/a"]);
     leader.silences = WantedSilences::default();
     assert_eq!([0, 1].map(|_| leader.round(["", "Down/a"])), ["Down MaybeStale"; 2]);
+    assert_eq!(leader.round(["hangs", "Down/a"]), "Down MaybeStale");
+    assert_eq!(leader.round(["hangs", "Down/a@60"]), "Down Current");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, Millis};
 use rollcall_proto::v1;
 use rollcall_proto::v1::alert_service_server::AlertService;
 use rollcall_rollout::{
-    AlertCommand, AlertRejection, AlertSettingsPatch, Alerting, Command, RolloutVerb, SilenceStage, heartbeat_warning,
+    AlertCommand, AlertRejection, AlertSettingsPatch, Alerting, Command, RolloutVerb, heartbeat_warning,
 };
 use tonic::{Code, Request, Response, Status};
 
@@ -138,8 +138,7 @@ fn time(field: &str, ms: Option<u64>) -> Result<Option<Millis>, FieldError> {
 
 fn describe(alerting: &Alerting) -> v1::GetAlertmanagerResponse {
     let (connection, settings) = (alerting.connection.as_ref(), &alerting.settings);
-    let silences =
-        || alerting.silences.iter().filter(|(_, silence)| silence.stage != SilenceStage::Ended).take(MAX_SHOWN);
+    let silences = || alerting.silences.iter().filter(|(_, silence)| silence.stage.silences()).take(MAX_SHOWN);
     let expired = silences().filter(|(turn, _)| alerting.expired_silences.contains_key(turn));
     let groups = alerting.watches.iter().map(|(group, watch)| v1::GroupAlerts {
         group: group.to_string(),

@@ -41,7 +41,7 @@ impl Context<'_> {
             link: alert.link.clone(),
             pass: self.offers.pass_alert(state, *id, &alert.name),
         });
-        let lasting = alerting.silences.iter().filter(|(_, silence)| silence.stage != SilenceStage::Ended);
+        let lasting = alerting.silences.iter().filter(|(_, silence)| silence.stage.silences());
         let silences: Vec<_> = lasting.filter(|((node, _), silence)| is_shown(*node, silence)).collect();
         let first_silences = silences.iter().take(SILENCES).map(|&(turn @ (node, _), silence)| v1::TurnSilence {
             node: state.nodes().get(node).map_or_else(|| node.to_string(), |node| node.name.to_string()),
@@ -49,7 +49,7 @@ impl Context<'_> {
             comment: silence.comment.clone(),
             grace_left_ms: match silence.stage {
                 SilenceStage::Grace(end) => Some(end.0.saturating_sub(self.now.0)),
-                SilenceStage::Awaited | SilenceStage::Held | SilenceStage::Ended => None,
+                SilenceStage::Awaited | SilenceStage::Held | SilenceStage::Ended | SilenceStage::Lifted(_) => None,
             },
             expired: alerting.expired_silences.contains_key(turn),
         });

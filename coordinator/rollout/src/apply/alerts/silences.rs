@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! ─asks for A→ awaited ─made, or 5 s→ held ─the work ends→ grace ─deadline, or the member breaks→ removed
+//!                                       │                    └─ one of several members breaks → lifted ─deadline→ removed
 //!                                       └─ failure, pause or maximum → ended ─the work ends→ removed
 //! ```
 
@@ -100,7 +101,7 @@ impl Transition<'_> {
         let Some(silence) = self.state.alerting.silences.get(&turn).cloned() else { return };
         let end = (self.clock() + self.state.alerting.settings.grace).min(silence.latest_end);
         match silence.stage {
-            SilenceStage::Grace(_) => {}
+            SilenceStage::Grace(_) | SilenceStage::Lifted(_) => {}
             SilenceStage::Ended => self.put_silence(turn, None),
             SilenceStage::Awaited | SilenceStage::Held => {
                 let has_grace = end > self.clock();
@@ -134,9 +135,13 @@ impl Transition<'_> {
                 .zip(member)
                 .is_some_and(|(group, member)| Aftermath::of(state, group, member).needs_repair())
         };
-        for turn in graces.filter(|_| is_broken()).map(|(turn, _)| *turn).collect::<Vec<Turn>>() {
-            self.end_silence(turn);
-        }
+        let rest_of = |silence: &Silence| {
+            let SilenceStage::Grace(end) = silence.stage else { return None };
+            let covers_another = state.group_names_of(node).iter().any(|it| it != name && silence.scope.contains(it));
+            covers_another.then(|| Silence { stage: SilenceStage::Lifted(end), ..silence.clone() })
+        };
+        let rests: Vec<_> = graces.filter(|_| is_broken()).map(|(turn, silence)| (*turn, rest_of(silence))).collect();
+        rests.into_iter().for_each(|(turn, rest)| self.put_silence(turn, rest));
     }
 
     /// Ends the silences of a rollout that needs a person. INVARIANT I-60
@@ -168,7 +173,7 @@ impl Transition<'_> {
             SilenceStage::Awaited => Some(self.clock() + SILENCE_WAIT),
             // A machine that stays away for `reboot_timeout` pages, whatever its turn is for.
             SilenceStage::Held => [Some(silence.latest_end), self.latest_return_of(node)].into_iter().flatten().min(),
-            SilenceStage::Grace(end) => Some(end),
+            SilenceStage::Grace(end) | SilenceStage::Lifted(end) => Some(end),
             SilenceStage::Ended => None,
         });
         let key = DeadlineKey::Silence(node, fence);

@@ -157,6 +157,17 @@ pub enum SilenceStage {
     Grace(ClusterTime),
     /// It has ended before its turn, which gets no other.
     Ended,
+    /// One of its services has broken in the grace, so Alertmanager must page. The others' planned alerts may still fire, and
+    /// the gate ignores those until this time. Since feature level 8.
+    Lifted(ClusterTime),
+}
+
+impl SilenceStage {
+    /// Whether Alertmanager is to have the silence.
+    #[must_use]
+    pub fn silences(self) -> bool {
+        matches!(self, Self::Awaited | Self::Held | Self::Grace(_))
+    }
 }
 
 impl State {

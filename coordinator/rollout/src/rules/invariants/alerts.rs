@@ -29,7 +29,7 @@ pub(super) fn check_alerts(state: &State, found: &mut Findings) {
     }
     for ((node, fence), silence) in alerting.silences.iter() {
         let is_running = state.disruptions.get(node).is_some_and(|it| it.fence == *fence && it.stage != Stage::Ended);
-        let is_in_grace = matches!(silence.stage, SilenceStage::Grace(_));
+        let is_in_grace = matches!(silence.stage, SilenceStage::Grace(_) | SilenceStage::Lifted(_));
         found.require("I-60", is_running != is_in_grace, || {
             format!("the silence of {node} under fence {fence} is {:?}, which does not fit its turn", silence.stage)
         });

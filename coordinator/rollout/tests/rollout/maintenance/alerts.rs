@@ -113,6 +113,7 @@ pub fn silences(world: &World) -> String {
             SilenceStage::Held => "held",
             SilenceStage::Grace(_) => "grace",
             SilenceStage::Ended => "ended",
+            SilenceStage::Lifted(_) => "lifted",
         })
     };
     NAMES.map(stage_of).join(" ")
