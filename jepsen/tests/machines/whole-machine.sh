@@ -147,7 +147,7 @@ stop_and_start_of_a_script_happen() {
     for server in stored direct hidden; do store $server 1; done
     install_shipped m2 stored direct hidden
     on m2 systemctl --quiet enable --now stored direct hidden
-    printf '#!/bin/sh\nexec /bin/systemctl "$@" >/dev/null 2>&1\n' | install /dev/stdin "$SITE/m2/usr/bin/server-tool"
+    add_helper server-tool /bin/systemctl
     store stored 2 && index_packages
     answers 0 succeeded patch --yes
     expect_hooks stored starts "start start"
@@ -159,6 +159,89 @@ stop_and_start_of_a_script_happen() {
         expect recent cat "$SITE/m2/var/lib/$server.moved"
         expect active on m2 systemctl is-active $server
     done
+}
+
+# add_helper NAME PROGRAM: a script on m2 that calls the program, and discards its output.
+add_helper() {
+    printf '#!/bin/sh\nexec %s "$@" >/dev/null 2>&1\n' "$2" | install /dev/stdin "$SITE/m2/usr/bin/$1"
+}
+
+# The group that is not drained makes direct calls do nothing.
+stop_through_a_helper_happens_or_fails_the_step() {
+    local server upgrade
+    for server in helped obscure tied; do store $server 1; done
+    daemon binder 1 : tied
+    install_shipped m2 helped obscure binder
+    on m2 systemctl --quiet enable --now helped obscure tied
+    adopt_unit binder m2 binder binder
+    start_with_library onlooker m2
+    add_helper near-tool /bin/systemctl
+    add_helper far-tool near-tool
+    store helped 2 near-tool && index_packages
+    answers 0 succeeded patch --yes
+    expect recent cat "$SITE/m2/var/lib/helped.moved"
+
+    store obscure 2 far-tool && index_packages
+    start_patch
+    answers 1 "a script has tried to stop a unit" rollout status "$patch" --watch --fail-on-pause
+    answers 0 succeeded rollout retry "$patch" --watch --fail-on-pause
+
+    store tied 2 far-tool
+    daemon binder 2 : tied
+    answers 1 "tied.service kept running" upgrade binder --yes
+    upgrade=$(rollcall rollout list | grep -om 1 '^r[0-9]*')
+    answers 0 succeeded rollout retry "$upgrade" --watch --fail-on-pause
+}
+
+restart_and_reload_by_the_full_path_are_not_lost() {
+    local before
+    add_unit m2 restarted 'ExecStart=/bin/sleep infinity'
+    add_unit m2 reread 'ExecStart=/bin/sleep infinity' 'ExecReload=/bin/sh -c "echo reload >>/mnt/reread.m2"'
+    before=$(process_of restarted m2)
+    pending_library libdirect m2 '/bin/systemctl reload reread || true; /bin/systemctl restart restarted'
+    answers 0 succeeded patch --yes
+    expect_hooks reread m2 reload
+    fails expect "$before" process_of restarted m2 2>/dev/null
+    remove_unit m2 restarted reread
+}
+
+socket_gets_the_restart_that_its_script_asks_for() {
+    local version
+    for version in 1 2; do
+        package greeter $version
+        printf '[Socket]\nListenStream=127.0.0.1:990%s\n' $version | with_file /usr/lib/systemd/system/greeter.socket
+        printf '[Service]\nExecStart=/bin/sleep infinity\n' | with_file /usr/lib/systemd/system/greeter.service
+        after_install='systemctl daemon-reload; systemctl restart greeter.socket'
+        ship && index_packages
+        [ $version = 2 ] || { install_shipped m2 greeter; on m2 systemctl start greeter; }
+    done
+    answers 0 succeeded patch --yes
+    on m2 bash -c ': </dev/tcp/127.0.0.1/9902'
+    answers 0 "nothing to patch" patch --yes
+}
+
+# stubborn VERSION: a server that ignores its stop signal.
+stubborn() {
+    package stubborn "$1" && with_daemon
+    printf '#!/bin/sh\necho %s >/run/stubborn.version\ntrap "" TERM\nexec sleep infinity\n' "$1" | with_file /usr/sbin/stubborn 755
+    printf '[Service]\nExecStart=/usr/sbin/stubborn\nTimeoutStopSec=1\n[Install]\nWantedBy=multi-user.target\n' |
+        with_file /usr/lib/systemd/system/stubborn.service
+    ship
+}
+
+kill_of_a_neighbour_and_a_kill_by_the_shutdown_are_reported() {
+    stubborn 1
+    daemon front 1 : stubborn
+    install_shipped m2 front
+    adopt_unit stubborn m2 stubborn stubborn
+    adopt_unit front m2 front front
+    stubborn 2
+    daemon front 2 : stubborn
+    answers 0 "succeeded*m2: its service was killed" upgrade front --yes
+    answers 0 "succeeded*its service was killed" patch --yes --nodes m2 --reboot always
+    printf '[Service]\nKillSignal=SIGKILL\nSuccessExitStatus=SIGKILL\n' |
+        install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/stubborn.service.d/quick.conf"
+    on m2 systemctl daemon-reload
 }
 
 stop_of_a_group_that_is_not_drained_ends_the_installation() {
@@ -405,6 +488,8 @@ UNIT_CASES="unit_that_crashes_after_its_restart_fails_the_step unit_that_fails_l
 SCRIPT_CASES="stop_and_start_of_a_script_happen stop_of_a_group_that_is_not_drained_ends_the_installation
     interpreter_is_restarted_after_its_module_has_changed deleted_file_counts_only_if_a_package_has_owned_it
     old_kernels_are_removed_on_request"
+HIDDEN_EFFECT_CASES="stop_through_a_helper_happens_or_fails_the_step restart_and_reload_by_the_full_path_are_not_lost
+    socket_gets_the_restart_that_its_script_asks_for kill_of_a_neighbour_and_a_kill_by_the_shutdown_are_reported"
 APT_CASES="reload_of_a_groups_unit_is_not_lost plan_foresees_a_reboot_that_a_script_asks_for
     interrupted_installation_with_unmet_dependencies_finishes_offline each_advised_repair_works_under_run
     planning_waits_for_the_lock_and_says_so phased_update_is_installed_as_the_plan_shows sources_of_the_next_release_are_refused"

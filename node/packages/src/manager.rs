@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::plan::{Change, Pin, Request};
 use crate::shelf::Shelf;
 use crate::tool::find_program;
+use crate::unit_guard::Offline;
 use crate::updates::{Asker, NewerRelease, Updates};
 
 /// A package that has files on the machine.
@@ -68,8 +69,8 @@ pub struct Lock {
 pub struct Scripts<'a> {
     /// A folder that comes first in their `PATH`.
     pub first_in_path: &'a Path,
-    /// A `systemctl` that they call by its full path does nothing.
-    pub is_systemd_offline: bool,
+    /// Present if a `systemctl` that they call by its full path does nothing.
+    pub(crate) offline: Option<&'a Offline>,
     /// needrestart does nothing after the installation.
     pub suspends_needrestart: bool,
     /// Gets the package manager's output.

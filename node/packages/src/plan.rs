@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::history::Occasion;
+use crate::unit_guard::DirectCall;
 
 /// An exact version of a package.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -99,6 +100,9 @@ pub struct Plan {
     /// A script starts, stops or restarts a unit past that stand-in.
     #[serde(default)]
     pub(crate) has_direct_calls: bool,
+    /// The restarts and reloads among such calls that name a running service.
+    #[serde(default)]
+    pub(crate) repeatable_calls: Vec<DirectCall>,
     /// The BLAKE3 of each downloaded file.
     pub(crate) downloads: BTreeMap<PathBuf, String>,
     /// Identifies the installed packages for which it was made.

@@ -1,5 +1,8 @@
 //! Names the kind of machine. Machines of one kind are offered the same versions.
 
+/// What `os-release` prescribes for a system without an `ID`.
+const UNKNOWN_ID: &str = "linux";
+
 /// The distribution, its release and the architecture, such as `debian-12/amd64`. It changes with a release upgrade.
 #[must_use]
 pub fn platform() -> String {
@@ -23,10 +26,11 @@ pub(crate) fn platform_in(os_release: &str) -> String {
 }
 
 /// Whether `other` is another release of this machine's distribution. A derivative may keep its parent's `base-files`.
+/// On a machine that does not name its distribution, any release may be another.
 pub(crate) fn is_other_release(other: &str) -> bool {
     let own = platform();
     let [own_id, other_id] = [own.as_str(), other].map(|platform| platform.rsplit_once('-').map(|(id, _)| id));
-    own_id == other_id && other != own
+    (own_id == other_id || own_id == Some(UNKNOWN_ID)) && other != own
 }
 
 fn name(os_release: &str, architecture: &str) -> String {
@@ -34,7 +38,7 @@ fn name(os_release: &str, architecture: &str) -> String {
         let value = os_release.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='))?;
         Some(value.chars().filter(|it| it.is_ascii_alphanumeric() || "._-".contains(*it)).collect::<String>())
     };
-    let id = value("ID").unwrap_or_else(|| "linux".to_owned());
+    let id = value("ID").unwrap_or_else(|| UNKNOWN_ID.to_owned());
     let mut release = value("VERSION_ID").or_else(|| value("VERSION_CODENAME")).unwrap_or_default();
     // The minor releases of these distributions share their repositories.
     if id == "rhel" || value("ID_LIKE").is_some_and(|like| like.contains("rhel")) {

@@ -142,11 +142,23 @@ pub(crate) fn reset_failed(units: &[String]) {
 
 /// Whether the journal shows that the unit's last run has ended cleanly. A restart erases that from its properties.
 pub(crate) fn has_ended_cleanly(unit: &str) -> bool {
-    let matches = [format!("UNIT={unit}"), format!("MESSAGE_ID={ENDED_CLEANLY}"), format!("MESSAGE_ID={ENDED_BADLY}")];
-    let last = read(&mut tool("journalctl", ["--sync"]))
-        .and_then(|_| read(tool("journalctl", ["--boot", "--quiet", "--lines=1", "--output=export"]).args(matches)));
     // An end that is unknown counts as a crash.
-    last.is_ok_and(|entry| entry.contains(ENDED_CLEANLY))
+    last_end(unit, "--boot").is_ok_and(|entry| entry.contains(ENDED_CLEANLY))
+}
+
+/// Those of the units whose last run in an earlier boot has outlasted its time limit. Only a persistent journal knows that.
+#[must_use]
+pub fn killed_at_end_of_boot(boot_id: &str, mut units: Vec<String>) -> Vec<String> {
+    let boot = format!("_BOOT_ID={}", boot_id.replace('-', ""));
+    units.retain(|unit| last_end(unit, &boot).is_ok_and(|entry| entry.lines().any(|it| it == "UNIT_RESULT=timeout")));
+    units
+}
+
+/// The journal's last entry about the end of a run, within the boot that this argument selects.
+fn last_end(unit: &str, boot: &str) -> Result<String> {
+    let matches = [format!("UNIT={unit}"), format!("MESSAGE_ID={ENDED_CLEANLY}"), format!("MESSAGE_ID={ENDED_BADLY}")];
+    read(&mut tool("journalctl", ["--sync"]))?;
+    read(tool("journalctl", [boot, "--quiet", "--lines=1", "--output=export"]).args(matches))
 }
 
 fn start(units: &[String], option: Option<&str>) {

@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::evidence::{Baseline, or_log};
 use crate::history::{History, Occasion};
-use crate::manager::{Installed, Lock, Manager, Scripts, detect};
-use crate::patch::Owed;
-use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish, listed};
+use crate::manager::{Installed, Lock, Manager, detect};
+use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish};
 use crate::planning::{Planner, Solved, moved_groups};
 use crate::platform::platform_of_packages;
 use crate::processes::Processes;
@@ -21,7 +20,6 @@ use crate::shelf::Shelf;
 use crate::store::{digest_of, load_json, store_json};
 use crate::systemd;
 use crate::unit_guard::{Bypass, GuardedUnits, Notes};
-use crate::units::Units;
 
 pub(crate) const PLAN_FILE: &str = "plan.json";
 
@@ -188,6 +186,7 @@ impl Transactions {
             return Err(Error::Busy("the installed packages have changed during the check".to_owned()));
         }
         store_json(&self.folders.records.join(PLAN_FILE), &plan)?;
+        self.folders.forget_script_effects()?;
         Ok(plan)
     }
 
@@ -396,7 +395,7 @@ impl Transactions {
             let repeated: Vec<Pin> = changes.iter().filter_map(Change::new_pin).filter(is_repeated).collect();
             let entry = history.entries.last().expect("the caller has begun one");
             let baseline = Baseline::note(&self.folders, entry, &before);
-            let outcome = systemd::hold_down(&running).and_then(|()| self.run_manager(plan, &repeated, units));
+            let outcome = self.hold_down(&running).and_then(|()| self.run_manager(plan, &repeated, units));
             rustix::fs::sync();
             let record = |now: Installed| baseline.record(&self.folders, entry, &now, outcome.is_err());
             or_log(self.manager.installed().and_then(record), &self.folders);
@@ -416,55 +415,6 @@ impl Transactions {
             self.shelf.keep_only(&needed.flat_map(|pin| self.manager.file_names(&pin)).collect());
         }
         Ok(())
-    }
-
-    fn run_manager(&self, plan: &Plan, repeated: &[Pin], units: &GuardedUnits) -> Result<()> {
-        let Plan { changes, pins, unguarded_units, .. } = plan;
-        let notes = Notes::in_records(&self.folders.records);
-        notes.take_forbidden()?;
-        let unguarded = systemd::running_among(unguarded_units.as_deref().unwrap_or_default())?;
-        notes.add_stops(unguarded.iter().map(String::as_str), &Units::load_alone(&unguarded)?)?;
-        let stand_in = units.install(&self.folders.records)?;
-        let scripts = Scripts {
-            first_in_path: stand_in.path(),
-            is_systemd_offline: units.ignore_direct_calls(plan),
-            suspends_needrestart: units.defers_restarts,
-            log: &self.folders.log(),
-        };
-        let mut outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
-        if !repeated.is_empty() {
-            outcome = outcome.and_then(|()| self.manager.reinstall(repeated, &self.shelf, &scripts));
-        }
-        // A script may have started a drained service, before its other packages were complete.
-        let held_again = systemd::running_among(&units.restarted).and_then(|running| systemd::hold_down(&running));
-        let forbidden = listed(notes.take_forbidden()?);
-        if !forbidden.is_empty() {
-            outcome = Err(Error::Failed(format!(
-                "a package's script must stop {forbidden}, which this turn has not drained, so the installation ended \
-                 there. A retry drains it too, and finishes the installation"
-            )));
-        }
-        let kept_down = [&units.held_down[..], &units.restarted].concat();
-        // After a failure, a stopped server's data may be half moved. It stays down until an installation succeeds.
-        if let Err(failure) = outcome.and(held_again) {
-            let down = listed(notes.left_down(&kept_down).unwrap_or_else(|error| vec![format!("unknown ({error})")]));
-            return Err(if down.is_empty() {
-                failure
-            } else {
-                Error::Failed(format!("{down} stays stopped until a retry: {failure}"))
-            });
-        }
-        let started = notes.start_what_is_left_down(&kept_down)?;
-        if let Some(records) = &units.owed_in {
-            Owed::note_started(records, &started)?;
-            Owed::close_notes(records)?;
-        }
-        let installed = self.manager.installed()?;
-        let undone: Vec<&Change> = changes.iter().filter(|change| !installed.is_done(change)).collect();
-        if undone.is_empty() {
-            return Ok(());
-        }
-        Err(Error::Failed(format!("{} succeeded, but did not install {}", self.manager.name(), listed(undone))))
     }
 
     /// Starts the other services' units that an installation has left stopped.

@@ -31,7 +31,8 @@ const BOOT_TARGETS: [&str; 3] = ["sysinit.target", "basic.target", "multi-user.t
 
 const PROPERTIES: &str = "\
     Id,Names,LoadState,ActiveState,SubState,Result,UnitFileState,SourcePath,Type,BusName,KillMode,MainPID,InvocationID,\
-    CanReload,NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
+    CanReload,NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,Triggers,\
+    WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
     ConsistsOf,PropagatesStopTo,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
     ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
 
@@ -60,6 +61,8 @@ impl Units {
     pub fn load<'a>(names: impl IntoIterator<Item = &'a String>, spared: &[String]) -> Result<Self> {
         let mut units = Self::none(spared)?;
         units.add(names.into_iter().cloned().collect(), &PROPAGATING)?;
+        let served = units.known.keys().flat_map(|unit| units.services_of_socket(unit)).map(str::to_owned).collect();
+        units.add(served, &PROPAGATING)?;
         Ok(units)
     }
 
@@ -117,6 +120,12 @@ impl Units {
     pub fn has_trigger(&self, unit: &str) -> bool {
         ["TriggeredBy", "BusName"].iter().any(|property| !self.get(unit, property).is_empty())
             || self.named_in(unit, &STARTED_WITH).any(|name| name.ends_with(".device"))
+    }
+
+    /// The services that have this unit's listening socket. It can't start while one of them runs. Those of single
+    /// connections don't count.
+    pub fn services_of_socket<'a>(&'a self, unit: &'a str) -> impl Iterator<Item = &'a str> {
+        self.named_in(unit, &["Triggers"]).filter(move |service| unit.ends_with(".socket") && !service.contains('@'))
     }
 
     /// Whether an init script has made it. Such a unit has no main process, and stays active when its server dies.

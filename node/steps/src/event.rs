@@ -44,7 +44,7 @@ pub enum Event {
         /// How it ended.
         outcome: Outcome,
     },
-    /// The old instance's exit was observed.
+    /// The old instance's exit was observed. In the installing phase: the installation has killed a neighbour's unit.
     OldInstanceGone {
         /// Whether the process had to be killed.
         killed: bool,

@@ -229,7 +229,12 @@ impl StepState {
                 }
                 self.note_outcome(*phase, outcome);
             }
-            Event::OldInstanceGone { killed } => self.old_gone = Some(*killed),
+            Event::OldInstanceGone { killed } => {
+                if matches!(self.status, Status::Begun { phase: Phase::Installing, .. }) {
+                    self.milestones.push(Milestone::Stopped { killed: true });
+                }
+                self.old_gone = Some(*killed);
+            }
             Event::RebootAsked { boot_id } => {
                 self.milestones.push(Milestone::RebootBegun { boot_id: *boot_id, asked_for: true });
             }
@@ -429,6 +434,8 @@ fn next_from_begun(step: &StepState, event: &Event) -> Option<Status> {
         Event::HookStarted { hook, .. } => (hook_phase(*hook) == Some(*phase)).then_some(step.status.clone()),
         Event::HookEnded { hook } if step.hook.is_some_and(|mark| mark.hook == *hook) => same,
         Event::OldInstanceGone { .. } if *phase == Phase::Stopping => same,
+        // The installation of packages stops the drained neighbours.
+        Event::OldInstanceGone { killed: true } if *phase == Phase::Installing && step.old_gone == Some(false) => same,
         Event::PhaseEnded { phase: ended, outcome } if ended == phase => match outcome {
             // Starting ends with a NewInstance.
             Outcome::Done { .. } if *phase == Phase::Starting => None,

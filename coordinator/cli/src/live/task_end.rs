@@ -31,6 +31,13 @@ pub fn summary(page: &Page, rollout: &RolloutView) -> String {
 pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     let was_missed = |step: &&StepView| step.skipped.as_ref().is_some_and(|why| is_missed(&rollout.kind, why));
     let missed: Vec<_> = rollout.steps.iter().filter(was_missed).map(|step| step.node_name.clone()).collect();
+    if let [StepView { node_name: name, machine: Some(machine), .. }] = &rollout.steps[..]
+        && rollout.kind == "drain"
+        && (machine.skips_hooks || machine.is_brought_in)
+        && missed.is_empty()
+    {
+        return Err(Failure::Failed(format!("{name} is not drained")));
+    }
     if missed.is_empty() {
         return Ok(Exit::Done);
     }

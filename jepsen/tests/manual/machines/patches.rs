@@ -49,6 +49,12 @@ fn patch_checks_and_spares_the_units_of_no_group() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn calls_past_the_stand_in_and_kills_are_not_lost() {
+    SystemdMachines::start().run(". whole-machine.sh; run_cases apt 'm1 m2' $HIDDEN_EFFECT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn apt_patch_gets_right_what_plain_apt_does() {
     SystemdMachines::start().run(". whole-machine.sh; run_cases apt 'm1 m2' $SCRIPT_CASES $APT_CASES");
 }

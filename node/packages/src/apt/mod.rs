@@ -423,7 +423,7 @@ impl Apt {
         ]);
         command.arg(format!("-oDPkg::Path={}:{}", scripts.first_in_path.display(), self.script_path));
         command.args(request.remove.is_empty().then_some("--no-remove"));
-        command.envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+        scripts.offline.inspect(|offline| offline.apply_to(&mut command));
         command.envs(scripts.suspends_needrestart.then_some(("NEEDRESTART_SUSPEND", "1")));
         let ended = run_logged(command, scripts.log)?;
         let restored = self.settle_journal().and_then(|()| marks::restore(self));

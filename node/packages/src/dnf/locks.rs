@@ -35,6 +35,11 @@ pub(super) fn expect_free(allows_queries: bool) -> Result<()> {
     holders.into_iter().flatten().next().map_or(Ok(()), |holder| Err(Error::Busy(format!("dnf is locked by {holder}"))))
 }
 
+/// The option with which a query does not wait for an installation. Only a dnf5 that has that lock knows it.
+pub(super) fn option_to_pass() -> Option<&'static str> {
+    Path::new(SYSTEM_FILE).exists().then_some("--setopt=skip_system_repo_lock=True")
+}
+
 fn describe(pid: u32) -> Option<String> {
     Some(format!("process {pid} ({})", fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim()))
 }

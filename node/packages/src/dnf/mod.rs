@@ -246,7 +246,11 @@ impl Manager for Dnf {
             ["/etc/dnf/dnf.conf", "/etc/dnf/plugins", "/etc/dnf/versionlock.toml", release_lock::VARIABLE_FILE];
         let others = settings.into_iter().chain([Generation::installed().cache()]).map(PathBuf::from);
         let files = files.into_iter().filter(|file| file.is_absolute());
-        Ok(files.chain(others).chain(updates::list_folders()?).chain([release_lock::note_in(&self.shelves())]).collect())
+        Ok(files
+            .chain(others)
+            .chain(updates::list_folders()?)
+            .chain([release_lock::note_in(&self.shelves())])
+            .collect())
     }
 
     fn reboot_signal(&self, changes: &[Change]) -> Result<Option<Vec<String>>> {
@@ -462,7 +466,8 @@ fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>)
     let path = format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
     let own = std::env::home_dir().map(|home| text_of(home.join(".rpmmacros"))).transpose()?;
     fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
-    command.env("HOME", scripts.first_in_path).envs(scripts.is_systemd_offline.then_some(("SYSTEMD_OFFLINE", "1")));
+    command.env("HOME", scripts.first_in_path);
+    scripts.offline.inspect(|offline| offline.apply_to(&mut command));
     let _turn = turn::take();
     let ended = run_logged(command, scripts.log)?;
     // rpm counts a package as installed although its last script has failed.

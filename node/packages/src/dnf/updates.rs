@@ -8,7 +8,7 @@ use super::generation::Generation;
 use super::lists::{HAS_UPDATES, ranks};
 use super::parse::{self, Build};
 use super::turn::OwnCache;
-use super::{dnf, lacks_plugin, run_dnf};
+use super::{dnf, lacks_plugin, locks, run_dnf};
 use crate::error::{Error, Result};
 use crate::patch::Urgency;
 use crate::plan::{Change, Pin};
@@ -24,7 +24,9 @@ fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     let arguments = [&["-q", "--cacheonly"], arguments].concat();
     match (asker == Asker::Look).then(OwnCache::new).flatten() {
         Some(cache) => run(&mut cache.dnf(&arguments)),
-        None if asker == Asker::Look && Generation::installed() == Generation::Five => run(&mut dnf(arguments)),
+        None if asker == Asker::Look && Generation::installed() == Generation::Five => {
+            run(&mut dnf(locks::option_to_pass().into_iter().chain(arguments)))
+        }
         None => run_dnf(&mut dnf(arguments)),
     }
 }

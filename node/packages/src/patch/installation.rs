@@ -8,14 +8,10 @@ use crate::error::{Error, Result};
 use crate::history::History;
 use crate::manager::Lock;
 use crate::plan::{Change, Plan};
-use crate::store::text_of;
 use crate::systemd;
 use crate::transaction::Transactions;
-use crate::unit_guard::{GuardedUnits, Notes};
+use crate::unit_guard::{GuardedUnits, IgnoredCalls, Notes};
 use crate::units::Units;
-
-/// What `systemctl stop` prints while systemd counts as offline, in its newer and older words.
-const IGNORED_STOP: [&str; 2] = ["ignoring command 'stop'", "ignoring request: stop"];
 
 impl Transactions {
     /// Installs a prepared patch, or finishes it after a failure or an interruption. The restarts that the scripts ask for
@@ -61,12 +57,12 @@ impl Transactions {
 
     /// A program that a script calls can stop a unit past the stand-in, and no reading of the scripts shows that.
     fn expect_no_ignored_stop(&self) -> Result<()> {
-        let log = text_of(self.folders.log())?;
-        if !IGNORED_STOP.iter().any(|words| log.contains(words)) {
+        if !IgnoredCalls::in_log(&self.folders.log())?.has("stop") {
             return Ok(());
         }
         let message = "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't \
-                       follow, and the unit kept running. Find the package in the log, check its data, and retry";
+                       follow, and the unit kept running. The log has the time of that call. Check the data of the package that was \
+                       being installed then, and retry";
         Err(Error::Failed(message.to_owned()))
     }
 

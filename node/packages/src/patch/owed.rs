@@ -13,6 +13,9 @@ use crate::units::Units;
 
 const FILE: &str = "restarts.json";
 
+/// The kinds of units that can be owed a restart. That of a mount would take files from running programs.
+const KINDS: [&str; 5] = [".service", ".target", ".socket", ".timer", ".path"];
+
 /// Follows a unit in the notes if a script has started it after a stop.
 const STARTED: &str = " started";
 
@@ -54,8 +57,7 @@ impl Owed {
         for line in text_of(Self::notes_file(records))?.lines() {
             match line.strip_suffix(STARTED) {
                 Some(unit) => drop(owed.units.remove(unit)),
-                // A socket keeps listening, and its service has its own entry.
-                None => owed.add([line].into_iter().filter(|it| it.ends_with(".service") || it.ends_with(".target"))),
+                None => owed.add([line].into_iter().filter(|unit| KINDS.iter().any(|kind| unit.ends_with(kind)))),
             }
         }
         Ok(owed)

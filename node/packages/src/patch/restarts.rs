@@ -48,13 +48,15 @@ impl Needs {
         let (mut restarted, mut protected, mut listed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for unit in certain.iter().copied().chain(users.keys()) {
             let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit], started_after_boot);
-            let class = if is_futile {
+            let served: Vec<&str> = units.services_of_socket(unit).filter(|service| units.is_up(service)).collect();
+            let class = if is_futile || served.iter().any(|service| units.is_only_listed(service, &rules.protected)) {
                 &mut listed
             } else if units.is_among(unit, &rules.protected) && !units.is_only_listed(unit, &[]) {
                 &mut protected
             } else if units.is_only_listed(unit, &rules.protected) {
                 &mut listed
             } else {
+                restarted.extend(served.into_iter().map(str::to_owned));
                 &mut restarted
             };
             class.insert(unit.clone());

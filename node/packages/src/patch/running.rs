@@ -26,6 +26,9 @@ const SETTLE_LIMIT: Duration = Duration::from_secs(120);
 /// When to look again at such a unit.
 const SETTLE_DELAY: Duration = Duration::from_secs(1);
 
+/// BOUND: how long a unit may wait for its restart after a crash on a finished machine.
+const RESTART_PATIENCE: Duration = Duration::from_secs(10);
+
 /// A unit that has run for this long has got over its crashes.
 const STABLE_AFTER: Duration = Duration::from_secs(300);
 
@@ -212,7 +215,7 @@ fn judge_in_turn(
     moment: &Moment,
 ) -> Judgement {
     expect_not_dead(units, unit)?;
-    let ended_at = units.time_of(unit, "ActiveExit").max(units.time_of(unit, "InactiveEnter"));
+    let ended_at = end_of_last_run(units, unit);
     // A worker may exit now and then to be started afresh.
     let is_renewal = || crashes_since(units, unit, earlier_crashes) <= 1 && (moment.has_ended_cleanly)(unit);
     match units.get(unit, "ActiveState") {
@@ -238,6 +241,10 @@ fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, moment: &Moment)
         _ if crashes_since(units, unit, earlier_crashes) >= 2 && !(moment.has_ended_cleanly)(unit) => {
             Err("keeps crashing".to_owned())
         }
+        _ if units.get(unit, "SubState") == "auto-restart" && !(moment.has_ended_cleanly)(unit) => {
+            let is_overdue = moment.now >= end_of_last_run(units, unit) + RESTART_PATIENCE;
+            if is_overdue { Err("has crashed, and has not started again".to_owned()) } else { Ok(SETTLE_DELAY) }
+        }
         _ => Ok(Duration::ZERO),
     }
 }
@@ -259,6 +266,10 @@ fn crashes_since(units: &Units, unit: &str, earlier: u32) -> u32 {
 /// It includes the crash whose restart is still to come.
 fn crash_count(units: &Units, unit: &str) -> u32 {
     units.get(unit, "NRestarts").parse().unwrap_or(0) + u32::from(units.get(unit, "SubState") == "auto-restart")
+}
+
+fn end_of_last_run(units: &Units, unit: &str) -> Duration {
+    units.time_of(unit, "ActiveExit").max(units.time_of(unit, "InactiveEnter"))
 }
 
 fn uptime(units: &Units, unit: &str, now: Duration) -> Duration {
@@ -326,6 +337,11 @@ mod tests {
             ("NRestarts=4 ActiveEnter@1009", "0 s"),
             ("NRestarts=5 ActiveEnter@1009", "keeps crashing"),
             ("NRestarts=4 ActiveState=activating SubState=auto-restart", "keeps crashing"),
+            ("NRestarts=3 ActiveState=activating SubState=auto-restart ActiveExit@1001", "1 s"),
+            (
+                "NRestarts=3 ActiveState=activating SubState=auto-restart ActiveExit@1000",
+                "has crashed, and has not started again",
+            ),
             ("NRestarts=2 ActiveEnter@1009", "keeps crashing"),
             ("NRestarts=9 ActiveEnter@500", "0 s"),
             ("ActiveState=failed SubState=failed Result=signal", "has failed (signal)"),

@@ -1,20 +1,55 @@
 //! Finds the scripts that stop or start a unit past the stand-in: by the full path of `systemctl`, through an init script,
-//! or with a `PATH` of their own.
+//! with a `PATH` of their own, or through an installed script that does one of these.
 //!
 //! `SYSTEMD_OFFLINE` makes such calls do nothing, which is right for a restart and wrong for a stop. An installation with
 //! such a stop therefore runs without that variable, and takes down the units that the script may mean.
+
+use std::io::Read as _;
+
+use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 use crate::manager::Manager;
 use crate::plan::{Plan, Protected};
 use crate::shelf::Shelf;
 use crate::systemd;
+use crate::tool::find_program;
 use crate::units::Units;
 
 /// The programs through which a script reaches systemd.
 const TOOLS: [&str; 4] = ["systemctl", "invoke-rc.d", "deb-systemd-invoke", "service"];
 
 const VERBS: [&str; 5] = ["stop", "start", "restart", "try-restart", "condrestart"];
+
+/// The verbs that still have their effect if they follow the installation, each with its form that starts no unit.
+const REPEATABLE: [(&str, &str); 8] = [
+    ("restart", "try-restart"),
+    ("try-restart", "try-restart"),
+    ("condrestart", "try-restart"),
+    ("reload", "reload"),
+    ("force-reload", "try-reload-or-restart"),
+    ("reload-or-restart", "try-reload-or-restart"),
+    ("try-reload-or-restart", "try-reload-or-restart"),
+    ("reload-or-try-restart", "try-reload-or-restart"),
+];
+
+/// BOUND: how much is read of a program that a script calls.
+const MAX_HELPER_BYTES: u64 = 256 * 1024;
+
+/// A restart or a reload past the stand-in.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct DirectCall {
+    pub verb: String,
+    pub unit: String,
+}
+
+impl DirectCall {
+    /// The arguments with which the stand-in repeats it.
+    pub fn arguments(&self) -> [&str; 2] {
+        let verb = REPEATABLE.iter().find(|(verb, _)| *verb == self.verb).map_or("try-restart", |(_, later)| later);
+        [verb, &self.unit]
+    }
+}
 
 /// What the scripts of an installation do past the stand-in.
 #[derive(Debug, Default)]
@@ -25,6 +60,8 @@ pub(crate) struct Bypass {
     words: Vec<String>,
     /// Such a line names its units by a variable, a pattern or a target.
     is_vague: bool,
+    /// The repeatable verb of each command that it would miss, with each word of that command.
+    calls: Vec<(String, String)>,
 }
 
 fn words_of(line: &str) -> impl Iterator<Item = &str> {
@@ -37,6 +74,25 @@ fn replaces_path(line: &str) -> bool {
     value.is_some_and(|value| !value.trim_start_matches(['"', '$', '{']).starts_with("PATH"))
 }
 
+/// Whether the word names an installed script that reaches `systemctl` past the stand-in.
+fn is_direct_helper(word: &str) -> bool {
+    let mut start = Vec::new();
+    let file = find_program(word).and_then(|path| std::fs::File::open(path).ok());
+    if file.is_none_or(|file| file.take(MAX_HELPER_BYTES).read_to_end(&mut start).is_err()) || !start.starts_with(b"#!")
+    {
+        return false;
+    }
+    let text = String::from_utf8_lossy(&start);
+    let lines = || text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let has_own_path = lines().any(replaces_path);
+    lines().flat_map(words_of).any(|word| word.ends_with("/systemctl") || (has_own_path && word == "systemctl"))
+}
+
+fn is_name_of(word: &str, unit: &str) -> bool {
+    let [word, stem] = [word, unit].map(|name| name.trim_end_matches(".service"));
+    word == stem || word.split_once('@').is_some_and(|(template, _)| stem.starts_with(&format!("{template}@")))
+}
+
 impl Bypass {
     /// Reads the old and new scripts of a downloaded plan, and marks the plan if it must reach systemd directly.
     /// That would also reach a spared unit that the scripts name, so the operator's wish comes first.
@@ -46,10 +102,14 @@ impl Bypass {
             manager.scripts_of(&plan.changes, shelf)?.iter().for_each(|scripts| bypass.read(scripts));
         }
         plan.has_direct_calls = !bypass.words.is_empty();
-        if !bypass.has_stop {
+        if !bypass.has_stop && bypass.calls.is_empty() {
             return Ok(());
         }
         let mut named = systemd::running_among(&["*.service".to_owned()])?;
+        plan.repeatable_calls = bypass.calls_on(&named);
+        if !bypass.has_stop {
+            return Ok(());
+        }
         named.retain(|unit| bypass.names(unit));
         if bypass.is_vague {
             named.extend(systemd::running_among(&protected.of_groups)?);
@@ -71,11 +131,19 @@ impl Bypass {
             || lines().filter(|line| line.trim_start().split_once('=').is_some_and(|it| !it.0.contains(' ')));
         let has_variable_tool = assignments().flat_map(words_of).any(is_direct);
         let has_word = |line: &str, wanted: &[&str]| words_of(line).any(|word| wanted.contains(&word));
-        let is_missed = |line: &&str| {
-            let is_hidden =
-                |word: &str| (has_own_path && TOOLS.contains(&word)) || (has_variable_tool && word.starts_with('$'));
-            has_word(line, &VERBS) && words_of(line).any(|word| is_direct(word) || is_hidden(word))
+        let is_hidden = |word: &str| match TOOLS.contains(&word.rsplit('/').next().unwrap_or(word)) {
+            true => has_own_path,
+            false => (has_variable_tool && word.starts_with('$')) || is_direct_helper(word),
         };
+        let passes_by = |line: &str| words_of(line).any(|word| is_direct(word) || is_hidden(word));
+        let is_missed = |line: &&str| has_word(line, &VERBS) && passes_by(line);
+        let repeatable = REPEATABLE.map(|(verb, _)| verb);
+        let commands = lines().flat_map(|line| line.split([';', '|', '&']));
+        for command in commands.filter(|command| has_word(command, &repeatable) && passes_by(command)) {
+            let verb = words_of(command).find(|word| repeatable.contains(word)).unwrap_or_default();
+            let names = words_of(command).map(|word| word.trim_start_matches("/etc/init.d/"));
+            self.calls.extend(names.map(|name| (verb.to_owned(), name.to_owned())));
+        }
         let missed: Vec<&str> = lines().filter(is_missed).collect();
         let stops = |line: &str| has_word(line, &["stop"]) && (has_word(line, &TOOLS) || is_missed(&line));
         self.has_stop |= lines().any(stops) && missed.iter().any(|line| has_word(line, &["stop", "start"]));
@@ -86,12 +154,16 @@ impl Bypass {
     }
 
     fn names(&self, unit: &str) -> bool {
-        let stem = unit.trim_end_matches(".service");
-        let is_name = |word: &String| {
-            let word = word.trim_end_matches(".service");
-            word == stem || word.split_once('@').is_some_and(|(template, _)| stem.starts_with(&format!("{template}@")))
-        };
-        self.words.iter().any(is_name)
+        self.words.iter().any(|word| is_name_of(word, unit))
+    }
+
+    fn calls_on(&self, running: &[String]) -> Vec<DirectCall> {
+        let mut calls = std::collections::BTreeSet::new();
+        for (verb, word) in &self.calls {
+            let named = running.iter().filter(|unit| is_name_of(word, unit));
+            calls.extend(named.map(|unit| DirectCall { verb: verb.clone(), unit: unit.clone() }));
+        }
+        calls.into_iter().collect()
     }
 }
 
@@ -120,5 +192,14 @@ mod tests {
             assert_eq!(bypass.is_vague, scripts.contains("$UNIT"), "{scripts}");
             assert!(!expected || (bypass.names("db.service") && !bypass.names("dbus.service")), "{scripts}");
         }
+    }
+
+    #[test]
+    fn direct_restarts_and_reloads_of_running_units_can_be_repeated() {
+        let mut bypass = Bypass::default();
+        bypass.read("/bin/systemctl reload web || true; systemctl restart db; /bin/systemctl restart app gone");
+        let calls = bypass.calls_on(&["app", "db", "web"].map(|name| format!("{name}.service")));
+        let commands: Vec<String> = calls.iter().map(|call| call.arguments().join(" ")).collect();
+        assert_eq!(commands, ["reload web.service", "try-restart app.service"]);
     }
 }

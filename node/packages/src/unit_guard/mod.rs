@@ -10,6 +10,7 @@
 
 mod bypass;
 mod command;
+mod ignored;
 mod notes;
 mod stand_in;
 
@@ -17,7 +18,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-pub(crate) use bypass::Bypass;
+pub(crate) use bypass::{Bypass, DirectCall};
+pub(crate) use ignored::{IgnoredCalls, Offline};
 pub(crate) use notes::Notes;
 pub use notes::ScriptEffects;
 use serde::{Deserialize, Serialize};
@@ -78,7 +80,7 @@ impl GuardedUnits {
         // The installation may replace the program's file.
         let program = format!("/proc/{}/exe", guard.installer);
         let script = format!(
-            "#!/bin/sh\nunset SYSTEMD_OFFLINE\nexport PATH={path}\nexec {program} guarded-systemctl {json} \"$@\"\n"
+            "#!/bin/sh\nunset SYSTEMD_OFFLINE SYSTEMD_LOG_TARGET\nexport PATH={path}\nexec {program} guarded-systemctl {json} \"$@\"\n"
         );
         let file = folder.path().join("systemctl");
         let written = fs::write(&file, script).and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o755)));

@@ -19,14 +19,17 @@ const NEEDED: &str = "needed-units";
 const FORBIDDEN: &str = "forbidden-stops";
 const KILLED: &str = "killed-units";
 const RESTARTED: &str = "restarted-units";
+const UNSTOPPED: &str = "unstopped-units";
 
 /// What the scripts of the last installation have done to units, by their real names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ScriptEffects {
     /// They were stopped, and started again.
     pub restarted: BTreeSet<String>,
-    /// systemd has killed them in that stop.
+    /// systemd has killed them in that stop, or in the one before the installation.
     pub killed: BTreeSet<String>,
+    /// Their packages have changed while they ran, and a script's stop of some unit had no effect.
+    pub unstopped: BTreeSet<String>,
 }
 
 /// The notes of one transaction.
@@ -39,7 +42,11 @@ impl Folders {
     /// The records can't be read.
     pub fn script_effects(&self) -> Result<ScriptEffects> {
         let notes = Notes::in_records(&self.records);
-        Ok(ScriptEffects { restarted: notes.lines(RESTARTED)?, killed: notes.lines(KILLED)? })
+        Ok(ScriptEffects {
+            restarted: notes.lines(RESTARTED)?,
+            killed: notes.lines(KILLED)?,
+            unstopped: notes.lines(UNSTOPPED)?,
+        })
     }
 
     /// Call it before an installation begins anew, and not before one resumes.
@@ -47,7 +54,7 @@ impl Folders {
     /// # Errors
     /// The records can't be changed.
     pub fn forget_script_effects(&self) -> Result<()> {
-        [RESTARTED, KILLED].into_iter().try_for_each(|file| remove_file(&self.records.join(file)))
+        [RESTARTED, KILLED, UNSTOPPED].into_iter().try_for_each(|file| remove_file(&self.records.join(file)))
     }
 }
 
@@ -74,11 +81,15 @@ impl<'a> Notes<'a> {
     }
 
     /// Notes those of these stopped units that have outlasted their time limit.
-    pub(super) fn add_kills(&self, stopped: &[&str]) -> Result<()> {
-        let names: Vec<String> = stopped.iter().map(|unit| (*unit).to_owned()).collect();
+    pub fn add_kills(&self, stopped: &[impl AsRef<str>]) -> Result<()> {
+        let names: Vec<String> = stopped.iter().map(|unit| unit.as_ref().to_owned()).collect();
         let mut units = systemd::show("Id,Result", &names)?;
         units.retain(|unit| unit.get("Result").is_some_and(|result| result == "timeout"));
         append_lines(&self.0.join(KILLED), units.into_iter().filter_map(|mut unit| unit.remove("Id")))
+    }
+
+    pub fn add_unstopped(&self, units: Vec<String>) -> Result<()> {
+        append_lines(&self.0.join(UNSTOPPED), units)
     }
 
     pub(super) fn add_forbidden<'u>(&self, units: impl Iterator<Item = &'u str>) -> Result<()> {

@@ -50,7 +50,9 @@ impl Engine {
         if let Err(error) = self.begin_installation(&release.ident) {
             return self.fail(Phase::Installing, failure(FailureReason::Io, error)).await;
         }
-        match self.run_install(&release).await? {
+        let installed = self.run_install(&release).await?;
+        self.record_killed_neighbours().await?;
+        match installed {
             Installed::Done { hook_ran } => {
                 self.set_needs_machine(false);
                 if hook_ran && !lock(&self.journal).state().installed.contains(&release.ident.bare()) {

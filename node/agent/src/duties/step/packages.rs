@@ -4,12 +4,13 @@ use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use rollcall_packages::{CheckTime, Error, Plan, Transactions};
-use rollcall_steps::{Failure, FailureReason, Hook, PackagePlan, Phase, Reason};
+use rollcall_steps::{Event, Failure, FailureReason, Hook, PackagePlan, Phase, Reason};
 
 use super::engine::{Engine, failure};
 use super::hooks::{Polled, hook_backoff};
 use super::install::installs;
 use crate::context::service::{ServiceContext, new_token};
+use crate::host::disk::JournalError;
 use crate::host::process::Exit;
 use crate::service::prefetch::{Fetched, report_readiness};
 use crate::service::preflight::Readiness;
@@ -123,6 +124,7 @@ impl Engine {
         if !self.checks_units() || self.package_plan().is_none() || !folders.has_running_units_of(&rollout) {
             return Ok(());
         }
+        self.expect_no_ignored_stop()?;
         let of_groups = self.context.units_of_groups();
         let check = async {
             begin_soak(folders.clone(), rollout).await?;
@@ -133,6 +135,31 @@ impl Engine {
             detail,
             output,
         })
+    }
+
+    /// The retry passes, because it installs nothing.
+    fn expect_no_ignored_stop(&self) -> Result<(), Failure> {
+        let effects = self.context.package_folders().script_effects();
+        let units = Vec::from_iter(effects.map_err(|error| failure(FailureReason::Io, error))?.unstopped).join(" ");
+        if units.is_empty() {
+            return Ok(());
+        }
+        let detail = format!(
+            "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't follow, and \
+             {units} kept running. Check its data, and retry"
+        );
+        Err(failure(FailureReason::UnitFailed, detail))
+    }
+
+    /// Counts it as the step's own kill if the installation has killed the unit of another group.
+    pub(super) async fn record_killed_neighbours(&mut self) -> Result<(), JournalError> {
+        if self.package_plan().is_none() || self.step().old_gone != Some(false) {
+            return Ok(());
+        }
+        if self.context.has_killed_a_neighbour().await {
+            self.append(&[Event::OldInstanceGone { killed: true }]).await?;
+        }
+        Ok(())
     }
 
     async fn plan_again(&mut self) -> Option<Failure> {

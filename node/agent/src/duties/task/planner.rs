@@ -167,7 +167,9 @@ impl Planner {
         let applies = |warning: &&Warning| match warning.matter {
             // The agent starts the units of its groups itself.
             Matter::NotEnabled => may_reboot && !by_unit.contains_key(&warning.subject),
-            Matter::SparedAndUpdated | Matter::SparedByNeedrestart | Matter::NewerRelease | Matter::UnknownRelease => true,
+            Matter::SparedAndUpdated | Matter::SparedByNeedrestart | Matter::NewerRelease | Matter::UnknownRelease => {
+                true
+            }
         };
         let plan = PatchPlan {
             warnings: Warnings(patch.warnings.iter().filter(applies).map(ToString::to_string).collect()),

@@ -2,9 +2,13 @@
 
 use std::convert::Infallible;
 
+use rollcall_ident::BootId;
+use rollcall_packages::killed_at_end_of_boot;
 use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
 
 use super::TaskRunner;
+use super::kill::Kill;
+use crate::duties::roster::KillRecord as _;
 use crate::host::systemd::{is_shutdown_pending_since, shutdown_schedule, until_shutdown_is_cancelled};
 use crate::tools::reboot::RebootCaller;
 
@@ -69,11 +73,23 @@ impl TaskRunner {
         TaskEvent::RebootCancelled
     }
 
+    /// Records the services that systemd has killed at the end of that boot.
+    async fn record_kills_of_shutdown(&self, id: TaskId, boot: BootId) {
+        // Without an answer from systemd, the verification of the services fails.
+        let by_unit = self.planner().groups_by_unit().await.unwrap_or_default();
+        let units = by_unit.keys().cloned().collect();
+        let killed = tokio::task::spawn_blocking(move || killed_at_end_of_boot(&boot.to_string(), units)).await;
+        for unit in killed.unwrap_or_default() {
+            Kill { runner: self.clone(), id, group: by_unit[&unit].clone() }.store().await;
+        }
+    }
+
     pub(super) async fn confirm_reboot(&self, order: &TaskOrder) -> Result<TaskEvent, TaskFailure> {
         let record = self.record_of(order.id);
-        let Progress::Rebooting { kernel, failure, .. } = record.progress else {
+        let Progress::Rebooting { from, kernel, failure, .. } = record.progress else {
             unreachable!("only a reboot is confirmed")
         };
+        self.record_kills_of_shutdown(order.id, from).await;
         failure.map_or(Ok(()), Err)?;
         if let Job::Patch(job) = &order.job {
             self.check_after_reboot(order, job, kernel.as_deref()).await?;

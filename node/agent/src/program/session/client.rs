@@ -178,13 +178,18 @@ impl Router {
         self.assignments.receive(&AssignmentOrders::default());
     }
 
+    fn report_task_support(&mut self, is_managed: bool, node: &NodeContext) {
+        let support = TaskSupport { is_managed, platform: rollcall_packages::platform() };
+        if self.task_support.replace(support.clone()).as_ref() != Some(&support) {
+            node.outbox.push(Report::TaskSupport(support), None);
+        }
+    }
+
     /// The orders for tasks, if the node accepts any. Tells the cluster whether it does.
     fn accepted_tasks(&mut self, orders: &Orders, node: &NodeContext) -> Vec<TaskOrder> {
         let is_managed = self.assignments.is_managed();
-        let support = TaskSupport { is_managed, platform: rollcall_packages::platform() };
-        if Feature::Tasks.is_in(orders.feature_level) && self.task_support.as_ref() != Some(&support) {
-            self.task_support = Some(support.clone());
-            node.outbox.push(Report::TaskSupport(support), None);
+        if Feature::Tasks.is_in(orders.feature_level) {
+            self.report_task_support(is_managed, node);
         }
         let wants_pending = is_managed && Feature::PendingUpdates.is_in(orders.feature_level);
         self.wants_pending.send_if_modified(|last| std::mem::replace(last, wants_pending) != wants_pending);
@@ -432,6 +437,10 @@ impl Session {
                 self.router.releases.answer(request, &self.router.services.borrow(), outgoing.clone());
             }
             Some(In::InventoryQuery(query)) => {
+                // A patch's order has only the versions of the reported platform, which may have changed.
+                if let Some(is_managed) = self.router.task_support.as_ref().map(|support| support.is_managed) {
+                    self.router.report_task_support(is_managed, &self.node);
+                }
                 self.router.inspector.answer(query, &self.router.services.borrow(), outgoing.clone());
             }
             Some(In::LogQuery(query)) => log_readers.answer(query, &self.router.services.borrow(), outgoing),

@@ -40,6 +40,19 @@ impl ServiceContext {
         others.map(|(unit, group)| (unit.to_string(), group.clone())).collect()
     }
 
+    /// Whether the last installation has killed the unit of another group. An error counts as a kill.
+    pub async fn has_killed_a_neighbour(&self) -> bool {
+        let Ok(effects) = self.package_folders().script_effects() else { return true };
+        let bus = &mut Bus::default();
+        for unit in &effects.killed {
+            if bus.peek(unit).await.map_or(true, |state| self.node.group_of(&state).is_some()) {
+                tracing::warn!(group = %self.group, unit, "the installation has killed the unit of another group");
+                return true;
+            }
+        }
+        false
+    }
+
     async fn restarts_for(&self, plan: &Plan, bus: &mut Bus) -> Result<Restarts, BusError> {
         let mut restarts = Restarts::default();
         restarts.groups.extend(plan.moved_groups.iter().filter_map(|group| group.parse().ok()));
