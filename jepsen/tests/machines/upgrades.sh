@@ -90,6 +90,8 @@ staging_decides_for_production() {
     answers 1 "no version has run on all members of web.staging for 1d" upgrade web --from web.staging --min-age 24h --yes
     follow web.staging 24h
     answers 0 "web.default has nothing to take: no version has run" upgrade web --yes
+    answers 0 "dry run" upgrade web --set install_timeout=9m --dry-run
+    fails answers 0 "tinyd 1 → " upgrade web --set install_timeout=9m --dry-run 2>/dev/null
     follow "" 0s
     stop_agent m3
     eventually answers 1 "web.staging proves no version: it is not healthy now: m3 is away" upgrade web --from web.staging --dry-run

@@ -45,7 +45,7 @@ impl State {
     /// The release to which `rollout undo` returns, if the last rollout that changed the group's release has ended.
     #[must_use]
     pub fn undo_target(&self, name: &GroupName) -> Option<&ReleaseIdent> {
-        let last = self.rollouts.values().rev().find(|it| it.group == *name && !it.kind.is_restart())?;
+        let last = self.rollouts_of(name).into_iter().rfind(|it| !it.kind.is_restart())?;
         // The way back is checked last, because that scans the members.
         if !matches!(last.status, RolloutStatus::Succeeded | RolloutStatus::Stopped) {
             return None;

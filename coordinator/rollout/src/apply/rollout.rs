@@ -377,10 +377,9 @@ impl Transition<'_> {
         // Restarts are counted apart, so that they don't displace the rollouts that `undo` needs.
         let (restarts, updates): (Vec<RolloutId>, Vec<RolloutId>) = self
             .state
-            .rollouts
-            .values()
-            .filter(|rollout| rollout.group == *group && !rollout.is_active())
-            .filter(|rollout| rollout.in_flight.is_empty())
+            .rollouts_of(group)
+            .into_iter()
+            .filter(|rollout| !rollout.is_active() && rollout.in_flight.is_empty())
             .map(|rollout| rollout.id)
             .partition(|id| self.is_restart(*id));
         for id in [restarts, updates].iter().flat_map(|ended| ended.iter().rev().skip(kept)) {

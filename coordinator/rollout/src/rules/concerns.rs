@@ -63,6 +63,21 @@ impl State {
             Subject::Problem(key) => self.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default(),
         }
     }
+
+    /// The groups whose work waits for a node on which this concern's work has stalled. Their own work has no concern.
+    #[must_use]
+    pub fn groups_held_up_by(&self, concern: &Concern) -> Vec<GroupName> {
+        let (Subject::Rollout(id), ConcernKind::Stalled) = (&concern.subject, concern.kind) else { return Vec::new() };
+        let is_behind = |waiting: Option<&WaitingOn>| {
+            let named = waiting.map(WaitingOn::nodes).unwrap_or_default();
+            let mut steps = named.iter().filter_map(|name| self.step_in(*id, self.node_named(name)?.id));
+            steps.any(|step| step.phase.holds_token() || step.phase == Phase::Queued)
+        };
+        let rollouts = self.rollouts.values().filter(|it| is_behind(it.waiting.as_ref().map(|it| &it.on)));
+        let tasks = self.open_tasks().filter(|it| is_behind(it.waiting.as_ref().map(|it| &it.on)));
+        let ids = rollouts.map(|it| it.id).chain(tasks.map(|it| it.id)).filter(|other| other != id);
+        ids.flat_map(|other| self.groups_behind(&Subject::Rollout(other))).collect()
+    }
 }
 
 /// The concerns of one state.

@@ -77,7 +77,8 @@ impl State {
     }
 
     /// Whether the node has a turn that should end without an operator.
-    pub(crate) fn has_running_turn(&self, id: NodeId) -> bool {
+    #[must_use]
+    pub fn has_running_turn(&self, id: NodeId) -> bool {
         self.disruptions.get(&id).is_some_and(|open| open.stage != Stage::Ended)
             && !self.held_lock(id).is_some_and(|lock| lock.is_overdue)
             && !self.nodes[&id].is_departed()

@@ -69,7 +69,8 @@ fn expect_health(state: &State, task: &Task) -> Result<(), Status> {
     let patched: Vec<&Node> =
         patched.filter_map(|step| state.nodes().get(&step.node)).filter(|it| it.out.is_none()).collect();
     let trouble_of = |node: &&Node| {
-        let is_lost = node.is_departed().then(|| format!("{} is away", node.name));
+        let is_lost =
+            (node.session().is_none() && !state.has_running_turn(node.id)).then(|| format!("{} is away", node.name));
         groups_of(state, task).find_map(|group| trouble_of_member(state, group, node)).or(is_lost)
     };
     let trouble = groups_of(state, task)

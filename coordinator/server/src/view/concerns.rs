@@ -1,6 +1,6 @@
 //! The list of what needs a person, as the views show it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, OnceLock};
 
 use rollcall_ident::{ClusterTime, GroupName};
@@ -30,7 +30,9 @@ impl SampledConcerns {
             let all = concerns(state, now);
             let mut by_group = BTreeMap::<_, Vec<_>>::new();
             for concern in &all {
-                for group in state.groups_behind(&concern.subject) {
+                let mut groups = BTreeSet::from_iter(state.groups_behind(&concern.subject));
+                groups.extend(state.groups_held_up_by(concern));
+                for group in groups {
                     by_group.entry(group).or_default().push(concern.clone());
                 }
             }
@@ -45,7 +47,7 @@ impl Context<'_> {
         &self.concerns.list(self.state, self.now).all
     }
 
-    /// Those of the group, of its members, and of the rollouts that it runs or must approve.
+    /// Those of the group, of its members, of the rollouts that it runs or must approve, and of stalled work in front of it.
     pub(super) fn concerns_of(&self, group: &GroupName) -> &[Concern] {
         self.concerns.list(self.state, self.now).by_group.get(group).map(Vec::as_slice).unwrap_or_default()
     }

@@ -37,7 +37,7 @@ impl Context<'_> {
                 && (contains(member.name.as_str(), &query.name) || contains(member.unit(by), &query.name))
         };
         let (members, range) = page_of(census.arranged(by).filter(passes).collect(), query.from, MEMBERS);
-        let of_group = state.rollouts().values().rev().filter(|it| it.group == group.name);
+        let of_group = state.rollouts_of(&group.name).into_iter().rev();
         let mut summary = self.summary(group, rollout);
         if let Some(earlier) = rollout.filter(|rollout| Some(rollout.id) != group.latest_rollout) {
             let chain = explain(state, &Subject::Rollout(earlier.id)).unwrap_or_default();

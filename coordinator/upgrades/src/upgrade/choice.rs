@@ -23,6 +23,8 @@ pub enum Wish {
     },
     /// Those that have run in another group.
     Proven(Box<Proven>),
+    /// The present ones. A group that follows another changes only its settings.
+    Kept,
 }
 
 /// What a choice depends on.
@@ -94,7 +96,7 @@ impl Choice {
         let pins = platforms.choose(&named[0], &extra)?;
         match request.wish {
             Wish::Newest => pins.all().for_each(|pin| platforms.add_doubts(pin, &mut doubts)),
-            Wish::Named { .. } | Wish::Proven(_) => doubts = NodeTexts::default(),
+            Wish::Named { .. } | Wish::Proven(_) | Wish::Kept => doubts = NodeTexts::default(),
         }
         let moves = moves(request.survey, &pins);
         let is_changed = request.changes_settings || !named.iter().eq(request.current.all().map(|pin| &pin.package));

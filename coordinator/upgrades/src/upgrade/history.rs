@@ -15,6 +15,8 @@ pub struct History {
     pub records: Vec<Record>,
     /// The pins of their releases. Of any other release, only the version in its ident is known.
     pub pins: BTreeMap<ReleaseIdent, Pins>,
+    /// The time since each of them began, by its id.
+    pub since_start: BTreeMap<String, Millis>,
 }
 
 /// One rollout. Its releases have no configuration.
@@ -232,7 +234,7 @@ impl History {
             }
         }
         let latest = runs.first().and_then(|(_, pins, age)| Some(((*pins)?, *age)));
-        let mut ended_ago = Millis(0);
+        let mut ended_ago = self.since_unfinished_update(group, latest.map(|(pins, _)| pins));
         for (release, pins, age) in &runs {
             let length = age.0.saturating_sub(std::mem::replace(&mut ended_ago, *age).0);
             let Some(pins) = pins.filter(|_| length >= min_age.0) else { continue };
@@ -246,6 +248,15 @@ impl History {
         let since_outage = source.since_outage.filter(|since| *since < min_age);
         let since_outage = since_outage.map(|since| Millis::from_secs(since.0 / 1000));
         Err(Refusal::NothingProven { other_group: group.clone(), min_age, since_outage })
+    }
+
+    /// The time since an update that has not finished began to replace the latest versions. Zero if none has reached a member.
+    fn since_unfinished_update(&self, group: &str, latest: Option<&Pins>) -> Millis {
+        let updates = self.records.iter().filter(|it| it.group == group && it.is_update);
+        let unfinished = updates.take_while(|it| it.status != Status::Succeeded).filter(|it| {
+            !matches!(it.status, Status::Ended(_)) && !it.reached_by.is_empty() && self.pins.get(&it.target) != latest
+        });
+        unfinished.map(|it| self.since_start.get(&it.id).copied().unwrap_or(it.age)).max().unwrap_or_default()
     }
 
     /// How long a member has run the rollout's target. If the rollout has skipped them all, a later one may have brought it.

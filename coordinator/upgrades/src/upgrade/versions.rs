@@ -33,6 +33,9 @@ impl<'a> Platforms<'a> {
         };
         match self.request.wish {
             Wish::Newest => each(&|package| self.newest(package)),
+            Wish::Kept => {
+                each(&|package| self.pin(package, |platform, offers| Ok(self.kept(package, platform, offers))))
+            }
             Wish::Proven(proven) => each(&|package| self.proven(package, package == own, proven)),
             Wish::Named { version, .. } if self.is_named_somewhere(own, version)? => {
                 let chosen = self.named(own, version)?;

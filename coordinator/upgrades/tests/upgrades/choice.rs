@@ -170,6 +170,12 @@ fn packages_can_change_without_a_new_version() {
 }
 
 #[test]
+fn kept_versions_ignore_the_newer_offers() {
+    let case = Case { wish: Wish::Kept, ..Case::new("web=2 mod=1", &["web 2 4 3 / 1, mod 1 2"]) };
+    assert_eq!(case.choose().unwrap().pins, pins("web=2 mod=1"));
+}
+
+#[test]
 fn another_groups_versions_are_taken_but_downgrade_nothing() {
     let from = |theirs: &str| {
         let proven =

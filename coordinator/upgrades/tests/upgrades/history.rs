@@ -169,6 +169,8 @@ fn proven_version_has_run_for_the_whole_time() {
     assert_eq!(proven(&[reached_2, "staging; web=2; web=3; succeeded; 2"]), "2, not the latest");
     assert_eq!(proven(&[reached_2, "staging; web=2; web=3; succeeded; 20"]), "1, not the latest");
     assert_eq!(proven(&[reached_2, "staging; web=2; web=1; succeeded; 2"]), "1", "it went back");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=3; stopped; 20"]), "1, not the latest", "m1 left it early");
+    assert_eq!(proven(&[reached_2, "staging; web=2; web=3; stopped; 20; none"]), "2");
     let hasty = (1..6).map(|step| format!("staging; web={step}; web={}; succeeded; {}", step + 1, 100 - 18 * step));
     let hasty: Vec<String> = hasty.collect();
     let hasty: Vec<&str> = hasty.iter().map(String::as_str).collect();

@@ -60,17 +60,30 @@ fn newer_versions(package: &Listed, upgrade: Option<&str>, archives: &Archives) 
     versions
 }
 
+/// Whether a configured source has none of these files. Each target is the path of a list, and its name in the Release file.
+fn lacks_a_source(targets: &str, files: &[PathBuf]) -> bool {
+    let mut prefixes = targets.lines().filter_map(|target| {
+        let (path, key) = target.rsplit_once(' ')?;
+        path.strip_suffix(&key.replace('/', "_"))
+    });
+    prefixes.any(|prefix| !files.iter().any(|file| file.to_string_lossy().starts_with(prefix)))
+}
+
 impl Apt {
     /// A refresh that finds nothing new may leave no other trace.
     pub(super) fn refresh_stamp(&self) -> PathBuf {
         self.shelves().join(".refreshed")
     }
 
-    /// A list's time of modification is that on its server, so its last change of status counts.
+    /// `None` if a source has no list. A list's time of modification is that on its server, so its last change of status counts.
     pub(super) fn last_refresh(&self) -> Result<Option<SystemTime>> {
         use std::os::unix::fs::MetadataExt as _;
         let lists = entries_of(&self.lists)?.into_iter();
         let mut files: Vec<PathBuf> = lists.filter(|file| file.to_string_lossy().contains('_')).collect();
+        let format = ["--no-release-info", "--format", "$(FILENAME) $(METAKEY)", "Created-By: Packages"];
+        if lacks_a_source(&read(tool("apt-get", ["indextargets"]).args(format))?, &files) {
+            return Ok(None);
+        }
         if !files.is_empty() {
             files.extend([self.refresh_stamp(), self.lists.with_file_name("periodic/update-success-stamp")]);
         }
@@ -82,6 +95,15 @@ impl Apt {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn source_without_a_list_or_a_release_file_is_lacking() {
+        let targets =
+            "/l/host_dists_a_main_binary-all_Packages main/binary-all/Packages\n/l/_srv_._Packages Packages\n";
+        let files = ["/l/host_dists_a_InRelease", "/l/_srv_._Packages.lz4"].map(PathBuf::from);
+        assert!(!lacks_a_source(targets, &files));
+        assert!(lacks_a_source(targets, &files[..1]) && lacks_a_source(targets, &files[1..]));
+    }
 
     const POLICY: &str = "\
 server:

@@ -50,7 +50,11 @@ impl Decision {
         let current = settings.pins(survey.first_package_beside(&settings.extra_packages()));
         let package = packages.first().unwrap_or(&current.own.package);
         let origin = wish::Origin::of(args, &found.item, !values.is_empty());
-        let wish = wish::resolve(args, origin.as_ref(), &stored, package, survey.manager(), app).await?;
+        let wish = match wish::resolve(args, origin.as_ref(), &stored, package, survey.manager(), app).await? {
+            // The followed group has not tried the newest versions.
+            Wish::Newest if found.item.policy.upgrade_from.as_ref().is_some_and(|name| !name.is_empty()) => Wish::Kept,
+            wish => wish,
+        };
         values =
             wish::version_settings(&wish, &recipe, survey.manager(), app).await?.into_iter().chain(values).collect();
         recipe.set(&values)?;
@@ -141,7 +145,7 @@ fn query_for(name: &GroupName, recipe: &Recipe, packages: &[String]) -> v1::Inve
 fn verdict(group: &GroupView, choice: &Choice, wish: &Wish) -> String {
     match wish {
         Wish::Proven(proven) => format!("{} needs nothing from {}: it has {}", group.name, proven.group, choice.text()),
-        Wish::Newest | Wish::Named { .. } => format!("{} is up to date: {}", group.name, choice.text()),
+        Wish::Newest | Wish::Named { .. } | Wish::Kept => format!("{} is up to date: {}", group.name, choice.text()),
     }
 }
 

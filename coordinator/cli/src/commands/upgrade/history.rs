@@ -27,6 +27,8 @@ pub(super) async fn fetch(
     for group in groups {
         let rollouts = rollout::fetch_all(Some(group), &ListArgs::default(), app).await?.items;
         history.records.extend(rollouts.iter().filter_map(|rollout| record(rollout, now_ms)));
+        let since_start = |it: &RolloutView| Some(Millis(now_ms.saturating_sub(it.started_at_cluster_ms?)));
+        history.since_start.extend(rollouts.iter().filter_map(|it| Some((it.rollout_id.clone(), since_start(it)?))));
     }
     let updates = history.records.iter().filter(|record| record.is_update);
     let releases: BTreeSet<_> =

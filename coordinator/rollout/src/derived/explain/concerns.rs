@@ -48,7 +48,7 @@ pub(crate) fn outage_advice(state: &State, group: &Group) -> Option<AdviceList> 
 }
 
 fn undo_of_recent_update(state: &State, group: &Group, failed_at: Stamp) -> Option<Advice> {
-    let mut own = state.rollouts.values().rev().filter(|it| it.group == group.name);
+    let mut own = state.rollouts_of(&group.name).into_iter().rev();
     let update = own.find(|it| it.kind != RolloutKind::CatchUp && !it.kind.is_restart());
     let update = update.filter(|it| it.kind == RolloutKind::Update)?;
     let is_soon = failed_at.cluster_time.since(update.ended.as_ref()?.at.cluster_time) <= SOON_AFTER_UPDATE;

@@ -282,10 +282,21 @@ impl State {
         self.nodes.get(&node).into_iter().flat_map(|node| node.services.keys().cloned()).collect()
     }
 
+    /// The group's rollouts, the oldest first. Below feature level 8, they are in the order of their ids.
+    #[must_use]
+    pub fn rollouts_of(&self, group: &GroupName) -> Vec<&Rollout> {
+        let mut rollouts: Vec<&Rollout> = self.rollouts.values().filter(|it| it.group == *group).collect();
+        if self.has(Feature::WayBack) {
+            rollouts.sort_by_key(|rollout| rollout.start_order());
+        }
+        rollouts
+    }
+
     /// The latest target that the group has reached, other than its current one, or else the release that all its
     /// members began with.
     pub(crate) fn earlier_target(&self, group: &Group) -> Option<&ReleaseIdent> {
-        let updates = || self.rollouts.values().filter(|it| it.group == group.name && !it.kind.is_restart());
+        let own = self.rollouts_of(&group.name);
+        let updates = || own.iter().copied().filter(|it| !it.kind.is_restart());
         let reached = updates().rev().filter(|it| it.status == RolloutStatus::Succeeded).map(|it| &it.target);
         // A stopped rollout leaves its target, so no later one is the first.
         let was_stopped = |it: &Rollout| it.status == RolloutStatus::Stopped && self.has(Feature::UndoAfterEarlyStop);

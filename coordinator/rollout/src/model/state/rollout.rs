@@ -142,7 +142,8 @@ pub struct EndRequest {
 
 impl<Of: RolloutOf> Rollout<Of> {
     /// Sorts rollouts by their start. The id alone does not, because the further rollouts of one entry have high ones.
-    pub(crate) fn start_order(&self) -> (ClusterTime, RolloutId) {
+    #[must_use]
+    pub fn start_order(&self) -> (ClusterTime, RolloutId) {
         (self.started_at.cluster_time, self.id)
     }
 }

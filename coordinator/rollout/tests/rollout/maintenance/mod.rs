@@ -96,6 +96,17 @@ fn scenarios_with_outages_standstills_and_problems_hold() {
 }
 
 #[test]
+fn stalled_work_names_the_group_that_waits_behind_it() {
+    let mut fleet = Fleet::new();
+    fleet.expect(UPGRADE);
+    fleet.expect("hook a ready waits; start 3; run; says a hook bad config; in etcd.main; start 3; settle; clock 11m");
+    let state = &fleet.world.state;
+    let concerns = rollcall_rollout::concerns(state, state.clock());
+    let held_up: Vec<_> = concerns.iter().flat_map(|concern| state.groups_held_up_by(concern)).collect();
+    assert_eq!(held_up, [crate::support::shared_machines::etcd()], "{concerns:?}");
+}
+
+#[test]
 fn rollback_scenarios_hold() {
     run(UPGRADE, WAY_BACK);
 }
