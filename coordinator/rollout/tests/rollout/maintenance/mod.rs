@@ -99,7 +99,8 @@ fn scenarios_with_outages_standstills_and_problems_hold() {
 fn stalled_work_names_the_group_that_waits_behind_it() {
     let mut fleet = Fleet::new();
     fleet.expect(UPGRADE);
-    fleet.expect("hook a ready waits; start 3; run; says a hook bad config; in etcd.main; start 3; settle; clock 11m");
+    fleet.expect("hook a ready waits; start 3; run; says a hook bad config");
+    fleet.expect("in etcd.main; group progress_deadline=1h; start 3; settle; clock 11m");
     let state = &fleet.world.state;
     let concerns = rollcall_rollout::concerns(state, state.clock());
     let held_up: Vec<_> = concerns.iter().flat_map(|concern| state.groups_held_up_by(concern)).collect();
