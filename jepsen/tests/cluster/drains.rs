@@ -66,6 +66,19 @@ fn drained_machine_stays_drained_through_a_power_cut_until_it_is_in_and_healthy(
 }
 
 #[test]
+fn drain_that_was_skipped_exits_with_1() {
+    let mut cluster = with_web(TracedCluster::new(), 2, "");
+    cluster.release("web", 2, "", &[("drain", "[ ! -e $SHARED/stuck ]")]);
+    cluster.roll("web", 2);
+    cluster.touch("stuck");
+    let started = cluster.json("node drain node-2 --yes --waive-majority --no-watch");
+    let id = started["rollout"]["rollout_id"].as_str().unwrap();
+    fails(&cluster.run(&["rollout", "status", id, "--watch", "--fail-on-pause"]), 1);
+    let skipped = cluster.run(&["rollout", "retry", id, "--skip-drain", "--reason", "broken hook", "--watch"]);
+    assert_mentions(&fails(&skipped, 1), &["node-2 is not drained"]);
+}
+
+#[test]
 fn node_in_undrains_a_service_whose_journal_is_lost() {
     let mut cluster = with_drained_node();
     cluster.agent(2).kill().unwrap();

@@ -93,6 +93,7 @@ staging_decides_for_production() {
     answers 0 "dry run" upgrade web --set install_timeout=9m --dry-run
     fails answers 0 "tinyd 1 → " upgrade web --set install_timeout=9m --dry-run 2>/dev/null
     follow "" 0s
+    answers 0 "tinyd 1 → " upgrade web --set install_timeout=9m --dry-run
     stop_agent m3
     eventually answers 1 "web.staging proves no version: it is not healthy now: m3 is away" upgrade web --from web.staging --dry-run
     start_agent m3

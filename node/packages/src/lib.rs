@@ -50,6 +50,6 @@ pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};
 pub use platform::platform;
 pub use processes::{StaleUnit, has_pidfds, watch_exit};
 pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, find_stale, survey};
-pub use systemd::killed_at_end_of_boot;
+pub use systemd::was_killed_at_end_of_boot;
 pub use transaction::{Folders, Transactions};
-pub use unit_guard::{GuardedUnits, ScriptEffects, run_guarded_systemctl};
+pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};

@@ -146,12 +146,16 @@ pub(crate) fn has_ended_cleanly(unit: &str) -> bool {
     last_end(unit, "--boot").is_ok_and(|entry| entry.contains(ENDED_CLEANLY))
 }
 
-/// Those of the units whose last run in an earlier boot has outlasted its time limit. Only a persistent journal knows that.
+/// Whether the unit's last run in an earlier boot has outlasted its time limit. `None` if the journal has no record of its
+/// end, or can't be read.
 #[must_use]
-pub fn killed_at_end_of_boot(boot_id: &str, mut units: Vec<String>) -> Vec<String> {
-    let boot = format!("_BOOT_ID={}", boot_id.replace('-', ""));
-    units.retain(|unit| last_end(unit, &boot).is_ok_and(|entry| entry.lines().any(|it| it == "UNIT_RESULT=timeout")));
-    units
+pub fn was_killed_at_end_of_boot(boot_id: &str, unit: &str) -> Option<bool> {
+    is_kill(&last_end(unit, &format!("_BOOT_ID={}", boot_id.replace('-', ""))).ok()?)
+}
+
+fn is_kill(entry: &str) -> Option<bool> {
+    let is_end = entry.contains(ENDED_CLEANLY) || entry.contains(ENDED_BADLY);
+    is_end.then(|| entry.lines().any(|field| field == "UNIT_RESULT=timeout"))
 }
 
 /// The journal's last entry about the end of a run, within the boot that this argument selects.
@@ -171,6 +175,13 @@ fn start(units: &[String], option: Option<&str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn end_without_a_record_is_unknown() {
+        let bad = |result: &str| format!("MESSAGE_ID={ENDED_BADLY}\nUNIT_RESULT={result}\n");
+        let entries = [String::new(), format!("MESSAGE_ID={ENDED_CLEANLY}\n"), bad("exit-code"), bad("timeout")];
+        assert_eq!(entries.map(|entry| is_kill(&entry)), [None, Some(false), Some(false), Some(true)]);
+    }
 
     #[test]
     fn only_services_count_as_shipped() {

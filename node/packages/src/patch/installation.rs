@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use super::outcome::PatchPlan;
 use super::owed::Owed;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::history::History;
 use crate::manager::Lock;
 use crate::plan::{Change, Plan};
 use crate::systemd;
 use crate::transaction::Transactions;
-use crate::unit_guard::{GuardedUnits, IgnoredCalls, Notes};
+use crate::unit_guard::{GuardedUnits, Notes, StopsAtRisk};
 use crate::units::Units;
 
 impl Transactions {
@@ -42,7 +42,7 @@ impl Transactions {
         self.start_owed_units()?;
         Owed::close_notes(records)?;
         self.shelf.keep_only(&BTreeSet::new());
-        self.expect_no_ignored_stop()
+        self.folders.expect_no_ignored_stop(StopsAtRisk::OfAnyUnit)
     }
 
     /// Of the units that no script may start, only those remain that were down before the patch.
@@ -53,17 +53,6 @@ impl Transactions {
         let was_down = |name: &&String| !held.is_up(held.id_of(name)) && !held.is_among(held.id_of(name), &stopped);
         let held_down = units.held_down.iter().filter(was_down).cloned().collect();
         Ok(GuardedUnits { held_down, owed_in: Some(records.clone()), defers_restarts: true, ..units.clone() })
-    }
-
-    /// A program that a script calls can stop a unit past the stand-in, and no reading of the scripts shows that.
-    fn expect_no_ignored_stop(&self) -> Result<()> {
-        if !IgnoredCalls::in_log(&self.folders.log())?.has("stop") {
-            return Ok(());
-        }
-        let message = "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't \
-                       follow, and the unit kept running. The log has the time of that call. Check the data of the package that was \
-                       being installed then, and retry";
-        Err(Error::Failed(message.to_owned()))
     }
 
     /// A script that calls `systemctl` by its full path leaves no note, so each changed service is owed a restart. So is

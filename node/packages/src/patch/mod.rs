@@ -16,6 +16,7 @@
 //!
 //! A patch upgrades and adds packages, and keeps no way back. It removes only obsolete packages and old kernels.
 
+mod basis;
 mod boot_loader;
 mod installation;
 mod kernels;

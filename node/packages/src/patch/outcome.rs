@@ -34,6 +34,8 @@ pub struct PatchPlan {
     pub expected_kernel: Option<String>,
     /// What an operator should know beforehand.
     pub warnings: Vec<Warning>,
+    /// A digest of what the changes were chosen from. While it stays the same, a new plan keeps them.
+    pub basis: String,
 }
 
 /// Whether an update fixes a vulnerability.

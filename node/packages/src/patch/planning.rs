@@ -1,11 +1,14 @@
 //! Plans a patch, and downloads it.
 
-use std::collections::BTreeSet;
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::basis::basis_of;
 use super::kernels::Kernels;
-use super::outcome::{LeftOut, Omission, PatchPlan};
+use super::outcome::{LeftOut, Omission, PatchPlan, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
+use super::running::boot_id;
 use super::selection::{Selection, Selector};
 use super::warnings::{Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
@@ -98,41 +101,71 @@ impl Transactions {
             self.manager.check_whole(&self.manager.installed()?, &own, &lock)?;
             self.manager.installed()?
         };
-        let mut updates = self.manager.updates(installed, Asker::Plan)?;
+        let kernels = Kernels::load(&self.folders.records)?;
+        let kept_kernels = kernels.note_running(&self.folders.records)?;
+        // ORDER: before the choice, so that a change during it counts for the next plan.
+        let basis = basis_of(wish, &boot_id()?, self.manager.state_paths()?)?;
         // The new plan replaces one that is damaged.
         let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
+        let fingerprint = installed.fingerprint();
+        let is_settled = begun.is_empty() && history.doubtful.is_empty();
+        let (Selection { changes, left_out }, urgencies) = match earlier {
+            Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => {
+                (Selection { changes: earlier.plan.changes, left_out: earlier.left_out }, earlier.urgencies)
+            }
+            earlier => self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels)?,
+        };
+        let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
+        let mut patch = PatchPlan { plan, urgencies, left_out, basis, ..PatchPlan::default() };
+        self.foresee_reboot(&mut patch, kernels)?;
+        self.foresee_restarts(&mut patch, wish, installed)?;
+        Ok(patch)
+    }
+
+    /// Asks the package manager. Also returns the urgency of each change.
+    fn choose_changes(
+        &self,
+        wish: &PatchWish,
+        installed: &Installed,
+        earlier: Option<&PatchPlan>,
+        history: &History,
+        kept_kernels: &[String],
+    ) -> Result<(Selection, BTreeMap<String, Urgency>)> {
+        let begun: Vec<&Change> = history.unfinished().iter().flat_map(|entry| &entry.changes).collect();
+        let mut updates = self.manager.updates(installed, Asker::Plan)?;
         earlier.iter().for_each(|earlier| self.add_downloaded(earlier, wish, installed, &mut updates));
+        // A machine with unmet dependencies would only have blocked updates. A request that the solver accepts rules that
+        // out, so this is asked only after a refusal, or if there is no request.
+        let checked = OnceCell::new();
+        let check_dependencies =
+            || checked.get_or_init(|| self.manager.simulate_upgrade(&[], installed, &self.shelf).map(drop)).clone();
+        let solve = |pins: &[Pin]| {
+            checked.get().cloned().unwrap_or(Ok(()))?;
+            self.manager.simulate_upgrade(pins, installed, &self.shelf).or_else(|it| check_dependencies().and(Err(it)))
+        };
         let selector = Selector {
             wish,
             excluded: Patterns::new(&wish.exclude)?,
             installed,
             updates: &updates,
             successors: &self.manager.successors(Asker::Plan)?,
-            solve: &|pins| self.manager.simulate_upgrade(pins, installed, &self.shelf),
+            solve: &solve,
             is_lower: &|left, right| self.manager.is_lower(left, right),
         };
-        let kernels = Kernels::load(&self.folders.records)?;
-        let kept_kernels = kernels.note_running(&self.folders.records)?;
-        // An earlier plan for the same packages has checked their dependencies.
-        let is_checked = begun.is_empty() && earlier.is_some_and(|it| it.plan.fingerprint == installed.fingerprint());
-        let whole =
-            if is_checked { Ok(()) } else { self.manager.simulate_upgrade(&[], installed, &self.shelf).map(drop) };
-        let Selection { changes, left_out } = match whole {
-            Err(Error::Failed(_)) if !begun.is_empty() => rest_of(&begun, &selector),
-            whole => {
-                // A machine with broken dependencies would only have blocked updates.
-                whole?;
-                self.expect_same_release(wish, &updates)?;
-                self.select(&selector, &history, &kept_kernels)?
+        let selection = if !begun.is_empty() && matches!(check_dependencies(), Err(Error::Failed(_))) {
+            rest_of(&begun, &selector)
+        } else {
+            self.expect_same_release(wish, &updates)?;
+            let selection = self.select(&selector, history, kept_kernels);
+            let has_solved = selection.as_ref().is_ok_and(|it| it.changes.iter().any(|change| change.to.is_some()));
+            if !has_solved || checked.get().is_some() {
+                check_dependencies()?;
             }
+            selection?
         };
-        let urgencies = changes.iter().map(|change| (change.name.clone(), selector.urgency_of(change))).collect();
-        let plan =
-            Plan { occasion: wish.occasion.clone(), changes, fingerprint: installed.fingerprint(), ..Plan::default() };
-        let mut patch = PatchPlan { plan, urgencies, left_out, ..PatchPlan::default() };
-        self.foresee_reboot(&mut patch, kernels)?;
-        self.foresee_restarts(&mut patch, wish, installed)?;
-        Ok(patch)
+        let urgency = |change: &Change| (change.name.clone(), selector.urgency_of(change));
+        let urgencies = selection.changes.iter().map(urgency).collect();
+        Ok((selection, urgencies))
     }
 
     /// The updates, what an earlier installation has left unfinished, and the old kernels.

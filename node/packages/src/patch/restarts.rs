@@ -110,7 +110,7 @@ impl Transactions {
             systemd::order("stop", &dropped)?;
         }
         let reach: Vec<String> = reach.into_iter().map(str::to_owned).collect();
-        restart(&roots, &reach);
+        restart(&units, &roots, &reach);
         settle(owed, records, &reach).map(|()| reach)
     }
 
@@ -142,18 +142,34 @@ fn is_dropped(owed: &Owed, units: &Units, unit: &str) -> bool {
 }
 
 /// Returns when systemd has done its jobs. The units' states tell the result.
-fn restart(roots: &[&str], reach: &[String]) {
-    if roots.is_empty() {
-        return;
+fn restart(units: &Units, roots: &[&str], reach: &[String]) {
+    for (verb, names) in restart_orders(units, roots, reach) {
+        // After a failed restart, a start would try the same unit again.
+        if systemd::order(verb, &names).is_err() && verb == "restart" {
+            break;
+        }
     }
+}
+
+/// The calls of `systemctl` that restart `roots`, and with them the rest of `reach`.
+fn restart_orders<'a>(units: &'a Units, roots: &[&'a str], reach: &'a [String]) -> Vec<(&'static str, Vec<&'a str>)> {
     let reach: Vec<&str> = reach.iter().map(String::as_str).collect();
-    // A unit may have used up its starts.
-    let _ = systemd::order("reset-failed", &reach);
-    if systemd::order("restart", roots).is_ok() && reach.len() > roots.len() {
-        // This joins the jobs of the units that restart with the others.
-        let others: Vec<&str> = reach.into_iter().filter(|unit| !roots.contains(unit)).collect();
-        let _ = systemd::order("start", &others);
-    }
+    // A socket does not start while its service runs, and systemctl orders each unit of one call separately.
+    let served = |socket: &'a str| units.services_of_socket(socket).filter(|service| reach.contains(service));
+    let (sockets, roots): (Vec<&str>, Vec<&str>) = roots.iter().partition(|unit| served(unit).next().is_some());
+    let stopped = sockets.iter().copied().chain(sockets.iter().flat_map(|socket| served(socket))).collect();
+    let others = reach.iter().copied().filter(|unit| !roots.contains(unit) && !sockets.contains(unit)).collect();
+    let mut orders = vec![
+        ("stop", stopped),
+        // A unit may have used up its starts.
+        ("reset-failed", reach),
+        ("start", sockets),
+        ("restart", roots),
+        // This joins the jobs of the units that restart with the roots.
+        ("start", others),
+    ];
+    orders.retain(|(_, names)| !names.is_empty());
+    orders
 }
 
 /// Notes which of the units have come back, and names the others.
@@ -194,5 +210,21 @@ pub(super) fn reboot_cause(
     match kernels.awaiting_boot() {
         Some(release) => Ok(Some(RebootCause::Kernel(release.clone()))),
         None => Ok(manager.reboot_signal(changes)?.map(RebootCause::Signal)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units::tests::units;
+
+    #[test]
+    fn socket_starts_while_its_service_is_stopped() {
+        let units = units(&["cron.service", "web.service", "web.socket Triggers=web.service"], &[]);
+        let roots = ["cron.service", "web.service", "web.socket"];
+        let reach = roots.map(str::to_owned);
+        let orders = restart_orders(&units, &roots, &reach).into_iter().filter(|(verb, _)| *verb != "reset-failed");
+        let calls: Vec<String> = orders.map(|(verb, names)| format!("{verb} {}", names.join(" "))).collect();
+        assert_eq!(calls, ["stop web.socket web.service", "start web.socket", "restart cron.service web.service"]);
     }
 }

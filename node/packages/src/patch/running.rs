@@ -78,7 +78,7 @@ fn monotonic_now() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-fn boot_id() -> Result<String> {
+pub(super) fn boot_id() -> Result<String> {
     Ok(text_of("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
 

@@ -6,10 +6,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::plan::listed;
 use crate::store::{append_lines, text_of};
 use crate::systemd;
 use crate::tool::{read, tool};
+use crate::transaction::Folders;
 
 /// The programs of systemd whose messages belong in the package manager's log.
 const PROGRAMS: [&str; 3] = ["systemctl", "systemd-sysusers", "systemd-tmpfiles"];
@@ -22,6 +24,37 @@ pub(crate) struct Offline {
 
 /// The package manager's log.
 pub(crate) struct IgnoredCalls(String);
+
+/// Whose ignored stop fails an installation. The message of `systemctl` names no unit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopsAtRisk {
+    /// That of a running unit whose package has changed. An upgrade has stopped the unit that its scripts mean.
+    OfChangedPackages,
+    /// Any. A patch leaves every unit running.
+    OfAnyUnit,
+}
+
+impl Folders {
+    /// A program that a script calls can stop a unit past the stand-in, and no reading of the scripts shows that. A retry
+    /// passes, because it installs nothing.
+    ///
+    /// # Errors
+    /// Such a stop had no effect in the last installation, or its records can't be read.
+    pub fn expect_no_ignored_stop(&self, at_risk: StopsAtRisk) -> Result<()> {
+        let mut units = listed(self.script_effects()?.unstopped);
+        if units.is_empty() {
+            if at_risk == StopsAtRisk::OfChangedPackages || !IgnoredCalls::in_log(&self.log())?.has("stop") {
+                return Ok(());
+            }
+            "that unit".clone_into(&mut units);
+        }
+        Err(Error::Failed(format!(
+            "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't follow, and \
+             {units} kept running. The package log has the time of that call. Check the data of the package that was being \
+             installed then, and retry"
+        )))
+    }
+}
 
 impl Offline {
     pub fn begin() -> Self {

@@ -19,6 +19,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 pub(crate) use bypass::{Bypass, DirectCall};
+pub use ignored::StopsAtRisk;
 pub(crate) use ignored::{IgnoredCalls, Offline};
 pub(crate) use notes::Notes;
 pub use notes::ScriptEffects;

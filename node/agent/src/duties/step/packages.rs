@@ -3,7 +3,7 @@
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use rollcall_packages::{CheckTime, Error, Plan, Transactions};
+use rollcall_packages::{CheckTime, Error, Plan, StopsAtRisk, Transactions};
 use rollcall_steps::{Event, Failure, FailureReason, Hook, PackagePlan, Phase, Reason};
 
 use super::engine::{Engine, failure};
@@ -124,7 +124,8 @@ impl Engine {
         if !self.checks_units() || self.package_plan().is_none() || !folders.has_running_units_of(&rollout) {
             return Ok(());
         }
-        self.expect_no_ignored_stop()?;
+        let stops = folders.expect_no_ignored_stop(StopsAtRisk::OfChangedPackages);
+        stops.map_err(|error| failure(FailureReason::UnitFailed, error))?;
         let of_groups = self.context.units_of_groups();
         let check = async {
             begin_soak(folders.clone(), rollout).await?;
@@ -135,20 +136,6 @@ impl Engine {
             detail,
             output,
         })
-    }
-
-    /// The retry passes, because it installs nothing.
-    fn expect_no_ignored_stop(&self) -> Result<(), Failure> {
-        let effects = self.context.package_folders().script_effects();
-        let units = Vec::from_iter(effects.map_err(|error| failure(FailureReason::Io, error))?.unstopped).join(" ");
-        if units.is_empty() {
-            return Ok(());
-        }
-        let detail = format!(
-            "the packages are installed, but a script has tried to stop a unit in a way that Rollcall can't follow, and \
-             {units} kept running. Check its data, and retry"
-        );
-        Err(failure(FailureReason::UnitFailed, detail))
     }
 
     /// Counts it as the step's own kill if the installation has killed the unit of another group.

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 
 use rollcall_ident::BootId;
-use rollcall_packages::killed_at_end_of_boot;
+use rollcall_packages::was_killed_at_end_of_boot;
 use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
 
 use super::TaskRunner;
@@ -73,14 +73,18 @@ impl TaskRunner {
         TaskEvent::RebootCancelled
     }
 
-    /// Records the services that systemd has killed at the end of that boot.
+    /// Records the services that systemd has killed at the end of that boot. The output names those whose end is unknown.
     async fn record_kills_of_shutdown(&self, id: TaskId, boot: BootId) {
         // Without an answer from systemd, the verification of the services fails.
-        let by_unit = self.planner().groups_by_unit().await.unwrap_or_default();
-        let units = by_unit.keys().cloned().collect();
-        let killed = tokio::task::spawn_blocking(move || killed_at_end_of_boot(&boot.to_string(), units)).await;
-        for unit in killed.unwrap_or_default() {
-            Kill { runner: self.clone(), id, group: by_unit[&unit].clone() }.store().await;
+        for (unit, group) in self.planner().groups_by_unit().await.unwrap_or_default() {
+            let ended = tokio::task::spawn_blocking(move || was_killed_at_end_of_boot(&boot.to_string(), &unit)).await;
+            match ended.unwrap_or_default() {
+                Some(true) => Kill { runner: self.clone(), id, group }.store().await,
+                Some(false) => {}
+                None => {
+                    self.say(id, &format!("it is unknown whether {group} stopped cleanly: the journal has no record"))
+                }
+            }
         }
     }
 

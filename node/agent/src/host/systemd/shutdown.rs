@@ -50,6 +50,11 @@ pub async fn until_shutdown_is_cancelled() {
 
 /// Completes when systemd has done the jobs of the boot, or after five minutes.
 pub async fn until_booted() {
+    static BOOTED: tokio::sync::OnceCell<()> = tokio::sync::OnceCell::const_new();
+    BOOTED.get_or_init(ask_until_booted).await;
+}
+
+async fn ask_until_booted() {
     let mut command = Command::new("systemctl");
     command.args(["is-system-running", "--wait"]).stdin(Stdio::null()).kill_on_drop(true);
     let _ = tokio::time::timeout(BOOT_LIMIT, until_past_boot(command, POLL_INTERVAL)).await;
