@@ -7,6 +7,8 @@
 . scripts/needs.d/apt.sh
 # shellcheck source=scripts/needs.d/browser.sh
 . scripts/needs.d/browser.sh
+# shellcheck source=scripts/needs.d/cross.sh
+. scripts/needs.d/cross.sh
 # shellcheck source=scripts/needs.d/prometheus.sh
 . scripts/needs.d/prometheus.sh
 
@@ -120,6 +122,13 @@ from_conda() {
     for program in "${@:2}"; do
         link_tool "$TOOLS/conda/$1/bin/$program"
     done
+}
+
+# install_python_tools FOLDER REQUIREMENTS: the copy of that file marks the folder as complete.
+install_python_tools() {
+    python3 -m venv "$1"
+    "$1/bin/pip" install --quiet --no-cache-dir --disable-pip-version-check -r "$2"
+    cp "$2" "$1/requirements.txt"
 }
 
 from_cargo() {
@@ -241,8 +250,16 @@ make_fuse_device() {
 
 # need_packaging FORMAT…
 need_packaging() {
-    [[ $* != *deb* ]] || need_tool dpkg-shlibdeps dpkg-dev
+    need_tool readelf binutils
+    [[ $* != *deb* ]] || need_tool dpkg-deb dpkg
     [[ $* != *rpm* ]] || need_tool rpmbuild rpm
+}
+
+# need_repository_tools FORMAT…
+need_repository_tools() {
+    need_tool gpg gnupg
+    [[ $* != *deb* ]] || need_tool apt-ftparchive apt-utils
+    [[ $* != *rpm* ]] || need_tool createrepo_c createrepo-c
 }
 
 # What scripts/machines runs, and the Debian image that its machines boot.
@@ -253,6 +270,7 @@ need_systemd_machines() {
     need_tool systemd-nspawn systemd-container
     need_tool mmdebstrap mmdebstrap
     [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || want_package debian-archive-keyring
+    need_tool dpkg-scanpackages dpkg-dev
     need_packaging deb rpm
     image=$(scripts/machines.d/image --path)
     [ -d "$image" ] || plan_change build_image "a Debian image for test machines, in $image"
@@ -308,9 +326,7 @@ install_deny() {
 }
 
 install_python_linters() {
-    python3 -m venv "$TOOLS/python"
-    "$TOOLS/python/bin/pip" install --quiet --no-cache-dir --disable-pip-version-check -r scripts/needs.d/requirements.txt
-    cp scripts/needs.d/requirements.txt "$TOOLS/python"
+    install_python_tools "$TOOLS/python" scripts/needs.d/requirements.txt
 }
 
 need_fuzzer() {

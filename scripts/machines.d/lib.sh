@@ -11,6 +11,11 @@ set_up_site() {
     [ $$ = 1 ] || { echo "set_up_site changes mounts: only scripts/machines may call it" >&2; return 1; }
     mount -t tmpfs -o mode=755 tmpfs /run
     mkdir -p $SITE/{shared,state}
+    # systemd-nspawn needs the host's id, which a container may lack.
+    if [ -e /etc/machine-id ] && [ ! -s /etc/machine-id ]; then
+        tr -d - </proc/sys/kernel/random/uuid >$SITE/machine-id
+        mount --bind $SITE/machine-id /etc/machine-id
+    fi
     ln -s "$1" $SITE/image
     ln -s "$2" $SITE/cgroup
     cp -a "$1/apt" $SITE/apt

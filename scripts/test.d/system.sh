@@ -4,10 +4,10 @@
 
 # The suites by the time at which they run. See the lanes in scripts/test.
 COMPUTING_SUITES=(lint fuzz seeds)
-SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts)
+SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts old-glibc)
 LAST_SUITES=(check)
 SYSTEM_SUITES=("${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
-FULL_RUN_SUITES=(fuzz all-packs)
+FULL_RUN_SUITES=(fuzz all-packs old-glibc)
 
 declare -A SUITE_SUMMARIES=(
     [lint]="scripts/lint"
@@ -20,6 +20,7 @@ declare -A SUITE_SUMMARIES=(
     [jepsen]="Jepsen's workloads under all faults, and one on a Redis Cluster"
     [planted]="Jepsen must detect a planted fault"
     [build-scripts]="scripts/build, release, package and bench"
+    [old-glibc]="the packages for amd64 and arm64 run a rollout on glibc 2.28"
     [check]="scripts/check"
 )
 
@@ -72,6 +73,7 @@ need_for_ignored_tests() {
     need_test_tools
     need_fault_injection
     need_systemd_machines
+    need_repository_tools deb rpm
     need_browser
     need_tool prometheus-alertmanager prometheus-alertmanager
     need_prometheus
@@ -91,6 +93,13 @@ need_for_system_suites() {
             planted) need_fault_injection ;;
             # Only the benchmark's own run may have its etcd on the PATH.
             build-scripts) need_packaging deb rpm && PATH=$PATH need_etcd ;;
+            old-glibc)
+                need_packaging deb rpm
+                need_cross_compilers amd64 arm64
+                need_binary_tools amd64 arm64
+                need_packages patchelf iproute2 procps
+                has micromamba || unmet_needs+=("Put micromamba on the PATH. It installs glibc 2.28.")
+                ;;
             all-packs)
                 need_for_ignored_tests
                 PATH=$PATH need_etcd
@@ -238,10 +247,16 @@ queue_planted() {
 queue_build_scripts() {
     queue_script scripts/build
     queue_script scripts/release
-    job build-scripts scripts/package . env ROLLCALL_PROFILE="$PROFILE" scripts/package --out "$LOGS/packages"
+    job build-scripts scripts/package . env ROLLCALL_PROFILE="$PROFILE" scripts/package --native --out "$LOGS/packages"
     # shellcheck disable=SC2016 # The inner shell expands it.
     job build-scripts "scripts/bench P3 --quick" . env ROLLCALL_PROFILE="$PROFILE" bash -c \
         'scripts/bench P3 --quick --out "$1" && grep -q "\"P3\." "$1/report.json"' - "$LOGS/bench"
+}
+
+queue_old_glibc() {
+    # shellcheck disable=SC2016 # The inner shell expands it.
+    job old-glibc jepsen/tests/old-glibc . env -u RUSTC_WRAPPER -u ROLLCALL_PROFILE bash -c \
+        'scripts/package --out "$1" && jepsen/tests/old-glibc "$1"' - "$LOGS/old-glibc"
 }
 
 # Its tests have run in their own suites, so a few of them show that it works.

@@ -20,10 +20,10 @@ fn script_timeout() -> &'static str {
 /// The release of Debian that the machines run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Suite {
-    /// That of `ROLLCALL_SUITE`, or else the default of `scripts/machines`.
+    /// That of `ROLLCALL_SUITE`, or else Debian 13. That has dnf 4.23 and Valkey.
     Default,
-    /// It has dnf 4.23 and Valkey.
-    Debian13,
+    /// It has dnf 4.14.
+    Debian12,
     /// The next release. It has dnf5, and the apt of the newest Ubuntu.
     Testing,
 }
@@ -32,7 +32,7 @@ impl Suite {
     fn environment(self) -> Option<(&'static str, &'static str)> {
         match self {
             Self::Default => None,
-            Self::Debian13 => Some(("ROLLCALL_SUITE", "trixie")),
+            Self::Debian12 => Some(("ROLLCALL_SUITE", "bookworm")),
             Self::Testing => Some(("ROLLCALL_SUITE", "forky")),
         }
     }

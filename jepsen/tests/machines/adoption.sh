@@ -206,39 +206,39 @@ adopt_etcd() {
 # An extension's package has a similar name, postgresql.service is active too, and so is a second cluster.
 adopt_postgresql() {
     local old before adopt=(adopt db --nodes m1 --pack postgresql --yes)
-    install_from_debian m1 postgresql-15 postgresql-15-cron
-    on m1 pg_createcluster --start 15 second
-    answers 1 "m1: it has the units postgresql@15-*.service and postgresql@15-*.service; choose one" "${adopt[@]}"
+    install_from_debian m1 postgresql-17 postgresql-17-cron
+    on m1 pg_createcluster --start 17 second
+    answers 1 "m1: it has the units postgresql@17-*.service and postgresql@17-*.service; choose one" "${adopt[@]}"
     answers 1 "postgresql.service has Type=oneshot" "${adopt[@]}" --unit postgresql
-    on m1 pg_dropcluster --stop 15 second
-    old=$(installed_version m1 postgresql-15) before=$(process_of postgresql@15-main m1)
-    answers 0 "m1 postgresql@15-main.service postgresql-15 $old*m1 postgresql@15-main.service $old healthy" "${adopt[@]}"
-    expect "$before" process_of postgresql@15-main m1
+    on m1 pg_dropcluster --stop 17 second
+    old=$(installed_version m1 postgresql-17) before=$(process_of postgresql@17-main m1)
+    answers 0 "m1 postgresql@17-main.service postgresql-17 $old*m1 postgresql@17-main.service $old healthy" "${adopt[@]}"
+    expect "$before" process_of postgresql@17-main m1
     answers 0 "is up to date" upgrade db --yes
 }
 
 adopt_patroni() {
     local machine old
-    install_from_debian "m2 m3" postgresql-15 patroni python3-etcd iproute2
+    install_from_debian "m2 m3" postgresql-17 patroni python3-etcd iproute2
     for machine in m2 m3; do
-        on "$machine" pg_dropcluster --stop 15 main
+        on "$machine" pg_dropcluster --stop 17 main
         echo 'etcd3: {host: "10.0.0.1:2379"}' >"$SITE/$machine/etc/patroni/dcs.yml"
         sed -i "s/@HOSTIP@/10.0.0.${machine#m}/; s/loop_wait: 10/loop_wait: 2/; s/replication .*@NETWORK@/all,replication all samenet/" \
             "$SITE/$machine/etc/patroni/config.yml.in"
         # pg_createconfig_patroni looks up the default route.
         on "$machine" ip route add default via 10.0.0.254
-        on "$machine" pg_createconfig_patroni 15 main
-        on "$machine" systemctl start patroni@15-main
+        on "$machine" pg_createconfig_patroni 17 main
+        on "$machine" systemctl start patroni@17-main
         eventually on "$machine" curl -fsS "http://10.0.0.${machine#m}:8008/read-only"
     done
     eventually expect streaming on m2 sudo -iu postgres psql -Atc 'SELECT state FROM pg_stat_replication'
-    old=$(installed_version m2 postgresql-15)
-    answers 0 "m3 patroni@15-main.service * healthy" adopt ha --nodes m2,m3 --pack patroni --set "postgresql_version=$old" --yes
+    old=$(installed_version m2 postgresql-17)
+    answers 0 "m3 patroni@17-main.service * healthy" adopt ha --nodes m2,m3 --pack patroni --set "postgresql_version=$old" --yes
     hurry ha
     publish_postgresql "$old+1"
     answers 0 succeeded upgrade ha --set "postgresql_version=$old+1" --yes
-    expect_installed postgresql-15 "$old" "$old+1" "$old+1"
+    expect_installed postgresql-17 "$old" "$old+1" "$old+1"
     rollcall rollout undo ha.default
     rollcall rollout status ha.default --watch
-    expect_installed postgresql-15 "$old" "$old" "$old"
+    expect_installed postgresql-17 "$old" "$old" "$old"
 }

@@ -187,33 +187,33 @@ expect_app() {
 
 # A primary on m4 with one row, and its standby on m5. Prints the installed version.
 start_postgresql() {
-    install_from_debian "m4 m5" postgresql-15
+    install_from_debian "m4 m5" postgresql-17
     {
-        on_each "m4 m5" sh -ec "cd /etc/postgresql/15/main
+        on_each "m4 m5" sh -ec "cd /etc/postgresql/17/main
             echo \"listen_addresses = '*'\" >>postgresql.conf
             echo 'host all,replication all samenet trust' >>pg_hba.conf"
-        on m4 systemctl restart postgresql@15-main
+        on m4 systemctl restart postgresql@17-main
         on m4 sudo -iu postgres psql -c 'CREATE TABLE kept AS SELECT 42'
-        on m5 systemctl stop postgresql@15-main
-        on m5 sudo -iu postgres sh -ec 'rm -r 15/main; pg_basebackup -h 10.0.0.4 -D 15/main -R -c fast'
-        on m5 systemctl start postgresql@15-main
+        on m5 systemctl stop postgresql@17-main
+        on m5 sudo -iu postgres sh -ec 'rm -r 17/main; pg_basebackup -h 10.0.0.4 -D 17/main -R -c fast'
+        on m5 systemctl start postgresql@17-main
     } >/dev/null
-    installed_version m4 postgresql-15
+    installed_version m4 postgresql-17
 }
 
 publish_postgresql() {
-    publish_copies "$1" : postgresql-15 postgresql-client-15 libpq5
+    publish_copies "$1" : postgresql-17 postgresql-client-17 libpq5
 }
 
 # expect_postgresql VERSION: both run it with their data, and the standby has restarted first.
 expect_postgresql() {
     local machine
     for machine in m4 m5; do
-        expect "$1" installed_version "$machine" postgresql-15
-        on "$machine" test /usr/lib/postgresql/15/bin/postgres -ef "/proc/$(property "$machine" postgresql@15-main MainPID)/exe"
+        expect "$1" installed_version "$machine" postgresql-17
+        on "$machine" test /usr/lib/postgresql/17/bin/postgres -ef "/proc/$(property "$machine" postgresql@17-main MainPID)/exe"
         expect 42 on "$machine" sudo -iu postgres psql -Atc 'TABLE kept'
     done
-    [ "$(property m5 postgresql@15-main ActiveEnterTimestampMonotonic)" -lt "$(property m4 postgresql@15-main ActiveEnterTimestampMonotonic)" ]
+    [ "$(property m5 postgresql@17-main ActiveEnterTimestampMonotonic)" -lt "$(property m4 postgresql@17-main ActiveEnterTimestampMonotonic)" ]
 }
 
 # Redis on all machines with an update pending, nginx on three, and PostgreSQL on two.
@@ -228,12 +228,12 @@ adopt_three_services() {
     for group in redis web db; do hurry $group; done
 }
 
-# Publishes a libssl3 above all others, and notes each machine's boot.
+# Publishes a libssl3t64 above all others, and notes each machine's boot.
 publish_openssl() {
     local machine newest
     on_each "$ALL" apt-get -qq update
-    newest=$(on m1 apt-cache policy libssl3 | sed -n 's/ *Candidate: //p')
-    publish_copies "$newest+1" : libssl3
+    newest=$(on m1 apt-cache policy libssl3t64 | sed -n 's/ *Candidate: //p')
+    publish_copies "$newest+1" : libssl3t64
     for machine in $ALL; do boot_id "$machine" >"$SITE/$machine.boot"; done
 }
 
@@ -246,7 +246,7 @@ units_on_replaced_libraries() {
 expect_patched() {
     local machine unit plan
     for machine in $ALL; do
-        expect '*+1' installed_version "$machine" libssl3
+        expect '*+1' installed_version "$machine" libssl3t64
         expect $'redis-server\nredis-tools' eval "on $machine apt-get -s dist-upgrade | awk '/^Inst/ { print \$2 }' | sort"
         expect "$(cat "$SITE/$machine.boot")" boot_id "$machine"
         plan=$(rollcall patch --dry-run --nodes "$machine" -o wide)

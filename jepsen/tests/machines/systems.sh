@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
-# What differs on other systems than Debian 12, as cases for `run_cases` on m1 and m2. m1 is the peer.
+# What differs between systems, as cases for `run_cases` on m1 and m2. m1 is the peer.
 # shellcheck source=/dev/null
 . pending.sh
 . patches.sh

@@ -117,16 +117,16 @@ expect_versions_of_staging() {
 # Staging takes new versions, which the repository then replaces with newer ones. Production takes neither.
 expect_no_substitute_for_a_dropped_version() {
     local before patch
-    before=$(on_each "m5 m6" dpkg-query -W nginx libssl3)
+    before=$(on_each "m5 m6" dpkg-query -W nginx libssl3t64)
     rollcall upgrade web.staging --yes >/dev/null
     patch=$(rollcall patch --nodes m4 --yes -o json | on m1 jq -r .rollout.rollout_id)
-    publish_next libssl3
+    publish_next libssl3t64
     publish_next nginx nginx-common
-    rm "$SITE"/apt/nginx*_"$(installed_version m4 nginx)"_*.deb "$SITE/apt/libssl3_$(installed_version m4 libssl3)"_*.deb
+    rm "$SITE"/apt/nginx*_"$(installed_version m4 nginx)"_*.deb "$SITE/apt/libssl3t64_$(installed_version m4 libssl3t64)"_*.deb
     env -C "$SITE/apt" dpkg-scanpackages --multiversion . >"$SITE/apt/Packages" 2>/dev/null
     fails rollcall patch --nodes 'm[5-6]' --like "$patch" --yes
     fails rollcall upgrade web --from web.staging --yes
-    expect "$before" on_each "m5 m6" dpkg-query -W nginx libssl3
+    expect "$before" on_each "m5 m6" dpkg-query -W nginx libssl3t64
 }
 
 # docs/haproxy.md

@@ -1,4 +1,4 @@
-//! Patches `libssl3` on nine machines with systemd under load, with Rollcall and with Ansible in turn. Needs root.
+//! Patches `libssl3t64` on nine machines with systemd under load, with Rollcall and with Ansible in turn. Needs root.
 
 mod clients;
 
@@ -19,7 +19,7 @@ use clients::{Clients, Seen};
 /// The first machine, the other replicas with the web servers, and the primaries. Ansible's batches are the same.
 const WAVES: [u32; 3] = [1, 5, 3];
 
-const PACKAGES: [&str; 6] = ["libssl3", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core"];
+const PACKAGES: [&str; 6] = ["libssl3t64", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core"];
 
 /// One patch of all machines.
 struct Patched {

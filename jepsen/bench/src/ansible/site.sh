@@ -14,7 +14,7 @@ set_up() {
     publish_downloads "$2"
     boot_with_packages $SERVERS $PEERS
     start_redis_cluster
-    install_from_debian "$SERVERS" libssl3 openssh-server python3-apt needrestart
+    install_from_debian "$SERVERS" libssl3t64 openssh-server python3-apt needrestart
     install_from_debian "$WEB" nginx
     on_each "$WEB" systemctl start nginx
     set_up_ansible
@@ -58,11 +58,11 @@ set_up_rollcall() {
     done
 }
 
-# prepare TOOL NUMBER: publishes the next libssl3, and notes which services run. The agents only run for Rollcall.
+# prepare TOOL NUMBER: publishes the next libssl3t64, and notes which services run. The agents only run for Rollcall.
 prepare() {
     local version machine
-    version=$(installed_version m1 libssl3)
-    publish_copies "${version%+copy*}+copy$2" : libssl3
+    version=$(installed_version m1 libssl3t64)
+    publish_copies "${version%+copy*}+copy$2" : libssl3t64
     if [ "$1" = rollcall ]; then
         on_each "$SERVERS" systemctl start rollcall-node
         eventually expect 9 eval 'rollcall node list | grep -w present | grep -cw healthy'
@@ -89,7 +89,7 @@ patch_with_ansible() {
 expect_patched() {
     local machine
     for machine in $SERVERS; do
-        expect "*+copy$1" installed_version "$machine" libssl3
+        expect "*+copy$1" installed_version "$machine" libssl3t64
         expect '' on "$machine" sh -c 'for pid in $(pgrep -x "redis-server|nginx") $(cat /run/sshd.pid); do
             grep -lE "lib(ssl|crypto).*deleted" /proc/$pid/maps; done'
     done

@@ -4,6 +4,7 @@ mod earlier_release;
 mod observer;
 mod patches;
 mod reader;
+mod repositories;
 mod shares;
 mod systemd_machines;
 mod systems;
@@ -11,6 +12,8 @@ mod tasks;
 mod transactions;
 mod twins;
 mod week;
+
+use rollcall_harness::machines::Suite;
 
 use self::observer::Observer;
 use self::systemd_machines::{SystemdMachines, addresses};
@@ -39,14 +42,10 @@ const PAGES_WITH_PACKAGED_PARTS: [&str; 3] = ["docs/packages.md", "docs/machines
 
 #[test]
 fn every_packaged_part_has_a_test() {
-    // `readme_opens_with_commands_of_the_task_pages` covers the README's part.
+    // `readme_opens_with_commands_of_the_task_pages` covers the README's part, and `repositories` that of the install page.
     for page in Page::manual().into_iter().filter(|page| page.path != "README.md") {
-        assert_eq!(
-            !page.packaged_actions.is_empty(),
-            PAGES_WITH_PACKAGED_PARTS.contains(&&*page.path),
-            "{}",
-            page.path
-        );
+        let has_test = PAGES_WITH_PACKAGED_PARTS.contains(&&*page.path) || page.path == INSTALL_PAGE;
+        assert_eq!(!page.packaged_actions.is_empty(), has_test, "{}", page.path);
     }
 }
 
@@ -131,5 +130,5 @@ fn rpms_have_their_files_scripts_and_dependencies() {
 #[test]
 #[ignore = "needs QEMU, which only --full installs"]
 fn oom_kill_of_the_agent_leaves_services_running() {
-    SystemdMachines::start().run(". oom.sh");
+    SystemdMachines::offering(Suite::Debian12, &[]).run(". oom.sh");
 }

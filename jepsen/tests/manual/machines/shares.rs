@@ -1,5 +1,6 @@
 //! Compares the table from which `scripts/test` deals its shares with the tests on machines.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use crate::tree;
@@ -26,6 +27,23 @@ fn each_test_on_machines_has_one_row() {
     }
     for name in &listed {
         assert!(tests.contains(name), "{TABLE} names {name}, which is no test");
+    }
+}
+
+#[test]
+fn shares_rotate_through_the_systems() {
+    let deal = Command::new(tree::root().join("scripts/test")).arg("--shares").output().unwrap().stdout;
+    let deal = String::from_utf8(deal).unwrap();
+    let system_of = |test: &str| match test {
+        _ if test.contains("dnf5") => "dnf5",
+        _ if test.contains("dnf") => "dnf 4",
+        _ if test.contains("::debian_12") => "Debian 12",
+        _ => "Debian 13",
+    };
+    for system in ["Debian 12", "Debian 13", "dnf 4", "dnf5"] {
+        let rows = deal.lines().filter(|row| row.contains(" machines::") && system_of(row) == system);
+        let shares: BTreeSet<u32> = rows.filter_map(|row| row.split(' ').next()?.parse().ok()).collect();
+        assert!(shares.len() >= 3, "only the shares {shares:?} have a test with {system}");
     }
 }
 

@@ -1,11 +1,11 @@
-//! Other systems than the machines' default. Their own cases are in `systems.sh`.
+//! What differs between systems, and the common cases on other systems than Debian 13. The systems' own cases are in `systems.sh`.
 
 use rollcall_harness::machines::Suite;
 
 use super::systemd_machines::SystemdMachines;
 
-const DNF_4: [&str; 4] = ["dnf", "rpm", "createrepo-c", "gnupg"];
-const DNF_5: [&str; 4] = ["dnf5", "rpm", "createrepo-c", "gnupg"];
+pub const DNF_4: [&str; 4] = ["dnf", "rpm", "createrepo-c", "gnupg"];
+pub const DNF_5: [&str; 4] = ["dnf5", "rpm", "createrepo-c", "gnupg"];
 
 fn run_with_dnf5(script: &str, machines: &str, cases: &str) {
     SystemdMachines::offering(Suite::Testing, &DNF_5).run(&format!(". {script}; run_cases dnf '{machines}' {cases}"));
@@ -14,7 +14,7 @@ fn run_with_dnf5(script: &str, machines: &str, cases: &str) {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn debian_13_works_beside_12_and_without_pidfds() {
-    SystemdMachines::offering(Suite::Debian13, &["valkey-server"])
+    SystemdMachines::offering(Suite::Default, &["valkey-server"])
         .run(". systems.sh; run_cases apt 'm1 m2' $DEBIAN_13_CASES");
 }
 
@@ -29,7 +29,7 @@ fn newest_apt_installs_an_architecture_variant() {
 #[ignore = "needs root and machines with systemd"]
 fn dnf4_checks_signatures_and_names_a_locked_release() {
     let cases = "locked_release_of_amazon_linux_is_pending signature_is_checked_as_the_repository_demands";
-    SystemdMachines::offering(Suite::Debian13, &DNF_4).run(&format!(". systems.sh; run_cases dnf m1 {cases}"));
+    SystemdMachines::offering(Suite::Default, &DNF_4).run(&format!(". systems.sh; run_cases dnf m1 {cases}"));
 }
 
 #[test]
@@ -62,4 +62,33 @@ fn dnf5_transactions_survive_faults_and_are_undone() {
 #[ignore = "needs root and machines with systemd"]
 fn agent_reports_what_is_pending_with_dnf5() {
     run_with_dnf5("pending.sh", "m1", "$PENDING_CASES");
+}
+
+fn run_on_debian_12(script: &str) {
+    SystemdMachines::offering(Suite::Debian12, &[]).run(script);
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn debian_12_installs_upgrades_and_purges_the_debs() {
+    run_on_debian_12(". deb.sh");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn debian_12_rolls_units_and_names_bad_ones() {
+    run_on_debian_12(". units.sh");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn debian_12_patches_restart_reboot_and_follow_scripts() {
+    let cases = "library_update_restarts_its_users_once only_the_machine_with_the_signal_reboots $SCRIPT_CASES";
+    run_on_debian_12(&format!(". whole-machine.sh; run_cases apt 'm1 m2' {cases}"));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn debian_12_transactions_survive_faults() {
+    run_on_debian_12(". transactions.sh; run_cases apt 'm1 m2' $RECOVERY_CASES");
 }

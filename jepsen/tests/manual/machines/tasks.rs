@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use rollcall_harness::machines::Suite;
 use rollcall_jepsen::clock::Clock;
 use rollcall_jepsen::redis::ledger::{Fate, Ledger};
 use rollcall_jepsen::redis::load::Load;
@@ -85,10 +86,10 @@ fn install_and_follow_redis_page(machines: &SystemdMachines) {
     let versions = machines.run("redis_versions");
     let (old, new) = versions.trim().split_once('\n').unwrap();
     let versions = [
-        ("5:7.0.15-1~deb12u7", old),
-        ("5:7.0.15-1~deb12u10", new),
-        ("5:7.0.15-1~deb12u11", &format!("{new}+1")),
-        ("5:7.0.15-1~deb12u12", &format!("{new}+2")),
+        ("5:8.0.2-3+deb13u1", old),
+        ("5:8.0.2-3+deb13u2", new),
+        ("5:8.0.2-3+deb13u3", &format!("{new}+1")),
+        ("5:8.0.2-3+deb13u4", &format!("{new}+2")),
     ];
     let redis = reader::follow(machines, &with_versions(REDIS_PAGE, &versions));
 
@@ -106,9 +107,9 @@ fn follow_nginx_page(machines: &SystemdMachines) {
     let old = old.trim();
     let servers = Observer::start(addresses(6, 80).split_off(3));
     let versions = [
-        ("1.22.1-9+deb12u1", old),
-        ("1.22.1-9+deb12u2", &format!("{old}+1")),
-        ("1.22.1-9+deb12u3", &format!("{old}+2")),
+        ("1.26.3-3+deb13u1", old),
+        ("1.26.3-3+deb13u2", &format!("{old}+1")),
+        ("1.26.3-3+deb13u3", &format!("{old}+2")),
     ];
     let nginx = reader::follow(machines, &with_versions(NGINX_PAGE, &versions));
     assert_eq!(nginx.executions_below("Adopt and upgrade"), 2);
@@ -132,7 +133,7 @@ pub fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
 
 /// The machines have no network, so these Debian packages and their dependencies go into their apt source.
 pub fn machines_offering(packages: &[&str]) -> SystemdMachines {
-    SystemdMachines::offering(rollcall_harness::machines::Suite::Default, packages)
+    SystemdMachines::offering(Suite::Default, packages)
 }
 
 fn installed_machines(packages: &[&str]) -> SystemdMachines {
@@ -145,11 +146,11 @@ fn installed_machines(packages: &[&str]) -> SystemdMachines {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn postgresql_page_upgrades_the_standby_and_then_the_primary() {
-    let machines = installed_machines(&["postgresql-15"]);
+    let machines = installed_machines(&["postgresql-17"]);
     let old = machines.run("start_postgresql");
     let old = old.trim();
     let servers = Observer::start(addresses(5, 5432).split_off(3));
-    let versions = [("15.18-0+deb12u1", old), ("15.19-0+deb12u1", &format!("{old}+1"))];
+    let versions = [("17.11-0+deb13u1", old), ("17.12-0+deb13u1", &format!("{old}+1"))];
     reader::follow(&machines, &with_versions(POSTGRESQL_PAGE, &versions));
     assert_eq!(servers.most_down_at_once(), 1);
 }
@@ -175,14 +176,14 @@ fn reinstalled_member_drains_with_the_hooks_of_its_group() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn adoption_finds_debians_etcd_postgresql_and_patroni() {
-    let packages = ["etcd-server", "etcd-client", "postgresql-15-cron", "patroni", "python3-etcd", "iproute2"];
+    let packages = ["etcd-server", "etcd-client", "postgresql-17-cron", "patroni", "python3-etcd", "iproute2"];
     machines_offering(&packages).run(". adoption.sh; adopt_databases");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn patching_page_leaves_only_adopted_updates_and_listed_units() {
-    let machines = installed_machines(&["nginx", "postgresql-15", "libssl3"]);
+    let machines = installed_machines(&["nginx", "postgresql-17", "libssl3t64"]);
     machines.run("adopt_three_services; publish_openssl");
     let redis = Observer::start(addresses(6, 6379));
     let nginx = Observer::start(addresses(6, 80).split_off(3));
@@ -205,7 +206,7 @@ fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn alerts_page_silences_planned_restarts_and_rolls_back_a_release_with_errors() {
-    let monitoring = ["prometheus", "prometheus-alertmanager", "prometheus-redis-exporter", "libssl3"];
+    let monitoring = ["prometheus", "prometheus-alertmanager", "prometheus-redis-exporter", "libssl3t64"];
     let machines = installed_machines(&monitoring);
     machines.run("start_redis_cluster; rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes");
     let servers = Observer::start(addresses(6, 6379));
@@ -225,9 +226,10 @@ fn agent_reports_what_is_pending_with_dnf() {
     machines_offering(&["dnf", "rpm", "createrepo-c"]).run(". pending.sh; run_cases dnf m1 $PENDING_CASES");
 }
 
-/// The releases of two kernels that Debian offers, the older first.
+/// The releases of two kernels that Debian 12 offers, the older first.
 fn two_kernels() -> [String; 2] {
-    let names = Command::new("apt-cache").args(["pkgnames", "linux-image-6.1.0-"]).output().unwrap().stdout;
+    let mut list = Command::new(tree::root().join("jepsen/tests/machines/download"));
+    let names = list.args(["--names", "linux-image-6.1.0-"]).env("ROLLCALL_SUITE", "bookworm").output().unwrap().stdout;
     let names = String::from_utf8(names).unwrap();
     let number_in = |name: &str| name.strip_prefix("linux-image-6.1.0-")?.strip_suffix("-cloud-amd64")?.parse().ok();
     let mut numbers: Vec<u32> = names.lines().filter_map(number_in).collect();
@@ -240,7 +242,7 @@ fn two_kernels() -> [String; 2] {
 fn patch_boots_a_new_kernel_and_pauses_where_the_old_one_boots() {
     let [old, new] = two_kernels();
     let images = [&old, &new].map(|release| format!("linux-image-{release}"));
-    machines_offering(&["grub-pc-bin", "udev", "tiny-initramfs", &images[0], &images[1]])
+    SystemdMachines::offering(Suite::Debian12, &["grub-pc-bin", "udev", "tiny-initramfs", &images[0], &images[1]])
         .run(&format!(". kernels.sh; patch_kernels {old} {new}"));
 }
 

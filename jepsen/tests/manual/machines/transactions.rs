@@ -1,7 +1,8 @@
 //! What an upgrade does to the rest of a machine, with real package managers. The cases are in `transactions.sh`.
 
+use rollcall_harness::machines::Suite;
+
 use super::systemd_machines::SystemdMachines;
-use super::tasks::machines_offering;
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
@@ -9,9 +10,10 @@ fn apt_transactions_respect_the_other_services_and_survive_faults() {
     SystemdMachines::start().run(". transactions.sh; run_cases apt 'm1 m2' $NEIGHBOUR_CASES $RECOVERY_CASES");
 }
 
-/// Each call of dnf takes seconds, so its cases are in several tests.
+/// Each call of dnf takes seconds, so its cases are in several tests. They use dnf 4.14, and the patches use a later one.
 fn run_with_dnf(cases: &str) {
-    machines_offering(&["dnf", "rpm", "createrepo-c"]).run(&format!(". transactions.sh; run_cases dnf m1 {cases}"));
+    SystemdMachines::offering(Suite::Debian12, &["dnf", "rpm", "createrepo-c"])
+        .run(&format!(". transactions.sh; run_cases dnf m1 {cases}"));
 }
 
 #[test]

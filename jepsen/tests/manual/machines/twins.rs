@@ -7,9 +7,9 @@ const SERVERS: &str = "nginx redis-server openssh-server exim4-daemon-light vsft
 const TOOLS: &str = "needrestart iproute2";
 
 /// These get an update, as the servers do.
-const SYSTEM: &str = "libssl3 libc6 libc-bin systemd libsystemd0 libsystemd-shared dbus";
+const SYSTEM: &str = "libssl3t64 libc6 libc-bin systemd libsystemd0 libsystemd-shared dbus";
 const PARTS_OF_SERVERS: &str = "nginx-common redis-tools openssh-client openssh-sftp-server exim4-base dovecot-core \
-    postgresql-15 postgresql-common php8.2-fpm python3-pkg-resources";
+    postgresql-17 postgresql-common php8.4-fpm python3-pkg-resources";
 
 fn compare(case: &str) {
     let packages: Vec<&str> = [SERVERS, TOOLS, SYSTEM].iter().flat_map(|names| names.split(' ')).collect();

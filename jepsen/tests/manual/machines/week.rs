@@ -31,7 +31,7 @@ fn config_page_restarts_once_for_a_change_and_stops_at_a_bad_one() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn staging_page_gives_production_the_versions_of_staging() {
-    let machines = web_servers(&["libssl3", "jq"]);
+    let machines = web_servers(&["libssl3t64", "jq"]);
     // The test can't wait for a day. The page's hidden steps check that a day's age is demanded.
     reader::follow(&machines, &with_versions(STAGING_PAGE, &[("--min-age 24h", "--min-age 1s")]));
 }
@@ -39,7 +39,7 @@ fn staging_page_gives_production_the_versions_of_staging() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn haproxy_page_fails_no_request_in_a_restart_an_upgrade_or_a_patch() {
-    reader::follow(&web_servers(&["libssl3", "haproxy"]), &Page::load(HAPROXY_PAGE));
+    reader::follow(&web_servers(&["libssl3t64", "haproxy"]), &Page::load(HAPROXY_PAGE));
 }
 
 /// One test, because the pages share the machines.
