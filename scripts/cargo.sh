@@ -84,10 +84,10 @@ are_products() {
 
 # cross_build PROFILE ARCHITECTURE GLIBC: builds the product's programs into the folder that `cross_folder` prints.
 cross_build() {
-    local target
-    target=$(rust_target "$2")
+    local triple
+    triple=$(rust_target "$2")
     print_estimate "the programs for $2" "$(build_minutes "$1")"
-    CARGO_TARGET_DIR=$TARGET/cross/$2 with_cross_compilers "$2" cargo_with_progress zigbuild --locked --profile "$1" --target "$target.$3"
+    CARGO_TARGET_DIR=$TARGET/cross/$2 with_cross_compilers "$2" cargo_with_progress zigbuild --locked --profile "$1" --target "$triple.$3"
 }
 
 # cross_folder PROFILE ARCHITECTURE

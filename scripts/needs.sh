@@ -258,6 +258,7 @@ need_packaging() {
 # need_repository_tools FORMAT…
 need_repository_tools() {
     need_tool gpg gnupg
+    need_tool gpgv gpgv
     [[ $* != *deb* ]] || need_tool apt-ftparchive apt-utils
     [[ $* != *rpm* ]] || need_tool createrepo_c createrepo-c
 }

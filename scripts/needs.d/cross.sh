@@ -71,12 +71,11 @@ unpack_debians_rust() {
 }
 
 # with_cross_compilers ARCHITECTURE COMMAND…: in the command, `cargo zigbuild` can build for that architecture.
-with_cross_compilers() (
-    PATH=$TOOLS/zig/bin:$PATH
-    export CARGO_ZIGBUILD_CACHE_DIR=$TOOLS/zig/cache ZIG_GLOBAL_CACHE_DIR=$TOOLS/zig/cache
-    has_rust_library "$1" || export RUSTC=$TOOLS/rust-$1/rustc
+with_cross_compilers() {
+    local -x PATH=$TOOLS/zig/bin:$PATH CARGO_ZIGBUILD_CACHE_DIR=$TOOLS/zig/cache ZIG_GLOBAL_CACHE_DIR=$TOOLS/zig/cache
+    has_rust_library "$1" || local -x RUSTC=$TOOLS/rust-$1/rustc
     "${@:2}"
-)
+}
 
 # need_binary_tools ARCHITECTURE…: to read, strip and run programs of these architectures.
 need_binary_tools() {

@@ -6,23 +6,39 @@ primary_fingerprints() {
     awk -F: '$1 == "sec" || $1 == "pub" { is_primary = 1 } $1 == "fpr" && is_primary { print $10; is_primary = 0 }'
 }
 
-# signing_key FOLDER [KEY]: prints the key's fingerprint. Fails for another key than the one that the repository has.
+# signing_key [KEY]: prints the key's fingerprint. One that ends with `!` names a subkey, and stays as it is.
 signing_key() {
-    local found published
-    found=$(gpg --batch --with-colons --list-secret-keys -- ${2:+"$2"} 2>/dev/null | primary_fingerprints) || true
+    local found
+    found=$(gpg --batch --with-colons --list-secret-keys -- ${1:+"$1"} 2>/dev/null | primary_fingerprints) || true
     if [ -z "$found" ]; then
-        echo "gpg has no secret key${2:+ $2}. Make one: gpg --quick-generate-key 'Rollcall packages' rsa4096 sign never" >&2
+        echo "gpg has no secret key${1:+ $1}. Make one: gpg --quick-generate-key 'Rollcall packages' rsa4096 sign never" >&2
         return 1
     elif [[ $found = *$'\n'* ]]; then
         echo "gpg has several secret keys. Name one with --key: ${found//$'\n'/ }" >&2
         return 1
     fi
-    if [ -e "$1/rollcall.asc" ]; then
-        published=$(gpg --batch --with-colons --show-keys "$1/rollcall.asc" | primary_fingerprints)
-        [ "$published" = "$found" ] || { echo "$1 is signed by $published, so its machines would refuse $found." >&2 && return 1; }
-    fi
-    echo "$found"
+    if [[ ${1:-} = *! ]]; then echo "$1"; else echo "$found"; fi
 }
+
+export_key() {
+    gpg --batch --armor --export-options export-minimal --export "$1"
+}
+
+# check_key FOLDER KEY: fails unless the key signs, and the repository's machines would accept the signature.
+check_key() (
+    trial=$(mktemp -d)
+    trap 'rm -rf "$trial"' EXIT
+    gpg --batch --local-user "$2" --output "$trial/signed" --clearsign <<<trial || { echo "gpg can't sign with $2." >&2 && exit 1; }
+    if [ -e "$1/rollcall.asc" ]; then cat "$1/rollcall.asc"; else export_key "$2"; fi | gpg --batch --dearmor >"$trial/keys"
+    if [[ $(gpgv --status-fd 1 --keyring "$trial/keys" "$trial/signed" 2>/dev/null) != *GOODSIG* ]]; then
+        echo "$1/rollcall.asc lacks the key that gpg signs with, or has it as expired, so its machines would refuse the repository." >&2
+        echo "Name the earlier key with --key 'FINGERPRINT!', or delete that file and give each machine the new source." >&2
+        exit 1
+    fi
+    gpg --batch --with-colons --show-keys "$trial/keys" | awk -F: '$1 ~ /^[ps]ub$/ && $12 ~ /s/ {
+        if ($4 != 1) print "warning: key " $5 " is no RSA key, so the rpm of RHEL 8 refuses it"
+        if ($7 != "") print "warning: key " $5 " expires, and each machine then needs the new source before its next patch" }' >&2
+)
 
 # replace FILE: stdin becomes the file in one step, because a web server may be reading it.
 replace() {
@@ -48,11 +64,11 @@ sign_rpm() {
 # index_debs FOLDER KEY
 index_debs() (
     cd "$1" || exit
-    for architecture in "${!PROCESSOR_OF[@]}"; do
-        folder=dists/stable/main/binary-$architecture
-        mkdir -p "$folder"
-        apt-ftparchive --arch "$architecture" packages pool >"$folder/Packages.new"
-        mv "$folder/Packages.new" "$folder/Packages"
+    for listed in "${!PROCESSOR_OF[@]}"; do
+        lists=dists/stable/main/binary-$listed
+        mkdir -p "$lists"
+        apt-ftparchive --arch "$listed" packages pool >"$lists/Packages.new"
+        mv "$lists/Packages.new" "$lists/Packages"
     done
     # apt fetches each list by its hash, so a refresh during an update gets lists that fit its InRelease.
     apt-ftparchive -o APT::FTPArchive::DoByHash=true -o APT::FTPArchive::By-Hash-Keep=10 \
@@ -64,8 +80,14 @@ index_debs() (
 
 # index_rpms FOLDER KEY: dnf on RHEL 8 reads gzip, but not zstd.
 index_rpms() {
-    createrepo_c --quiet --no-database --general-compress-type gz --retain-old-md 10 "$1"
-    gpg --batch --yes --local-user "$2" --digest-algo SHA256 --armor --detach-sign "$1/repodata/repomd.xml"
+    local new=$1/.new/repodata
+    rm -rf "$1/.new"
+    mkdir -p "$1/.new" "$1/repodata"
+    createrepo_c --quiet --no-database --general-compress-type gz --outputdir "$1/.new" "$1"
+    gpg --batch --local-user "$2" --digest-algo SHA256 --armor --detach-sign "$new/repomd.xml"
+    # ORDER: the lists, and then the index that names them. The earlier lists stay, for a refresh that has begun.
+    mv "$new"/*.gz "$new"/repomd.xml{,.asc} "$1/repodata"
+    rm -r "$1/.new"
 }
 
 # apt_source URL KEY_FILE
@@ -83,7 +105,7 @@ dnf_source() {
 publish() {
     local folder=$1 url=$2 key=$3 file
     mkdir -p "$folder"
-    gpg --batch --armor --export-options export-minimal --export "$key" | replace "$folder/rollcall.asc"
+    [ -e "$folder/rollcall.asc" ] || export_key "$key" | replace "$folder/rollcall.asc"
     for file in "${@:4}"; do
         if [[ $file = *.deb ]]; then add_package "$folder/apt/pool" "$file"; else add_package "$folder/dnf" "$file"; fi
     done

@@ -69,11 +69,40 @@ print_left_out() {
     [ ${#named_suites[@]} -gt 0 ] || echo "- the demo, power cuts, Jepsen, the lints and the other suites that --list marks"
 }
 
+DEBIAN_12_GLIBC=2.36
+
+# Whether this run boots Debian 12, on which the programs that this machine links would not start.
+lacks_portable_programs() {
+    local name word
+    [ -z "${ROLLCALL_PORTABLE_BIN_DIR:-}" ] && [ -n "$with_system" ] || return 1
+    ! printf '%s\n' "$(getconf GNU_LIBC_VERSION)" "glibc $DEBIAN_12_GLIBC" | sort -VC || return 1
+    [ -z "${ROLLCALL_FULL:-}" ] || return 0
+    is_one_of manual "${waiting_programs[@]}" || return 1
+    for name in "${!place_of_test[@]}"; do
+        [[ $name = *debian_12* ]] || continue
+        is_in_this_run "$name" || continue
+        filter_names_tests || return 0
+        for word in "${test_filter[@]}"; do
+            [[ $name != *"$word"* ]] || return 0
+        done
+    done
+    return 1
+}
+
+build_portable_programs() {
+    local architecture
+    architecture=$(dpkg --print-architecture)
+    cross_build "$PROFILE" "$architecture" $DEBIAN_12_GLIBC
+    ROLLCALL_PORTABLE_BIN_DIR=$(cross_folder "$PROFILE" "$architecture")
+    export ROLLCALL_PORTABLE_BIN_DIR
+}
+
 need_for_ignored_tests() {
     need_test_tools
     need_fault_injection
     need_systemd_machines
     need_repository_tools deb rpm
+    ! lacks_portable_programs || need_cross_compilers "$(dpkg --print-architecture)"
     need_browser
     need_tool prometheus-alertmanager prometheus-alertmanager
     need_prometheus
@@ -190,7 +219,7 @@ queue_demo() {
 
 queue_all_packs() {
     local script=jepsen/tests/cluster/packs/run-full
-    job all-packs $script . "${as_root[@]}" env PATH="$programs:$PATH" $script
+    job all-packs $script . "${as_root[@]}" env PATH="${ROLLCALL_PORTABLE_BIN_DIR:-$programs}:$PATH" $script
 }
 
 queue_power_cuts() {

@@ -43,6 +43,7 @@ impl Suite {
 pub struct Machines {
     run: Child,
     repository: PathBuf,
+    suite: Suite,
 }
 
 impl Machines {
@@ -56,12 +57,18 @@ impl Machines {
             .spawn()
             .context("can't start scripts/machines")?;
         let lines = BufReader::new(run.stdout.take().context("scripts/machines has no output")?).lines();
-        let machines = Self { run, repository: repository.to_owned() };
+        let machines = Self { run, repository: repository.to_owned(), suite };
         ensure!(lines.map_while(Result::ok).any(|it| it == "ready"), "scripts/machines failed; stderr has the cause");
         let unshare = fs::read_to_string(format!("/proc/{0}/task/{0}/children", machines.run.id()))?;
         let network = File::open(format!("/proc/{}/ns/net", unshare.trim()))?;
         rustix::thread::move_into_link_name_space(network.as_fd(), None)?;
         Ok(machines)
+    }
+
+    /// Programs that a later system has linked don't start on Debian 12, so `scripts/test` builds others there.
+    fn programs(&self) -> Result<PathBuf> {
+        let portable = std::env::var_os("ROLLCALL_PORTABLE_BIN_DIR").filter(|_| self.suite == Suite::Debian12);
+        portable.map_or_else(|| Ok(Binaries::find()?.folder), |folder| Ok(folder.into()))
     }
 
     /// Runs a script in `jepsen/tests/machines`. Returns the exit code, and stdout mixed with stderr.
@@ -72,7 +79,7 @@ impl Machines {
             .args(["enter", &self.run.id().to_string(), "timeout", script_timeout(), "bash", "-c", script, "test"])
             .args(arguments)
             .current_dir(self.repository.join("jepsen/tests/machines"))
-            .env("PROGRAMS", Binaries::find()?.folder.canonicalize()?)
+            .env("PROGRAMS", self.programs()?.canonicalize()?)
             .stdin(Stdio::null())
             .stdout(output.as_file().try_clone()?)
             .stderr(output.as_file().try_clone()?)

@@ -120,7 +120,8 @@ patch_without_a_page() {
 # Prints a version above all that the source offers.
 next_redis_version() {
     on m1 apt-get -qq update
-    on m1 apt-cache madison redis-server | awk 'NR == 1 { n = split($3, part, "+"); print part[1] "+" (n > 1 ? part[2] + 1 : 1) }'
+    on m1 apt-cache madison redis-server |
+        awk 'NR == 1 { print match($3, /\+[0-9]+$/) ? substr($3, 1, RSTART) (substr($3, RSTART + 1) + 1) : $3 "+1" }'
 }
 
 # The load sends one wrong command and one ECHO in a hundred. This release does not know ECHO.

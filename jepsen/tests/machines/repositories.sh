@@ -71,6 +71,8 @@ expect_revision() {
 patch_keeps_rollcall_current() {
     answers 0 "nothing to patch" patch --yes
     release 2 >/dev/null
+    # This also removes the key of the lists.
+    on m3 rm -rf /var/cache/dnf /var/cache/libdnf5
     expect '*keeps the rollcall_*higher --revision*' release 2 --format deb
     answers 0 "nothing to patch" patch --yes --security
     answers 0 "nothing to patch" patch --yes --exclude 'rollcall*'
@@ -81,8 +83,13 @@ patch_keeps_rollcall_current() {
 }
 
 other_key_is_refused() {
+    local first
+    first=$(gpg --with-colons --list-keys | awk -F: '$1 == "fpr" { print $10; exit }')
+    gpg --quiet --batch --passphrase '' --quick-add-key "$first" rsa2048 sign never
+    expect '*its machines would refuse*' release 3
     make_key other
     expect '*several secret keys*' release 3
+    expect '*keeps the rollcall_*' release 2 --format deb --key "$first!"
     expect '*its machines would refuse*' release 3 --key other@example.org
     mv "$SITE"/{www/,}rollcall.asc
     release 3 --key other@example.org >/dev/null

@@ -79,6 +79,8 @@ use_dnf() {
             ln -s dnf5 "$SITE/$machine/usr/bin/dnf"
             printf '[main]\nname = local\nenabled = 0\n' >"$SITE/$machine/etc/dnf/libdnf5-plugins/local.conf"
         fi
+        # Otherwise the agent and the test would create the database at the same time.
+        on "$machine" rpm --initdb
         rm "$SITE/$machine/usr/bin/apt-get"
         echo 1 | install -D -m 644 /dev/stdin "$SITE/$machine/etc/dnf/vars/releasever"
         printf '[test]\nname=test\nbaseurl=file:///mnt/rpms\ngpgcheck=0\n' | install -D -m 644 /dev/stdin "$SITE/$machine/etc/yum.repos.d/test.repo"

@@ -145,12 +145,12 @@ expect_read_only_status() {
     expect '*st=DENY*' on m4 curl -sSi --data 's=m5&action=maint&b=web' http://10.0.0.1:8404/
 }
 
-# One client sends short requests, and three download slowly. Each request adds its result to /mnt/requests.
+# One client sends short requests, and three download slowly. Each request adds its result to /mnt/requests, in one write.
 start_clients() {
     local path
     for path in '' slow slow slow; do
         on m1 systemd-run --quiet -p StandardOutput=null -p StandardError=append:/mnt/requests \
-            curl -s --rate 20/s --max-time 60 -w '%{stderr}%{exitcode} %{http_code} %header{x-server}\n' "http://10.0.0.1/$path?[1-1000000]"
+            stdbuf -eL curl -s --rate 20/s --max-time 60 -w '%{stderr}%{exitcode} %{http_code} %header{x-server}\n' "http://10.0.0.1/$path?[1-1000000]"
     done
     eventually expect 'm4 m5 m6' servers_in_use
 }

@@ -437,15 +437,15 @@ phased_update_is_installed_as_the_plan_shows() {
 }
 
 sources_of_the_next_release_are_refused() {
-    package base-files 13.1
-    printf 'ID=debian\nVERSION_ID="13"\n' | with_file /usr/lib/os-release
+    package base-files 99.1
+    printf 'ID=debian\nVERSION_ID="99"\n' | with_file /usr/lib/os-release
     ship
     pending_library libnext m2
-    answers 1 "base-files=13.1 of debian-13/*no release upgrade" patch --yes --exclude base-files
+    answers 1 "base-files=99.1 of debian-99/*no release upgrade" patch --yes --exclude base-files
     expect_package m2 libnext 1
-    printf 'Package: base-files\nPin: version 13*\nPin-Priority: 50\n' | tee "$SITE"/m{1,2}/etc/apt/preferences.d/next >/dev/null
+    printf 'Package: base-files\nPin: version 99*\nPin-Priority: 50\n' | tee "$SITE"/m{1,2}/etc/apt/preferences.d/next >/dev/null
     answers 0 succeeded patch --yes
-    withdraw base-files 13.1
+    withdraw base-files 99.1
 }
 
 old_kernels_are_removed_on_request() {

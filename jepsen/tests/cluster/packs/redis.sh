@@ -203,6 +203,9 @@ check_handover() {
     exits 1 "No space left" cp /dev/zero data-1/second-filler
     says 0 "" 1 ready-to-update ROLLCALL_CONFIG_STILL_SLOTS_SECONDS=1
 
+    # Later versions write nodes.conf to a new file, and exit if they can't.
+    [[ $(redis-server --version) =~ \ v=(6\.|7\.0) ]] || rm data-1/filler
+
     # CLUSTER FAILOVER answers OK, but the election needs the vote of primary 2.
     redis 5 config set cluster-replica-no-failover yes
     kill -STOP "${servers[2]}"

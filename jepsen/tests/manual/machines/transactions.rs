@@ -18,18 +18,18 @@ fn run_with_dnf(cases: &str) {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn dnf_transactions_respect_the_other_services() {
+fn dnf_transactions_respect_the_other_services_on_debian_12() {
     run_with_dnf("$NEIGHBOUR_CASES");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn dnf_transactions_survive_faults() {
+fn dnf_transactions_survive_faults_on_debian_12() {
     run_with_dnf("$RECOVERY_CASES");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn dnf_upgrade_follows_an_obsolete_package_and_is_undone() {
+fn dnf_upgrade_follows_an_obsolete_package_and_is_undone_on_debian_12() {
     run_with_dnf("successor_replaces_an_obsolete_package");
 }

@@ -52,13 +52,16 @@ pub(super) fn refresh() -> Result<Vec<String>> {
     }
 }
 
+/// dnf keeps the key of signed lists in its cache, and asks before it imports that key again.
+const REFRESH: [&str; 3] = ["--assumeyes", "makecache", "--refresh"];
+
 /// dnf5 names no repository that it skips, and stops at the first that it must not skip. Each run thus finds one failure.
 fn refresh_with_dnf5() -> Result<Vec<String>> {
     let mut failures: BTreeMap<String, String> = BTreeMap::new();
     // BOUND: each round disables another repository.
     loop {
         let mut command = dnf(["--setopt=*.skip_if_unavailable=False"]);
-        command.args(failures.keys().map(|id| format!("--disablerepo={id}"))).args(["makecache", "--refresh"]);
+        command.args(failures.keys().map(|id| format!("--disablerepo={id}"))).args(REFRESH);
         let ended = run_dnf(&mut command)?;
         if ended.is_ok() {
             return Ok(failures.into_values().collect());
@@ -74,7 +77,7 @@ fn refresh_with_dnf5() -> Result<Vec<String>> {
 }
 
 fn refresh_with_dnf4() -> Result<Vec<String>> {
-    let ended = run_dnf(&mut dnf(["makecache", "--refresh"]))?;
+    let ended = run_dnf(&mut dnf(REFRESH))?;
     if !ended.is_ok() {
         return Err(Error::Failed(ended.quote(&[])));
     }

@@ -174,6 +174,8 @@ pub(super) fn reboot_signal(changes: &[Change]) -> Result<Option<Vec<String>>> {
 
 /// The release of the kernel in a package such as `kernel-core`.
 pub(super) fn kernel_in(name: &str, version: &str, architecture: &str) -> Option<String> {
+    // Amazon Linux has a package for each series, such as `kernel6.12`.
+    let name = name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.');
     let variant = match name.strip_suffix("-core").unwrap_or(name) {
         "kernel" | "kernel-uek" => "",
         "kernel-rt" => "+rt",
@@ -186,6 +188,13 @@ pub(super) fn kernel_in(name: &str, version: &str, architecture: &str) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn kernel_of_one_series_is_a_kernel() {
+        let release = |name| kernel_in(name, "6.12.37-61.amzn2023", "x86_64");
+        assert_eq!(release("kernel6.12").as_deref(), Some("6.12.37-61.amzn2023.x86_64"));
+        assert_eq!(release("kernel6.12-devel"), None);
+    }
 
     #[test]
     fn a_repository_without_advisories_leaves_its_updates_unclassified() {

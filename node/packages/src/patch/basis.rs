@@ -15,10 +15,10 @@ const SETTINGS: [&str; 3] = ["/etc/apt", "/etc/dnf", "/etc/yum.repos.d"];
 /// BOUND: the levels of folders below each path. A link may lead in a circle.
 const MAX_DEPTH: u32 = 3;
 
-/// A digest of the wish, the boot, and the times of the manager's settings and `state_paths`.
-pub(super) fn basis_of(wish: &PatchWish, boot_id: &str, state_paths: Vec<PathBuf>) -> Result<String> {
+/// A digest of the wish, and of the times of the manager's settings and `state_paths`.
+pub(super) fn basis_of(wish: &PatchWish, state_paths: Vec<PathBuf>) -> Result<String> {
     let mut hasher = blake3::Hasher::new();
-    hasher.update(format!("{:?} {boot_id}\n", PatchWish { keeps_lists: true, ..wish.clone() }).as_bytes());
+    hasher.update(format!("{:?}\n", PatchWish { keeps_lists: true, ..wish.clone() }).as_bytes());
     for path in state_paths.into_iter().chain(SETTINGS.map(PathBuf::from)) {
         add_times(&mut hasher, &path, MAX_DEPTH)?;
     }
@@ -43,21 +43,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn basis_changes_with_the_wish_the_boot_and_each_file() {
+    fn basis_changes_with_the_wish_and_each_file() {
         let folder = tempfile::tempdir().unwrap();
         let (lists, pin) = (folder.path().join("lists"), folder.path().join("preferences"));
         fs::create_dir(&lists).unwrap();
         fs::write(lists.join("main"), "1").unwrap();
-        let basis = |wish: &PatchWish, boot: &str| basis_of(wish, boot, vec![lists.clone(), pin.clone()]).unwrap();
+        let basis = |wish: &PatchWish| basis_of(wish, vec![lists.clone(), pin.clone()]).unwrap();
         let wish = PatchWish::default();
-        let mut seen = vec![basis(&wish, "a")];
-        assert_eq!(basis(&PatchWish { keeps_lists: true, ..wish.clone() }, "a"), seen[0]);
+        let mut seen = vec![basis(&wish)];
+        assert_eq!(basis(&PatchWish { keeps_lists: true, ..wish.clone() }), seen[0]);
 
-        seen.push(basis(&wish, "b"));
-        seen.push(basis(&PatchWish { exclude: vec!["vim".to_owned()], ..wish.clone() }, "a"));
+        seen.push(basis(&PatchWish { exclude: vec!["vim".to_owned()], ..wish.clone() }));
         for (file, text) in [(lists.join("main"), "22"), (lists.join("security"), "1"), (pin.clone(), "1")] {
             fs::write(file, text).unwrap();
-            seen.push(basis(&wish, "a"));
+            seen.push(basis(&wish));
         }
         assert_eq!(std::collections::BTreeSet::from_iter(&seen).len(), seen.len());
     }

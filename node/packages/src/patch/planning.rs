@@ -8,7 +8,6 @@ use super::kernels::Kernels;
 use super::outcome::{LeftOut, Omission, PatchPlan, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
-use super::running::boot_id;
 use super::selection::{Selection, Selector};
 use super::warnings::{Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
@@ -104,11 +103,12 @@ impl Transactions {
         let kernels = Kernels::load(&self.folders.records)?;
         let kept_kernels = kernels.note_running(&self.folders.records)?;
         // ORDER: before the choice, so that a change during it counts for the next plan.
-        let basis = basis_of(wish, &boot_id()?, self.manager.state_paths()?)?;
+        let basis = basis_of(wish, self.manager.state_paths()?)?;
         // The new plan replaces one that is damaged.
         let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
         let fingerprint = installed.fingerprint();
-        let is_settled = begun.is_empty() && history.doubtful.is_empty();
+        // Which kernels are old also depends on the boot loader and on apt's marks.
+        let is_settled = begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels;
         let (Selection { changes, left_out }, urgencies) = match earlier {
             Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => {
                 (Selection { changes: earlier.plan.changes, left_out: earlier.left_out }, earlier.urgencies)

@@ -156,14 +156,18 @@ fn restart_orders<'a>(units: &'a Units, roots: &[&'a str], reach: &'a [String]) 
     let reach: Vec<&str> = reach.iter().map(String::as_str).collect();
     // A socket does not start while its service runs, and systemctl orders each unit of one call separately.
     let served = |socket: &'a str| units.services_of_socket(socket).filter(|service| reach.contains(service));
-    let (sockets, roots): (Vec<&str>, Vec<&str>) = roots.iter().partition(|unit| served(unit).next().is_some());
-    let stopped = sockets.iter().copied().chain(sockets.iter().flat_map(|socket| served(socket))).collect();
-    let others = reach.iter().copied().filter(|unit| !roots.contains(unit) && !sockets.contains(unit)).collect();
+    let sockets: Vec<&str> = roots.iter().copied().filter(|unit| served(unit).next().is_some()).collect();
+    let stopped: Vec<&str> = sockets.iter().copied().chain(sockets.iter().flat_map(|socket| served(socket))).collect();
+    let down: BTreeSet<&str> = stopped.iter().flat_map(|unit| units.reach_of(unit)).collect();
+    let revived = down.iter().copied().filter(|unit| !sockets.contains(unit)).collect();
+    let roots: Vec<&str> = roots.iter().copied().filter(|unit| !down.contains(unit)).collect();
+    let others = reach.iter().copied().filter(|unit| !roots.contains(unit) && !down.contains(unit)).collect();
     let mut orders = vec![
         ("stop", stopped),
         // A unit may have used up its starts.
         ("reset-failed", reach),
         ("start", sockets),
+        ("start", revived),
         ("restart", roots),
         // This joins the jobs of the units that restart with the roots.
         ("start", others),
@@ -219,12 +223,19 @@ mod tests {
     use crate::units::tests::units;
 
     #[test]
-    fn socket_starts_while_its_service_is_stopped() {
-        let units = units(&["cron.service", "web.service", "web.socket Triggers=web.service"], &[]);
+    fn socket_starts_before_its_service_and_both_before_any_other_restart() {
+        let web = "web.service RequiredBy=app.service";
+        let units = units(&["app.service", "cron.service", web, "web.socket Triggers=web.service"], &[]);
         let roots = ["cron.service", "web.service", "web.socket"];
-        let reach = roots.map(str::to_owned);
+        let reach = ["app.service", "cron.service", "web.service", "web.socket"].map(str::to_owned);
         let orders = restart_orders(&units, &roots, &reach).into_iter().filter(|(verb, _)| *verb != "reset-failed");
         let calls: Vec<String> = orders.map(|(verb, names)| format!("{verb} {}", names.join(" "))).collect();
-        assert_eq!(calls, ["stop web.socket web.service", "start web.socket", "restart cron.service web.service"]);
+        let expected = [
+            "stop web.socket web.service",
+            "start web.socket",
+            "start app.service web.service",
+            "restart cron.service",
+        ];
+        assert_eq!(calls, expected);
     }
 }

@@ -78,7 +78,7 @@ fn monotonic_now() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-pub(super) fn boot_id() -> Result<String> {
+fn boot_id() -> Result<String> {
     Ok(text_of("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
 

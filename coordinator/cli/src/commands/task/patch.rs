@@ -203,6 +203,10 @@ fn without_work(task: &Task, app: &App) -> Outcome {
     if missed.is_empty() || task.dry_run {
         let asked_count = task.participants().count();
         let text = match (asked_count, task.machines.len() - asked_count) {
+            // Without work, the only warnings are about updates that the machine's sources hide.
+            (_, 0) if plans_of(task).any(|(_, plan)| !plan.warnings.is_empty()) => {
+                "no update can be installed; see the warnings above".to_owned()
+            }
             (_, 0) => "nothing to patch".to_owned(),
             (0, _) => "no machine takes part, so their updates are unknown".to_owned(),
             (_, others) => format!(
