@@ -427,6 +427,8 @@ phased_update_is_installed_as_the_plan_shows() {
     pending_library libphased "$MEMBERS"
     sed -i '/^Filename: .*libphased_2/i Phased-Update-Percentage: 0' "$SITE/apt/Packages"
     echo 'APT::Get::Always-Include-Phased-Updates "true";' >"$SITE/m1/etc/apt/apt.conf.d/99phased"
+    # apt gives an update at 0 % to one machine id in 101.
+    echo 'APT::Get::Never-Include-Phased-Updates "true";' >"$SITE/m2/etc/apt/apt.conf.d/99phased"
     answers 0 "m2*libphased: phased" patch --dry-run
     start_patch
     finishes "$patch"
