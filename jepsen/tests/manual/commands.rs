@@ -29,6 +29,7 @@ pages! {
     logs_page_works: "docs/logs.md",
     monitoring_page_works: "docs/monitoring.md",
     notifications_page_works: "docs/notifications.md",
+    own_packs_page_works: "docs/own-packs.md",
     packs_page_works: "docs/packs.md",
     restarts_page_works: "docs/restarts.md",
     rollouts_page_works: "docs/rollouts.md",

@@ -11,6 +11,7 @@ mod events;
 mod fake;
 mod group_files;
 mod guesses;
+mod own_packs;
 mod own_programs;
 mod packs;
 mod retries;

@@ -163,6 +163,12 @@ fn adoption_takes_different_versions_and_names_nodes_that_are_away_or_decline() 
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn own_pack_is_adopted_upgraded_and_changed_without_its_folder() {
+    SystemdMachines::start().run(". own-pack.sh; run_cases apt 'm1 m2' own_pack_works_like_a_built_in_one");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
     SystemdMachines::start().run(". adoption.sh; adopt_newer_member");
 }

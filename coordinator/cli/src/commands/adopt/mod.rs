@@ -46,8 +46,8 @@ pub struct AdoptArgs {
     group: GroupName,
     #[command(flatten)]
     selector: SelectorArgs,
-    /// The pack with the service's checks; `rollcall pack` lists them
-    #[arg(long, value_name = "PACK", value_parser = Pack::find)]
+    /// The pack with the service's checks; one that `rollcall pack` lists, or a folder like ./zookeeper
+    #[arg(long, value_name = "PACK", value_parser = Pack::parse)]
     pack: Option<Pack>,
     /// The systemd unit, or a pattern for it [default: the one that the package has]
     #[arg(long, value_name = "UNIT")]
@@ -146,7 +146,10 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
 fn recipe_for(args: &AdoptArgs, earlier: Option<&PackRelease>) -> Result<Recipe, Failure> {
     let kept = earlier.filter(|earlier| args.pack.is_none_or(|pack| pack.name == earlier.recipe.pack().name));
     let pack = args.pack.unwrap_or_else(|| Pack::find(GENERIC).expect("this pack is built in"));
-    let mut recipe = kept.map_or_else(|| Recipe::of(pack), |earlier| earlier.recipe.clone());
+    let mut recipe = match kept {
+        Some(earlier) => earlier.recipe.with_pack(args.pack.unwrap_or(earlier.recipe.pack()))?,
+        None => Recipe::of(pack),
+    };
     recipe.set(&args.settings.values(recipe.pack())?)?;
     Ok(recipe)
 }

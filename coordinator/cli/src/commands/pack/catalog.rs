@@ -1,10 +1,13 @@
-//! The packs in this program. Each folder of `node/packs` with a manifest is one.
+//! The packs. Each folder of `node/packs` with a manifest is built in, and users keep others in folders of their own.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use rollcall_toml::{ConfigTypes, ValueType};
 use serde::Deserialize;
 
+use super::folder::{COPY, Folder};
+use super::pinning::VERSION;
 use super::setting::Setting;
 use super::settings::SETTINGS_FILE;
 
@@ -13,6 +16,7 @@ const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/packs.rs"));
 
 pub const MANIFEST: &str = "rollcall.toml";
 pub const SCRIPT: &str = "settings.sh";
+pub const RULES: &str = "adopt.toml";
 pub const README: &str = "README.md";
 
 /// The pack for any package.
@@ -24,10 +28,15 @@ const OLD_FORM: &str = "old-form";
 /// The types of the settings that belong to the release alone.
 const RELEASE_TYPES: &str = "common/release-types.toml";
 
-/// A built-in pack.
-#[derive(Debug, Clone, Copy)]
+/// The name of a user's pack begins with this. An older CLI thus can't mistake it for a built-in pack of the same name.
+pub const OWN_PREFIX: &str = "./";
+
+/// A pack.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pack {
     pub name: &'static str,
+    /// `None` for a built-in pack. BOUND: a command reads few packs, and keeps each until it ends.
+    folder: Option<&'static Folder>,
 }
 
 /// What `rollcall adopt` looks for on a node, and the policy that it gives the group.
@@ -36,10 +45,13 @@ pub struct Pack {
 pub struct AdoptionRules {
     /// Shell patterns. The first that is installed is the service's package.
     pub packages: Vec<String>,
-    /// Shell patterns.
+    /// Shell patterns. Without any, the unit is the one that the package ships.
+    #[serde(default)]
     pub units: Vec<String>,
     /// The settings that pin a package. The first pins the service's own.
+    #[serde(default = "standard_pins")]
     pub pins: Vec<PinRule>,
+    #[serde(default)]
     pub policy: toml::Table,
 }
 
@@ -54,27 +66,89 @@ pub struct PinRule {
     pub names: Vec<String>,
 }
 
+fn standard_pins() -> Vec<PinRule> {
+    vec![PinRule {
+        version_setting: VERSION.to_owned(),
+        package_setting: Some("package".to_owned()),
+        names: Vec::new(),
+    }]
+}
+
+/// The files below a folder of `node/packs`, by their paths in it.
+pub fn built_in_folder(name: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    FILES.iter().filter_map(move |&(path, text)| Some((path.strip_prefix(name)?.strip_prefix('/')?, text)))
+}
+
+pub fn built_in_text(path: &str) -> &'static str {
+    FILES.iter().find(|(other, _)| *other == path).expect("this file is built in").1
+}
+
+/// The last part of the path, if it can name a pack.
+pub fn name_of_folder(path: &Path) -> Result<&str, String> {
+    let is_name = |name: &&str| {
+        name.starts_with(|it: char| it.is_ascii_alphanumeric())
+            && name.chars().all(|it| it.is_ascii_alphanumeric() || "-_.+".contains(it))
+    };
+    let name = path.file_name().and_then(|name| name.to_str()).filter(is_name);
+    name.ok_or_else(|| "the name of a pack's folder may have only letters, digits and -_.+".to_owned())
+}
+
 impl Pack {
+    /// The built-in packs.
     pub fn all() -> impl Iterator<Item = Self> {
-        FILES.iter().filter_map(|(path, _)| Some(Self { name: path.strip_suffix(MANIFEST)?.strip_suffix('/')? }))
+        let names = FILES.iter().filter_map(|(path, _)| path.strip_suffix(MANIFEST)?.strip_suffix('/'));
+        names.map(|name| Self { name, folder: None })
     }
 
+    /// A built-in pack.
     pub fn find(name: &str) -> Result<Self, String> {
         Self::all().find(|pack| pack.name.eq_ignore_ascii_case(name.trim())).ok_or_else(|| {
             format!("the packs are {}", Self::all().map(|pack| pack.name).collect::<Vec<_>>().join(", "))
         })
     }
 
+    /// Reads an argument: the name of a built-in pack, or a path with a slash.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        if text.contains('/') || text == "." {
+            let path = Path::new(text).canonicalize().map_err(|error| error.to_string())?;
+            return Self::read(&path, &format!("{OWN_PREFIX}{}", name_of_folder(&path)?));
+        }
+        let hint =
+            |error| if Path::new(text).is_dir() { format!("{error}; for the folder, write ./{text}") } else { error };
+        Self::find(text).map_err(hint)
+    }
+
+    /// The pack of this name that the release in `release` was made from.
+    pub fn of_release(release: &Path, name: &str) -> Result<Self, String> {
+        if name.starts_with(OWN_PREFIX) { Self::read(&release.join(COPY), name) } else { Self::find(name) }
+    }
+
+    fn read(path: &Path, name: &str) -> Result<Self, String> {
+        let folder = Box::leak(Box::new(Folder::read(path)?));
+        Ok(Self { name: name.to_owned().leak(), folder: Some(folder) })
+    }
+
+    pub fn is_built_in(self) -> bool {
+        self.folder.is_none()
+    }
+
+    /// Its name. That of a user's pack also tells the states of its files apart.
+    pub fn label(self) -> String {
+        self.folder.map_or_else(|| self.name.to_owned(), |folder| format!("{} {}", self.name, folder.short_digest()))
+    }
+
+    fn own_files(self) -> Vec<(&'static str, &'static str)> {
+        self.folder.map_or_else(|| built_in_folder(self.name).collect(), |folder| folder.files().collect())
+    }
+
     /// The pack's own files and the common ones, by their paths in a release.
     pub fn files(self, is_old_form: bool) -> impl Iterator<Item = (String, &'static str)> {
-        let own = FILES.iter().filter_map(move |&(path, text)| match path.split_once('/')? {
-            ("common", _) => Some((path.to_owned(), text)),
-            (_, "adopt.toml") => None,
-            (folder, own_path) => (folder == self.name).then(|| (own_path.to_owned(), text)),
-        });
-        let old = FILES.iter().filter(move |_| is_old_form);
-        let old = old.filter_map(|&(path, text)| Some((format!("common{}", path.strip_prefix(OLD_FORM)?), text)));
-        own.chain(old).collect::<BTreeMap<_, _>>().into_iter()
+        let below = |folder: &'static str| move |(path, text)| (format!("{folder}/{path}"), text);
+        let own = self.own_files().into_iter().filter(|(path, _)| *path != RULES);
+        let common = built_in_folder("common").chain(built_in_folder(OLD_FORM).filter(|_| is_old_form));
+        let copy = self.folder.into_iter().flat_map(Folder::files);
+        let added = common.map(below("common")).chain(copy.map(below(COPY)));
+        own.map(|(path, text)| (path.to_owned(), text)).chain(added).collect::<BTreeMap<_, _>>().into_iter()
     }
 
     /// Whether a release of either form gets a file with this path from the pack.
@@ -93,8 +167,7 @@ impl Pack {
     }
 
     pub fn adoption_rules(self) -> AdoptionRules {
-        let file = FILES.iter().find(|(path, _)| path.strip_prefix(self.name) == Some("/adopt.toml"));
-        toml::from_str(file.expect("every pack has this file").1).expect("a pack has valid rules")
+        toml::from_str(self.text(RULES)).expect("a pack has valid rules")
     }
 
     /// The heading of the pack's README.
@@ -102,17 +175,27 @@ impl Pack {
         self.text(README).lines().next().unwrap_or_default().trim_start_matches("# ")
     }
 
-    pub fn settings(self) -> Vec<Setting> {
-        [SCRIPT, MANIFEST].into_iter().flat_map(|file| Setting::all_in(self.text(file))).collect()
+    /// Those of its script, and those of its manifest that Rollcall knows.
+    pub fn settings(self) -> Vec<Setting<'static>> {
+        let known = types_in(built_in_text(RELEASE_TYPES));
+        let is_known = |setting: &Setting<'_>| setting.in_manifest.is_some() && known.of(setting.key).is_some();
+        Setting::all_in(self.text(SCRIPT)).chain(Setting::all_in(self.text(MANIFEST)).filter(is_known)).collect()
     }
 
-    pub fn type_of(self, setting: &Setting) -> ValueType {
-        let file = if setting.is_configurable() { ConfigTypes::FILE } else { RELEASE_TYPES };
-        let types = ConfigTypes::parse(self.text(file)).expect("a pack declares valid types");
-        types.of(setting.key).expect("every setting of a pack has a type")
+    pub fn type_of(self, setting: &Setting<'_>) -> ValueType {
+        let of_release =
+            || types_in(built_in_text(RELEASE_TYPES)).of(setting.key).filter(|_| !setting.is_configurable());
+        let declared = types_in(self.text(ConfigTypes::FILE)).of(setting.key).or_else(of_release);
+        assert!(declared.is_some() || !self.is_built_in(), "every setting of a built-in pack has a type");
+        declared.unwrap_or_else(|| "optional text".parse().expect("this is a type"))
     }
 
+    /// Empty for a file that the pack lacks.
     pub fn text(self, file: &str) -> &'static str {
-        self.files(false).find(|(path, _)| path == file).expect("every pack has this file").1
+        self.own_files().into_iter().find(|(path, _)| *path == file).map_or("", |(_, text)| text)
     }
+}
+
+fn types_in(text: &str) -> ConfigTypes {
+    ConfigTypes::parse(text).expect("a pack declares valid types")
 }

@@ -22,6 +22,11 @@ impl ManifestText {
         Ok(Self { values: text.parse()?, text })
     }
 
+    /// A pack's manifest, which lacks the ident.
+    pub fn of_pack(text: &str) -> Result<Self, toml::de::Error> {
+        Self::parse(format!("ident = \"\"\n\n{text}"))
+    }
+
     /// A string in a table such as `hooks.install`, or an empty one.
     pub fn get(&self, table: &str, key: &str) -> &str {
         let table = table.split('.').try_fold(&self.values, |outer, name| outer.get(name)?.as_table());

@@ -1,8 +1,10 @@
-//! `rollcall pack`: writes a release from a built-in pack. It needs no cluster.
+//! `rollcall pack`: writes a release from a pack. It needs no cluster.
 
 mod catalog;
 mod draft;
+mod folder;
 mod manifest;
+mod new;
 mod older_script;
 mod own_code;
 mod pinning;
@@ -16,7 +18,7 @@ mod view;
 
 use std::path::{Path, PathBuf};
 
-use clap::{ArgGroup, Args};
+use clap::{ArgGroup, Args, Subcommand};
 use rollcall_ident::ReleaseIdent;
 use rollcall_upgrades::{Form, OldFormCause};
 
@@ -31,18 +33,23 @@ use self::view::{PackView, PacksView, WrittenView};
 use crate::app::App;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Write a release for Redis Cluster, PostgreSQL, Patroni or etcd from ready-made hooks
+/// Write a release for Redis Cluster, PostgreSQL, Patroni or etcd from ready-made hooks, or begin your own pack
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   rollcall pack
   rollcall pack redis-cluster
+  rollcall pack new zookeeper
   rollcall pack redis-cluster acme/redis/7.0.15 --depot /srv/depot --set version=5:7.0.15-1
   rollcall pack --renew acme/redis/7.0.15/20260101000000 --depot /srv/depot")]
 #[command(group(ArgGroup::new("release").args(["ident", "renew"])))]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub struct PackArgs {
-    /// The pack; without it, list the packs
-    #[arg(value_name = "PACK", value_parser = Pack::find)]
+    #[command(subcommand)]
+    command: Option<PackCommand>,
+
+    /// A built-in pack, or a folder like ./zookeeper; without it, list the packs
+    #[arg(value_name = "PACK", value_parser = Pack::parse)]
     pack: Option<Pack>,
 
     /// The release to write, with or without a timestamp; without it, list the pack's settings
@@ -66,8 +73,16 @@ pub struct PackArgs {
     old_agents: bool,
 }
 
+#[derive(Debug, Subcommand)]
+enum PackCommand {
+    New(new::NewArgs),
+}
+
 /// Runs the command.
 pub fn run(args: &PackArgs, app: &App) -> Outcome {
+    if let Some(PackCommand::New(args)) = &args.command {
+        return new::run(args, app);
+    }
     // An agent's `source` names the same folder with this prefix.
     let depot = args.depot.as_ref().map(|depot| match depot.to_str().and_then(|text| text.strip_prefix("dir:")) {
         Some(folder) => PathBuf::from(folder),

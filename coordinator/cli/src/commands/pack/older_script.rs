@@ -12,7 +12,7 @@ pub fn pack_of(readme: &str) -> Option<Pack> {
 
 /// Each plain assignment of a setting becomes a value. Any other code is kept as it is.
 pub fn settings_in(script: &str, pack: Pack) -> Settings {
-    let known: Vec<Setting> = Setting::all_in(pack.text(SCRIPT)).collect();
+    let known: Vec<Setting<'_>> = Setting::all_in(pack.text(SCRIPT)).collect();
     let mut settings = Settings::of(pack);
     for statement in statements(script).into_iter().filter(|statement| !statement.starts_with(PLATFORM_CASE)) {
         match known.iter().find_map(|setting| Some((setting.key, value_in(statement, setting)?))) {
@@ -24,7 +24,7 @@ pub fn settings_in(script: &str, pack: Pack) -> Settings {
 }
 
 /// The value in an assignment that [`Setting::line_with`] could have written.
-fn value_in(statement: &str, setting: &Setting) -> Option<String> {
+fn value_in(statement: &str, setting: &Setting<'_>) -> Option<String> {
     let (before, after) = setting.line.split_once(&shell_quoted(setting.default))?;
     let quoted = statement.strip_prefix(before)?.strip_suffix(after)?;
     let value = quoted.strip_prefix('\'')?.strip_suffix('\'')?.replace(r"'\''", "'");

@@ -28,15 +28,14 @@ pub struct Recipe {
     pub settings: Settings,
     manifest: ManifestText,
     own_code: OwnCode,
-    /// The folder of an earlier release, whose added files a new one also gets.
-    base: Option<PathBuf>,
+    /// The folder and the pack of an earlier release, whose added files a new one also gets.
+    base: Option<(PathBuf, Pack)>,
 }
 
 impl Recipe {
     /// The pack's defaults.
     pub fn of(pack: Pack) -> Self {
-        let manifest = ManifestText::parse(format!("ident = \"\"\n\n{}", pack.text(MANIFEST)));
-        let manifest = manifest.expect("a pack has a valid manifest");
+        let manifest = ManifestText::of_pack(pack.text(MANIFEST)).expect("a pack has a valid manifest");
         Self { settings: Settings::of(pack), manifest, own_code: OwnCode::default(), base: None }
     }
 
@@ -48,7 +47,7 @@ impl Recipe {
         };
         let script = read(SCRIPT)?;
         let settings = if folder.join(SETTINGS_FILE).exists() {
-            let parsed = Settings::parse(&read(SETTINGS_FILE)?, &script);
+            let parsed = Settings::parse(folder, &read(SETTINGS_FILE)?, &script);
             let (stored, is_generated) =
                 parsed.map_err(|error| Failure::Failed(format!("{SETTINGS_FILE} of {name}: {error}")))?;
             if is_generated { stored } else { with_edits(stored, &script) }
@@ -60,7 +59,23 @@ impl Recipe {
         };
         let manifest = ManifestText::parse(read(MANIFEST)?);
         let manifest = manifest.map_err(|error| Failure::Failed(format!("{MANIFEST} of {name}: {error}")))?;
-        Ok(Self { own_code: OwnCode::read(folder, settings.pack)?, settings, manifest, base: Some(folder.to_owned()) })
+        let base = Some((folder.to_owned(), settings.pack));
+        Ok(Self { own_code: OwnCode::read(folder, settings.pack)?, settings, manifest, base })
+    }
+
+    /// With the code of another pack. It keeps each setting that the author has changed and the new pack has.
+    pub fn with_pack(&self, pack: Pack) -> Result<Self, Failure> {
+        if pack == self.pack() {
+            return Ok(self.clone());
+        }
+        let (values, defaults) = (self.values(), Self::of(self.pack()).values());
+        let keys = pack.settings().into_iter().map(|setting| setting.key);
+        let changed = keys.filter(|key| values.get(*key) != defaults.get(*key));
+        let mut recipe = Self { own_code: self.own_code.clone(), base: self.base.clone(), ..Self::of(pack) };
+        recipe.set(&changed.map(|key| (key.to_owned(), values.get(key).cloned().unwrap_or_default())).collect())?;
+        recipe.settings.platforms.clone_from(&self.settings.platforms);
+        recipe.settings.shell.clone_from(&self.settings.shell);
+        Ok(recipe)
     }
 
     pub fn pack(&self) -> Pack {
@@ -92,7 +107,7 @@ impl Recipe {
 
     /// The pack's name, and each setting that is not empty.
     pub fn values(&self) -> Values {
-        let mut values = Values::from([(PACK_KEY.to_owned(), self.pack().name.to_owned())]);
+        let mut values = Values::from([(PACK_KEY.to_owned(), self.pack().label())]);
         for setting in self.pack().settings() {
             let in_manifest = setting.in_manifest.map(|(table, name)| self.manifest.get(table, name));
             let value = in_manifest.unwrap_or_else(|| self.settings.get(setting.key));
@@ -130,7 +145,12 @@ impl Recipe {
     /// Whether a hook may read this key of the service configuration.
     pub fn reads_config(&self, key: &str) -> bool {
         let is_setting = |other: &str| rollcall_toml::variable_for(other) == rollcall_toml::variable_for(key);
-        self.pack().config_keys().into_iter().any(is_setting) || self.own_code.may_read(key, &self.settings)
+        let variable = rollcall_toml::variable_for(key);
+        let is_in_code =
+            || !self.pack().is_built_in() && self.pack().files(false).any(|(_, text)| text.contains(&variable));
+        self.pack().config_keys().into_iter().any(is_setting)
+            || self.own_code.may_read(key, &self.settings)
+            || is_in_code()
     }
 
     /// Whether the release that was read has the new form.
@@ -149,13 +169,17 @@ impl Recipe {
     /// The release in this form. Its manifest names it `name`, which may lack the timestamp.
     pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, Failure> {
         let is_old = *form != Form::New;
+        if let (Form::Old(cause), false) = (form, self.pack().is_built_in()) {
+            let name = self.pack().name;
+            return Err(Failure::Failed(format!("the pack {name} can't install packages in its hooks: {cause}")));
+        }
         let (settings_file, script) = self.settings.to_files()?;
         let packages = if is_old { Vec::new() } else { self.settings.manifest_pins()? };
         let mut files: BTreeMap<_, _> = self.pack().files(is_old).map(|(path, text)| (path, text.to_owned())).collect();
         files.insert(MANIFEST.to_owned(), self.manifest.clone().render(name, &packages));
         files.insert(SCRIPT.to_owned(), script);
         files.insert(SETTINGS_FILE.to_owned(), settings_file);
-        Ok(Release { ident: ident.clone(), pack: self.pack(), files, base: self.base.clone() })
+        Ok(Release { ident: ident.clone(), files, base: self.base.clone() })
     }
 }
 

@@ -1,6 +1,6 @@
 //! A release made from a pack. It appears in the depot completely or not at all, and never replaces another.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,10 +14,9 @@ use crate::failure::Failure;
 /// The files of a release, in memory.
 pub struct Release {
     pub ident: ReleaseIdent,
-    pub pack: Pack,
     pub files: BTreeMap<String, String>,
-    /// The folder of an earlier release, whose added files this one also gets.
-    pub base: Option<PathBuf>,
+    /// The folder and the pack of an earlier release, whose added files this one also gets.
+    pub base: Option<(PathBuf, Pack)>,
 }
 
 impl Release {
@@ -61,7 +60,8 @@ impl Release {
             fs::set_permissions(folder, Permissions::from_mode(folder.metadata()?.permissions().mode() | 0o055))?;
         }
         let staging = tempfile::Builder::new().prefix(".pack-").tempdir_in(parent)?;
-        let folders = ["hooks", "common", ""].map(|name| staging.path().join(name));
+        let parents = self.files.keys().flat_map(|path| Path::new(path).ancestors().skip(1));
+        let folders: BTreeSet<PathBuf> = parents.map(|name| staging.path().join(name)).collect();
         for folder in &folders {
             fs::create_dir_all(folder)?;
             fs::set_permissions(folder, Permissions::from_mode(0o755))?;
@@ -72,7 +72,7 @@ impl Release {
             file.set_permissions(Permissions::from_mode(if text.starts_with("#!") { 0o755 } else { 0o644 }))?;
             file.sync_all()?;
         }
-        self.base.iter().try_for_each(|base| copy_added(base, staging.path(), self.pack))?;
+        self.base.iter().try_for_each(|(base, pack)| copy_added(base, staging.path(), *pack))?;
         folders.iter().try_for_each(|folder| File::open(folder)?.sync_all())?;
         fs::rename(staging.path(), folder)?;
         File::open(parent)?.sync_all()

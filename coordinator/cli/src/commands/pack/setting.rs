@@ -9,28 +9,30 @@ const INSTALL_TABLE: &str = "hooks.install";
 
 /// A value that `--set` can change, in `settings.sh` or in the manifest.
 #[derive(Debug, Serialize)]
-pub struct Setting {
-    pub key: &'static str,
-    pub default: &'static str,
-    pub meaning: &'static str,
+pub struct Setting<'a> {
+    pub key: &'a str,
+    pub default: &'a str,
+    pub meaning: &'a str,
     /// The assignment as the pack has it.
     #[serde(skip)]
-    pub line: &'static str,
+    pub line: &'a str,
     /// Its table and its key there, if the manifest holds it.
     #[serde(skip)]
-    pub in_manifest: Option<(&'static str, &'static str)>,
+    pub in_manifest: Option<(&'a str, &'a str)>,
 }
 
-impl Setting {
+impl<'a> Setting<'a> {
     /// The settings in a pack's `settings.sh` or manifest. Only a manifest has tables.
-    pub fn all_in(text: &'static str) -> impl Iterator<Item = Self> {
+    pub fn all_in(text: &'a str) -> impl Iterator<Item = Self> {
         let mut table = None;
         text.lines().zip(text.lines().skip(1)).filter_map(move |(comment, line)| {
             table = comment.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).or(table);
             let (name, value) = line.split_once('=')?;
-            let name = name.trim();
+            let is_name =
+                |name: &&str| name.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_');
+            let name = Some(name.trim()).filter(is_name)?;
             Some(Self {
-                key: if table == Some(INSTALL_TABLE) { "install_timeout" } else { name },
+                key: if table == Some(INSTALL_TABLE) && name == "timeout" { "install_timeout" } else { name },
                 default: value.split(['\'', '"']).nth(1)?,
                 meaning: comment.strip_prefix("# ")?,
                 line,

@@ -1,6 +1,7 @@
 //! A release's settings. They are data in one file, from which its `settings.sh` is generated.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
@@ -52,10 +53,10 @@ impl Settings {
         Self { pack, values: Values::new(), platforms: BTreeMap::new(), shell: Vec::new() }
     }
 
-    /// Reads [`SETTINGS_FILE`]. Also returns whether `script` is the one that was generated from it.
-    pub fn parse(file: &str, script: &str) -> Result<(Self, bool), String> {
+    /// Reads [`SETTINGS_FILE`] of the release in `folder`. Also returns whether `script` was generated from it.
+    pub fn parse(folder: &Path, file: &str, script: &str) -> Result<(Self, bool), String> {
         let stored: Stored = toml::from_str(file).map_err(|error| error.message().to_owned())?;
-        let pack = Pack::find(&stored.pack)?;
+        let pack = Pack::of_release(folder, &stored.pack)?;
         let text_of = |value: toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let values = stored.settings.into_iter().map(|(key, value)| (key, text_of(value))).collect();
         let settings = Self { pack, values, platforms: stored.platforms, shell: stored.shell };

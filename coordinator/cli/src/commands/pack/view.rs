@@ -17,7 +17,7 @@ pub struct PacksView {
 pub struct PackView {
     name: &'static str,
     service: &'static str,
-    settings: Vec<Setting>,
+    settings: Vec<Setting<'static>>,
 }
 
 /// A release that was written.

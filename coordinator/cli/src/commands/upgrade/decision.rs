@@ -39,8 +39,9 @@ impl Decision {
     pub async fn make(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<(Self, UpgradeView), Failure> {
         let (found, stored, base) = read_group(name, args, app).await?;
         let settings = &base.recipe.settings;
-        let mut values = args.settings.values(settings.pack)?;
-        let mut recipe = base.recipe.clone();
+        let mut recipe = base.recipe.with_pack(args.pack.unwrap_or(settings.pack))?;
+        let has_new_hooks = recipe.pack().label() != settings.pack.label();
+        let mut values = args.settings.values(recipe.pack())?;
         recipe.set(&values)?;
         let packages = args.settings.packages(settings.pack, &settings.extra_packages())?;
         let query = query_for(name, &base.recipe, &packages);
@@ -49,7 +50,7 @@ impl Decision {
         survey.notes.iter().for_each(|note| app.output.note(note));
         let current = settings.pins(survey.first_package_beside(&settings.extra_packages()));
         let package = packages.first().unwrap_or(&current.own.package);
-        let origin = wish::Origin::of(args, &found.item, !values.is_empty());
+        let origin = wish::Origin::of(args, &found.item, has_new_hooks || !values.is_empty());
         let wish = match wish::resolve(args, origin.as_ref(), &stored, package, survey.manager(), app).await? {
             // The followed group has not tried the newest versions.
             Wish::Newest if found.item.policy.upgrade_from.as_ref().is_some_and(|name| !name.is_empty()) => Wish::Kept,
@@ -65,7 +66,7 @@ impl Decision {
             current: &current,
             packages: &packages,
             wish: &wish,
-            changes_settings: !values.is_empty(),
+            changes_settings: has_new_hooks || !values.is_empty(),
             form: &form,
         })?;
         let view = UpgradeView::new(args.roll.view(name, found.revision), &survey, package, &choice.pins);

@@ -17,6 +17,7 @@ use self::prepared::Prepared;
 use self::view::{Ending, NothingToTake, Summary, SummaryRow};
 use crate::app::App;
 use crate::args::Format;
+use crate::commands::pack::Pack;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, SettingArgs};
 use crate::live::Patience;
@@ -52,10 +53,19 @@ pub struct UpgradeArgs {
     /// With --from: how long the versions must have run there, like 24h [default: the policy's upgrade_min_age]
     #[arg(long, value_name = "DURATION", requires = "from")]
     min_age: Option<Millis>,
+    /// Take the hooks from this pack's folder, like ./zookeeper
+    #[arg(long, value_name = "DIR", value_parser = parse_own_pack, conflicts_with = "all")]
+    pack: Option<Pack>,
     #[command(flatten)]
     settings: SettingArgs,
     #[command(flatten)]
     roll: Roll,
+}
+
+/// A built-in pack also needs its user and its policy, which only `adopt` finds.
+fn parse_own_pack(text: &str) -> Result<Pack, String> {
+    let pack = Some(Pack::parse(text)?).filter(|pack| !pack.is_built_in());
+    pack.ok_or_else(|| "expected a folder, like ./zookeeper; `rollcall adopt` chooses a built-in pack".to_owned())
 }
 
 /// Runs the command.
