@@ -126,7 +126,7 @@ need_for_system_suites() {
                 need_packaging deb rpm
                 need_cross_compilers amd64 arm64
                 need_binary_tools amd64 arm64
-                need_packages patchelf iproute2 procps
+                need_packages patchelf iproute2 procps jq
                 has micromamba || unmet_needs+=("Put micromamba on the PATH. It installs glibc 2.28.")
                 ;;
             all-packs)

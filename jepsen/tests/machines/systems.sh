@@ -19,7 +19,7 @@ restore_system() {
 restart_agent_with() {
     printf '[Service]\n%s\n' "${2:-}" | install -D -m 644 /dev/stdin "$SITE/$1/etc/systemd/system/rollcall-node.service.d/test.conf"
     on "$1" sh -ec 'systemctl daemon-reload; systemctl restart rollcall-node'
-    eventually answers 0 "" run --now --nodes "$1" --yes -- true
+    eventually expect '*session endpoint*' agent_log "$1"
 }
 
 agent_log() {
@@ -79,12 +79,12 @@ agent_works_without_pidfds_and_names_what_else_it_lacks() {
     local before
     mv "$SITE"/m1/usr/bin/{busctl,busctl.gone}
     restart_agent_with m1 'SystemCallFilter=~pidfd_open:ENOSYS'
-    expect "*no pidfd_open*lacks busctl*" agent_log m1
     mv "$SITE"/m1/usr/bin/{busctl.gone,busctl}
     start_alone aged
     daemon aged 2
     answers 0 succeeded upgrade aged --yes
     expect_hooks aged m1 "drain 1 undrain 2"
+    expect "*no pidfd_open*lacks busctl*" agent_log m1
     answers 1 "" run --now --nodes m1 --timeout 1s --yes -- sleep 4321
     fails on m1 pgrep -fx 'sleep 4321'
 
