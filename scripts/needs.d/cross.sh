@@ -22,7 +22,7 @@ has_rust_library() {
 need_cross_compilers() {
     local architecture
     need_rust
-    if ! cmp -s $ZIG_REQUIREMENTS "$TOOLS/zig/requirements.txt"; then
+    if ! cmp -s "$ZIG_REQUIREMENTS" "$TOOLS/zig/requirements.txt"; then
         python3 -c 'import ensurepip' 2>/dev/null || want_package python3-venv
         plan_tool install_zig "Zig and cargo-zigbuild"
     fi
@@ -34,7 +34,7 @@ need_cross_compilers() {
 }
 
 install_zig() {
-    install_python_tools "$TOOLS/zig" $ZIG_REQUIREMENTS
+    install_python_tools "$TOOLS/zig" "$ZIG_REQUIREMENTS"
 }
 
 add_rust_for_amd64() {
