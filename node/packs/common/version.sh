@@ -29,7 +29,8 @@ report_version() {
     recorded=
     [ ! -s "${data?}/last-version" ] || read -r recorded <"$data/last-version"
     [ "$1" = "$recorded" ] || echo "$1" >"$data/last-version"
-    running=$(upstream_version "$1") wanted=$(upstream_version "${expected_version:-$2}")
+    running=$1 wanted=${expected_version:-$2}
+    [ -z "$wanted" ] || running=$(upstream_version "$running") wanted=$(upstream_version "$wanted")
     shift 2
     for pin; do
         installed=$(installed_version "${pin%%=*}")

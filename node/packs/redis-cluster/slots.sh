@@ -24,8 +24,17 @@ await_slot_owners() {
 # failover does not change it. From version 7 on it also counts CLUSTER SETSLOT, which redis-cli sends to every primary.
 # That shows a slot that has opened and closed between two looks.
 digest_slots() {
-    checksum=$(printf '%s\n' "$myself" "$peers" | sed -n 's/.*connected //p' | LC_ALL=C sort | cksum)
+    checksum=$(print_slots | LC_ALL=C sort | cksum)
     slots_digest=$slot_commands:${checksum%% *}
+}
+
+# Prints the slots of each node that has any. It changes IFS, so call it in a subshell.
+print_slots() {
+    set -f
+    IFS=$newline
+    for line in $myself $peers; do
+        case $line in *"connected "*) print_line "${line#*connected }" ;; esac
+    done
 }
 
 # Sets $unchanged_for to the seconds since the digest has changed. Fails if it can't record a change.
