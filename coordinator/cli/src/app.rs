@@ -115,13 +115,15 @@ fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
 async fn dispatch(command: Command, app: &App) -> Outcome {
     match command {
         Command::Status(args) => commands::status::run(args, app).await,
+        Command::Discover(args) => commands::discover::run(args, app).await,
+        Command::Finalize(args) => commands::finalize::run(args, app).await,
         Command::Adopt(args) => commands::adopt::run(*args, app).await,
         Command::Upgrade(args) => commands::upgrade::run(*args, app).await,
         Command::Patch(args) => commands::task::patch::run(args, app).await,
         Command::Updates(args) => commands::updates::run(args, app).await,
         Command::Run(args) => commands::task::run::run(args, app).await,
         Command::Deploy(args) => commands::deploy::run(args, app).await,
-        Command::Restart(args) => commands::rollout_start::restart(args, false, app).await,
+        Command::Restart(args) => commands::rollout_start::restart_or_reload(args, app).await,
         Command::Rollback(args) => commands::rollback::run(args, app).await,
         Command::Group(command) => commands::group::run(command, app).await,
         Command::Rollout(command) => commands::rollout::run(command, app).await,

@@ -131,15 +131,17 @@ pub enum LogFormat {
 pub enum Command {
     #[command(aliases = ["health", "ps"])]
     Status(commands::status::StatusArgs),
+    Discover(commands::discover::DiscoverArgs),
     Adopt(Box<commands::adopt::AdoptArgs>),
     Upgrade(Box<commands::upgrade::UpgradeArgs>),
+    Finalize(commands::finalize::FinalizeArgs),
     Patch(commands::task::patch::PatchArgs),
     Updates(commands::updates::UpdatesArgs),
     Run(commands::task::run::RunArgs),
     Deploy(commands::deploy::DeployArgs),
     /// Restart a group's members in turn, with the release that they run
     #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
-    Restart(commands::rollout_start::RestartArgs),
+    Restart(commands::rollout_start::ReloadableRestartArgs),
     /// Take back a group's latest update: abort it if it runs, or else undo it
     #[command(after_help = "\
 Examples:

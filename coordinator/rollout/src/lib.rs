@@ -46,9 +46,9 @@ pub use derived::orders::{
     orders_for, sessions_opened,
 };
 pub use derived::plan::{
-    AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, WindowFit, alerts_ahead, changes,
-    hidden_alerts_warning, next_leaders, package_notes, plan, plan_ahead, preview, preview_rollback, preview_upgrade,
-    task_notes, time_left, waves_ahead,
+    AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, Stop, WindowFit, alerts_ahead,
+    changes, hidden_alerts_warning, loss_of_clients, next_leaders, package_notes, plan, plan_ahead, preview,
+    preview_rollback, preview_upgrade, task_notes, time_left, waves_ahead,
 };
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,

@@ -36,6 +36,11 @@ pub(crate) async fn ask(
             let request = v1::StartRolloutRequest { group, target, options, ..Default::default() };
             RolloutServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
         }
+        // The time decides, so that no further random number is drawn.
+        Verb::Restart { reboots: false } if at_ms.is_multiple_of(3) => {
+            let request = v1::GroupWorkRequest { group: group.name.to_owned(), options };
+            RolloutServiceClient::new(channel).reload(request).await.map(|answer| answer.into_inner().revision)
+        }
         Verb::Restart { reboots } => {
             let request = v1::RestartRolloutRequest { group: group.name.to_owned(), reboot: reboots, options };
             RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)

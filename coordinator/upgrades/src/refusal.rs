@@ -51,6 +51,10 @@ pub enum Refusal {
     Unproven { other_group: String, missing: String },
     #[error("{other_group} does not run the package {package}")]
     OtherPackage { other_group: String, package: String },
+    #[error("these members of {group} can't take that version; nothing was changed{problems}")]
+    HopRefused { group: String, problems: NodeTexts },
+    #[error("{group} is offered a newer version, and stays as it is\n  {next}")]
+    HopWaits { group: String, next: String },
     #[error("these members of {group} would refuse the packages; nothing was changed{problems}")]
     PlanRefused { group: String, problems: NodeTexts },
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2086 # Lists of machines are split into words.
-# `adopt` and `upgrade` on machines that differ, and with Debian's database packages. It needs pages.sh.
+# `adopt` and `upgrade` on machines that differ, and with Debian's PostgreSQL. It needs pages.sh.
 MEMBERS="m1 m2 m3"
 
 # start_cluster [UNMANAGED_MACHINE]: m1 is the peer.
@@ -175,37 +175,10 @@ drain_reinstalled_member() {
     expect "$before" process_of sleeper m2
 }
 
-adopt_databases() {
-    start_cluster
-    adopt_etcd
-    adopt_postgresql
-    adopt_patroni
-}
-
-adopt_etcd() {
-    local number old before
-    install_from_debian "$MEMBERS" etcd-server etcd-client
-    on_each "$MEMBERS" sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/default'
-    for number in 1 2 3; do
-        printf 'ETCD_%s\n' {LISTEN,ADVERTISE}_CLIENT_URLS=http://10.0.0.$number:2379 \
-            {LISTEN,INITIAL_ADVERTISE}_PEER_URLS=http://10.0.0.$number:2380 \
-            INITIAL_CLUSTER=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380 >>"$SITE/m$number/etc/default/etcd"
-    done
-    on_each "$MEMBERS" systemctl start etcd
-    on m1 etcdctl --endpoints 10.0.0.1:2379 put kept 42
-    old=$(installed_version m1 etcd-server) before=$(process_of etcd $MEMBERS)
-    answers 0 "m3 etcd.service $old healthy" adopt etcd --nodes 'm*' --pack etcd --yes
-    expect "$before" process_of etcd $MEMBERS
-    hurry etcd
-    publish_copies "$old+1" : etcd-server
-    answers 0 succeeded upgrade etcd --yes
-    expect_installed etcd-server "$old+1" "$old+1" "$old+1"
-    expect 42 on m1 etcdctl --endpoints 10.0.0.2:2379 get kept --print-value-only
-}
-
 # An extension's package has a similar name, postgresql.service is active too, and so is a second cluster.
 adopt_postgresql() {
-    local old before adopt=(adopt db --nodes m1 --pack postgresql --yes)
+    local MEMBERS="m1 m2" old before adopt=(adopt db --nodes m1 --pack postgresql --yes)
+    start_cluster
     install_from_debian m1 postgresql-17 postgresql-17-cron
     on m1 pg_createcluster --start 17 second
     answers 1 "m1: it has the units postgresql@17-*.service and postgresql@17-*.service; choose one" "${adopt[@]}"
@@ -215,30 +188,4 @@ adopt_postgresql() {
     answers 0 "m1 postgresql@17-main.service postgresql-17 $old*m1 postgresql@17-main.service $old healthy" "${adopt[@]}"
     expect "$before" process_of postgresql@17-main m1
     answers 0 "is up to date" upgrade db --yes
-}
-
-adopt_patroni() {
-    local machine old
-    install_from_debian "m2 m3" postgresql-17 patroni python3-etcd iproute2
-    for machine in m2 m3; do
-        on "$machine" pg_dropcluster --stop 17 main
-        echo 'etcd3: {host: "10.0.0.1:2379"}' >"$SITE/$machine/etc/patroni/dcs.yml"
-        sed -i "s/@HOSTIP@/10.0.0.${machine#m}/; s/loop_wait: 10/loop_wait: 2/; s/replication .*@NETWORK@/all,replication all samenet/" \
-            "$SITE/$machine/etc/patroni/config.yml.in"
-        # pg_createconfig_patroni looks up the default route.
-        on "$machine" ip route add default via 10.0.0.254
-        on "$machine" pg_createconfig_patroni 17 main
-        on "$machine" systemctl start patroni@17-main
-        eventually on "$machine" curl -fsS "http://10.0.0.${machine#m}:8008/read-only"
-    done
-    eventually expect streaming on m2 sudo -iu postgres psql -Atc 'SELECT state FROM pg_stat_replication'
-    old=$(installed_version m2 postgresql-17)
-    answers 0 "m3 patroni@17-main.service * healthy" adopt ha --nodes m2,m3 --pack patroni --set "postgresql_version=$old" --yes
-    hurry ha
-    publish_postgresql "$old+1"
-    answers 0 succeeded upgrade ha --set "postgresql_version=$old+1" --yes
-    expect_installed postgresql-17 "$old" "$old+1" "$old+1"
-    rollcall rollout undo ha.default
-    rollcall rollout status ha.default --watch
-    expect_installed postgresql-17 "$old" "$old" "$old"
 }

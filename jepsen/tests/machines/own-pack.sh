@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016 # The hooks expand the quoted text.
+# shellcheck disable=SC2016,SC2154 # The hooks expand the quoted text, and test-packages.sh sets $files.
 # A pack in a user's folder, as a case for `run_cases` on m1 and m2. m1 is the workstation.
 # shellcheck source=/dev/null
 . patches.sh
@@ -16,6 +16,7 @@ END
 }
 
 own_pack_works_like_a_built_in_one() {
+    local before
     daemon mine 1
     install_shipped "$MEMBERS" mine
     on_each "$MEMBERS" systemctl --quiet enable --now mine
@@ -31,7 +32,9 @@ own_pack_works_like_a_built_in_one() {
     expect_hooks mine m2 "first set 1"
 
     write_pack second
-    answers 0 'pack: "./mine * → "./mine *succeeded' upgrade mine --pack ./mine --yes
+    before=$(property m2 mine InvocationID)
+    answers 0 'pack: "./mine * → "./mine *nothing was restarted' upgrade mine --pack ./mine --yes
+    expect "$before" property m2 mine InvocationID
     answers 0 "up to date" upgrade mine --pack ./mine --yes
     on m1 rm -r mine
     answers 0 "./mine *note = set" group get mine
@@ -40,5 +43,131 @@ own_pack_works_like_a_built_in_one() {
     rollcall rollout undo mine
     finishes mine
     expect_running m2 mine 2
-    expect_hooks mine m2 "first set 1 first set 2 second set 2 second changed 3"
+    expect_hooks mine m2 "first set 1 second set 2 second changed 3"
+}
+
+# write_hook PACK NAME SCRIPT
+write_hook() {
+    printf '#!/bin/sh\n. "$ROLLCALL_PKG_PATH/common/pack.sh"\n%s\n' "$3" | on m1 install /dev/stdin "$1/hooks/$2"
+}
+
+# start_with_pack NAME VERSION: the service runs, and ./NAME is a new pack for it.
+start_with_pack() {
+    daemon "$1" "$2"
+    install_shipped "$MEMBERS" "$1"
+    on_each "$MEMBERS" systemctl --quiet enable --now "$1"
+    rollcall pack new "$1"
+}
+
+# set_policy GROUP LINE…
+set_policy() {
+    printf '%s\n' '[group]' "name = \"$1.default\"" '[policy]' "${@:2}" | rollcall group apply -f -
+}
+
+new_hooks_need_a_check_and_an_approval_and_reach_an_absent_member() {
+    local before
+    start_with_pack swap 1
+    write_hook swap drain 'echo lossy >>/mnt/swap.$ROLLCALL_NODE'
+    answers 0 healthy adopt swap --nodes m1,m2 --pack ./swap --yes
+    set_policy swap 'min_healthy_time = "1s"' 'stale_after = "5s"' 'lost_after = "6s"'
+    before=$(property m1 swap InvocationID)$(property m2 swap InvocationID)
+
+    write_hook swap drain 'echo fixed >>/mnt/swap.$ROLLCALL_NODE'
+    on m1 cp swap/hooks/health-check /tmp/check
+    write_hook swap health-check 'critical "a typo"'
+    answers 1 "the old hooks stay*a typo" upgrade swap --pack ./swap --yes
+    on m1 cp /tmp/check swap/hooks/health-check
+    rollcall rollout stop swap
+
+    on m2 systemctl stop rollcall-node
+    set_policy swap 'approval_required = true'
+    rollcall --context ben login "$(rollcall invite user ben --role admin | grep -o 'rollcall-user-[^ ]*')"
+    answers 1 "waits for the approval*m2: its agent is not connected" upgrade swap --pack ./swap --yes --no-watch
+    answers 0 awaiting_approval rollout status swap
+    rollcall --context ben rollout approve swap
+    answers 0 succeeded rollout status swap --watch
+    on m2 systemctl start rollcall-node
+    eventually expect 1 eval "rollcall group get swap -o json | jq '[.. | .members? // empty | .[].release] | unique | length'"
+    expect "$before" echo "$(property m1 swap InvocationID)$(property m2 swap InvocationID)"
+
+    eventually rollcall rollout restart swap
+    rollcall --context ben rollout approve swap
+    finishes swap
+    expect_hooks swap m1 fixed
+    expect_hooks swap m2 fixed
+}
+
+hops_wait_for_finalize() {
+    local version
+    start_with_pack hop 1.0
+    write_hook hop finalize 'echo $version >>/mnt/hop.all'
+    on m1 sh -c 'cat >>hop/adopt.toml' <<'END'
+[[hops]]
+from = "1.0"
+to = ["1.1"]
+[[hops]]
+from = "1.1"
+to = ["2.0"]
+one_way = true
+needs_finalize = true
+END
+    answers 0 healthy adopt hop --nodes m1,m2 --pack ./hop --yes
+    hurry hop
+    for version in 1.1 2.0 3.0; do daemon hop $version; done
+
+    answers 1 "hop 2.0 can't follow 1.0" upgrade hop --to 2.0 --yes
+    answers 0 "succeeded*rollcall finalize hop" upgrade hop --yes
+    expect_running m2 hop 1.1
+    expect '*hop.default*rollcall finalize*' rollcall doctor
+    answers 1 "once 1.1 is finalized" upgrade hop --to 2.0 --yes
+    rollcall node hold m2
+    answers 1 "until m2 are healthy" finalize hop --yes
+    rollcall node release m2
+    answers 0 "ends the way back*succeeded" finalize hop --yes
+    expect_hooks hop all 1.1
+    fails rollcall rollback hop
+
+    answers 1 "no way back*--to 2.0" upgrade hop --yes
+    expect_running m1 hop 1.1
+    set_policy hop 'finalize_after = "2s"'
+    answers 0 "succeeded*3.0 can't follow 2.0" upgrade hop --to 2.0 --yes
+    eventually expect_hooks hop all "1.1 2.0"
+}
+
+# The hook succeeds, and leaves the old program running.
+switch_over_must_replace_the_process() {
+    local version
+    for version in 1 2; do
+        package kept $version && with_daemon
+        with_file /usr/lib/kept/sleep 755 </usr/bin/sleep
+        sed -i 's|exec sleep|exec /usr/lib/kept/sleep|' "$files/usr/sbin/kept"
+        ship
+        [ $version = 2 ] || install_shipped "$MEMBERS" kept
+    done
+    index_packages
+    on_each "$MEMBERS" systemctl --quiet enable --now kept
+    rollcall pack new kept
+    write_hook kept switch-over true
+    answers 0 healthy adopt kept --nodes m1,m2 --pack ./kept --yes
+    answers 1 "still accept requests and run the old files" upgrade kept --yes
+    expect_running m1 kept 1
+    expect_package m2 kept 1
+}
+
+# Each start is followed by a recovery of 25 s. /mnt/stuck makes it report the same again and again.
+recovery_outlasts_its_deadline() {
+    start_with_pack slow 1
+    write_hook slow health-check 'age=$(ps -o etimes= -p "$ROLLCALL_PID")
+[ -e /mnt/recovers.$ROLLCALL_NODE ] && [ "$age" -lt 25 ] || healthy "in sync"
+[ ! -e /mnt/stuck ] || age=0
+report_progress "copied $((age)) MiB"
+critical "it copies its data"'
+    answers 0 healthy adopt slow --nodes m1,m2 --pack ./slow --set check_timeout=20s --yes
+    set_policy slow 'min_healthy_time = "1s"' 'healthy_deadline = "12s"'
+    write_hook slow init 'touch /mnt/recovers.m1'
+    rollcall upgrade slow --pack ./slow --yes
+    answers 0 "copied * MiB*succeeded" rollout restart slow --watch --fail-on-pause
+    touch "$SITE/shared/stuck"
+    eventually expect 2 eval 'rollcall node list | grep slow.default | grep -cw healthy'
+    answers 1 paused rollout restart slow --watch --fail-on-pause
 }

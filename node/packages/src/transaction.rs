@@ -87,6 +87,14 @@ impl Folders {
         Ok(history.left_by(occasion).is_some() || history.replacing(&pins.collect::<Vec<_>>()).is_some())
     }
 
+    /// Records that the unit has replaced its processes, which settles a restart that it was owed.
+    ///
+    /// # Errors
+    /// The record can't be written.
+    pub fn note_switched(&self, unit: &str) -> Result<()> {
+        crate::patch::Owed::note_started(&self.records, &[unit.to_owned()])
+    }
+
     /// The output of the package manager in the last installation and its way back.
     #[must_use]
     pub fn log(&self) -> PathBuf {

@@ -25,6 +25,13 @@ case $hook_name in
 esac
 [ "$hook_name" != inspect.sh ] || hook_name=preflight
 
+# BOUND: the seconds for one question to the server. Two fit into a health check.
+# shellcheck disable=SC2034 # The packs use it.
+case $hook_name:${ROLLCALL_TIME_LIMIT:-} in
+    health-check:[1-9][0-9]*) query_seconds=$((ROLLCALL_TIME_LIMIT * 2 / 5)) ;;
+    *) query_seconds=4 ;;
+esac
+
 # with_words TEXT COMMAND…: runs the command with each word of the text as one more argument. Expands no wildcards.
 with_words() {
     set -f
@@ -63,6 +70,24 @@ unknown() { finish 3 "$1"; }
 report_log_file() {
     case $1 in /dev/* | /proc/*) set -- "" ;; esac
     print_line "status log_file=$1"
+}
+
+# report_progress TEXT: for a check that fails. No deadline passes while the text changes, so it must measure work done.
+report_progress() { print_line "status progress=$1"; }
+
+# report_outage TEXT: completes "while it is down, the clients of the group …" in every plan.
+report_outage() { print_line "status outage=$1"; }
+
+# A `detect` ends with one of these, or with `unknown` if it can't tell. The text is the same on all members of a cluster.
+detected() { print_line "status cluster=${1:-}" && exit 0; }
+other_service() { exit 1; }
+
+# For a pack whose health check names the whole cluster as its replica set.
+detect_by_health_check() {
+    capture "$ROLLCALL_PKG_PATH/hooks/health-check"
+    set -- "$(print_line "$output" | sed -n 's/^status sets=//p')"
+    [ -n "$1" ] || unknown "$(print_line "$output" | tail -n 1)"
+    detected "$1"
 }
 
 # Hooks remember facts as files in the data folder. A full disk must not end the hook, as it would with `: >FILE`.

@@ -2,8 +2,7 @@
 # shellcheck shell=sh
 # shellcheck disable=SC2016 # bash expands these.
 
-# BOUND: both checks together end within the health check's 10 s.
-CHECK_SECONDS=4
+CHECK_SECONDS=${query_seconds?}
 
 case ${check_url?} in
     *://*) scheme=$(print_line "${check_url%%://*}" | tr '[:upper:]' '[:lower:]') ;;

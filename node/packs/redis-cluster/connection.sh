@@ -53,13 +53,15 @@ choose_listening_host() {
 
 # redis HOST:PORT COMMANDS: one command per line. They go through standard input, which keeps the password out of `ps`.
 redis() {
-    commands=$2
+    redis_from_input "$1" <<COMMANDS
+${quoted_password:+AUTH $quoted_username $quoted_password}
+$2
+COMMANDS
+}
+
+redis_from_input() {
     set -- -h "${1%:*}" -p "${1##*:}"
     [ -z "$tls" ] || set -- "$@" --tls ${tls_ca_file:+--cacert "$tls_ca_file"} ${tls_ca_dir:+--cacertdir "$tls_ca_dir"} \
         ${tls_cert_file:+--cert "$tls_cert_file" --key "$tls_key_file"}
-    # BOUND: two calls fit into one health check.
-    timeout --foreground 4 "${cli?}" "$@" 2>&1 <<COMMANDS
-${quoted_password:+AUTH $quoted_username $quoted_password}
-$commands
-COMMANDS
+    timeout --foreground "${query_seconds?}" "${cli?}" "$@" 2>&1
 }

@@ -49,7 +49,7 @@ pub fn inspect(folder: &Path, ident: Option<&ReleaseIdent>, install: &[u8]) -> R
     for name in &names {
         let path = hooks.join(name);
         let place = format!("hooks/{name}");
-        let hook = Hook::from_name(name);
+        let hook = Hook::from_name(name).filter(|hook| !hook.needs_run_bit_to_count() || is_runnable(&path));
         let meant = hook.or_else(|| meant_hook(name, &path).filter(|hook| !names.iter().any(|n| n == hook.name())));
         has_run |= meant == Some(Hook::Run);
         if !name.starts_with('.') && !path.exists() {
@@ -97,14 +97,15 @@ fn meant_hook(name: &str, path: &Path) -> Option<Hook> {
         return None;
     }
     let is_same = |hook: &Hook| letters_of(hook.name()) == letters;
-    if let Some(hook) = Hook::ALL.into_iter().find(is_same).filter(|_| ending != "txt" || is_runnable(path)) {
+    let hooks = || Hook::ALL.into_iter().filter(|hook| !hook.needs_run_bit_to_count());
+    if let Some(hook) = hooks().find(is_same).filter(|_| ending != "txt" || is_runnable(path)) {
         return Some(hook);
     }
     let is_near = |hook: &Hook| {
         let meant = letters_of(hook.name());
         meant.len() >= MIN_TYPO_LENGTH && is_one_typo(meant.as_bytes(), letters.as_bytes())
     };
-    Hook::ALL.into_iter().find(is_near).filter(|_| is_runnable(path))
+    hooks().find(is_near).filter(|_| is_runnable(path))
 }
 
 /// Keeps only letters and digits, in lower case.

@@ -20,6 +20,7 @@ mod manifest;
 mod manifest_text;
 mod pack;
 mod package_pin;
+mod packs;
 mod run_program;
 mod size;
 mod sparse;
@@ -40,6 +41,7 @@ pub use hook_file::{hook_command, names, obstacle_to_start};
 pub use inspect::{inspect, install_text};
 pub use manifest::{HookSettings, Manifest, NO_STOP_TIMEOUT, StopSignal};
 pub use package_pin::PackagePin;
+pub use packs::{UnpackedPack, built_in_folder, built_in_packs, built_in_text};
 pub use size::{format_size, parse_size};
 pub use tree::{
     CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, INSTALLED_FILE, OWN_FILES, PRIVATE_FILE, SHA256_FILE, walk,

@@ -252,7 +252,7 @@ impl Manifest {
 fn default_timeout(hook: Hook) -> Duration {
     match hook {
         Hook::HealthCheck | Hook::Suitability => CHECK_HOOK_TIMEOUT,
-        Hook::ReadyToUpdate | Hook::Probe | Hook::PostRun => SHORT_HOOK_TIMEOUT,
+        Hook::ReadyToUpdate | Hook::Probe | Hook::PostRun | Hook::SwitchOver | Hook::Detect => SHORT_HOOK_TIMEOUT,
         Hook::Install
         | Hook::Drain
         | Hook::Undrain
@@ -261,6 +261,7 @@ fn default_timeout(hook: Hook) -> Duration {
         | Hook::Init
         | Hook::Run
         | Hook::Preflight
+        | Hook::Finalize
         | Hook::Uninstall => LONG_HOOK_TIMEOUT,
     }
 }

@@ -103,6 +103,10 @@ pub enum Event {
     Undrained,
     /// The step with this fence runs the reboot command in this boot. `None`: the reboot will not happen.
     RebootPending(Option<(Fence, BootId)>),
+    /// Takes the place of [`Self::OldInstanceGone`] in a step that does not stop the service.
+    ProcessKept,
+    /// Outside a step, this release has become the current one. It differs from the last only in its hooks.
+    HooksSwapped(ReleaseIdent),
 }
 
 /// A `drain` that may have taken effect, and that no `undrain` has reversed.
@@ -144,6 +148,8 @@ impl Event {
             | Self::LeftDown
             | Self::LeftDrained(_)
             | Self::Undrained
+            | Self::ProcessKept
+            | Self::HooksSwapped(_)
             | Self::RebootPending(_) => true,
             // These two hooks never run twice, so their records must survive a power cut.
             Self::HookStarted { hook, .. } => matches!(hook, Hook::PreStop | Hook::PostStop),

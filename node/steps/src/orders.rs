@@ -33,6 +33,8 @@ pub struct GroupOrders {
     pub hooks_from: Option<Target>,
     /// `node drain` has taken the node out. Only a step that finishes undrains the service.
     pub stays_drained: bool,
+    /// The agent may take `prefetch` now, if that changes only the hooks.
+    pub may_swap: bool,
     /// A drain that the cluster has recorded, and the journal lacks. [`crate::Sequence`] sets it.
     pub lost_drain: Option<LostDrain>,
     /// Something on the node keeps the service drained, whatever the cluster allows. [`crate::Sequence`] sets it.
@@ -48,6 +50,8 @@ pub struct PrefetchFor {
     pub progress_interval: Millis,
     /// It is not approved yet, so no hook of the release may run.
     pub awaits_approval: bool,
+    /// The cluster grants no step for a release that the agent takes by swapping its hooks.
+    pub knows_swaps: bool,
 }
 
 impl GroupOrders {

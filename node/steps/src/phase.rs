@@ -102,11 +102,17 @@ pub enum Hook {
     Uninstall,
     /// Checks the machine and downloads what `install` needs, while the old release still runs.
     Preflight,
+    /// Has the running service replace its processes with those of the installed version.
+    SwitchOver,
+    /// Makes an upgrade final, on one member.
+    Finalize,
+    /// Tells whether a unit of no group is the service of a built-in pack. No step runs it.
+    Detect,
 }
 
 impl Hook {
     /// Every hook that a release can have.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::Install,
         Self::ReadyToUpdate,
         Self::Drain,
@@ -121,7 +127,15 @@ impl Hook {
         Self::Probe,
         Self::Uninstall,
         Self::Preflight,
+        Self::SwitchOver,
+        Self::Finalize,
     ];
+
+    /// Whether a file of this name is the hook only if it is executable. Older releases may have a helper of that name.
+    #[must_use]
+    pub fn needs_run_bit_to_count(self) -> bool {
+        matches!(self, Self::SwitchOver | Self::Finalize)
+    }
 
     /// The name of its file in `hooks/`.
     #[must_use]
@@ -141,6 +155,9 @@ impl Hook {
             Self::Probe => "probe",
             Self::Uninstall => "uninstall",
             Self::Preflight => "preflight",
+            Self::SwitchOver => "switch-over",
+            Self::Finalize => "finalize",
+            Self::Detect => "detect",
         }
     }
 
@@ -200,6 +217,10 @@ pub enum Reason {
     Run,
     /// The service only drains, because its node is taken out.
     Drain,
+    /// The service keeps its process, and its unit is reloaded.
+    Reload,
+    /// The service keeps its process, and the hook `finalize` runs.
+    Finalize,
 }
 
 impl Reason {
@@ -222,6 +243,8 @@ impl Reason {
             Self::Patch => "patch",
             Self::Run => "run",
             Self::Drain => "drain",
+            Self::Reload => "reload",
+            Self::Finalize => "finalize",
         }
     }
 }

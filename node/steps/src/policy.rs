@@ -54,6 +54,9 @@ fn default_policy(hook: Hook, has_probe: bool) -> Rerun {
         | Hook::Suitability
         | Hook::Probe
         | Hook::Preflight
+        | Hook::SwitchOver
+        | Hook::Finalize
+        | Hook::Detect
         | Hook::Uninstall => Rerun::Rerun,
     }
 }

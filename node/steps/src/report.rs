@@ -131,6 +131,16 @@ pub struct ServiceFacts {
     pub has_failed_recheck: bool,
     /// It has no release of its own, and runs the hooks of one of its group.
     pub has_borrowed_hooks: bool,
+    /// The pack from which its release was made, or empty.
+    pub pack: String,
+    /// How far its recovery is, while its check fails.
+    pub progress: String,
+    /// What the group's clients lose while it is down, or empty.
+    pub outage: String,
+    /// Its release has the hook `finalize`.
+    pub can_finalize: bool,
+    /// An update or a patch replaces its processes without a stop.
+    pub switches_in_place: bool,
 }
 
 impl ServiceFacts {
@@ -245,6 +255,8 @@ pub struct PrefetchOutcome {
     pub is_before_approval: bool,
     /// What installing its system packages would do.
     pub plan: PackagePlan,
+    /// It changes only the hooks, so the agent takes it without a step.
+    pub is_swap: bool,
 }
 
 /// The progress of a download.

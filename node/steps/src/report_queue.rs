@@ -229,6 +229,7 @@ mod tests {
                 contents: None,
                 no_way_back: String::new(),
                 is_before_approval: false,
+                is_swap: false,
                 plan: PackagePlan::default(),
             }))
         };

@@ -11,7 +11,7 @@ use crate::{Baseline, Drain, Ending, Event, Hook, Impossible, Outcome, Phase, St
 pub struct ServiceState {
     /// The highest fence in the journal.
     pub fence: Fence,
-    /// The release that runs, or would be started. It changes exactly when starting begins.
+    /// The release that runs, or would be started. It changes when starting begins, and in a swap of hooks.
     pub current: Option<ReleaseIdent>,
     /// The previous release, which stays on disk.
     pub previous: Option<ReleaseIdent>,
@@ -88,6 +88,11 @@ impl ServiceState {
             Event::LeftDrained(drain) => {
                 self.step.iter_mut().try_for_each(|step| step.apply(event))?;
                 self.drained = Some(*drain);
+            }
+            Event::HooksSwapped(_) if self.open_step().is_some() => return Err(self.impossible(event)),
+            Event::HooksSwapped(release) => {
+                self.installed.insert(release.bare());
+                self.previous = self.current.replace(release.clone());
             }
             Event::Undrained => self.drained = None,
             Event::RebootPending(pending) => self.pending_reboot = *pending,

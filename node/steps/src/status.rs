@@ -83,6 +83,7 @@ pub const TRANSITIONS: &[(StatusKind, &str, StatusKind)] = {
         (Begun, "HookStarted", Begun),
         (Begun, "HookEnded", Begun),
         (Begun, "OldInstanceGone", Begun),
+        (Begun, "ProcessKept", Begun),
         (Begun, "PhaseEnded done", Ended),
         // Preparing and draining only.
         (Begun, "PhaseEnded forced", Ended),

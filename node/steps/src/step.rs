@@ -39,6 +39,8 @@ pub struct StepState {
     pub started: bool,
     /// Set once the old instance has exited: true if it had to be killed.
     pub old_gone: Option<bool>,
+    /// The step does not stop the service.
+    pub is_in_place: bool,
     /// `undrain` has ended or was settled, and does not run again.
     pub undrain_ended: bool,
     /// The step closes with the service drained: it is passive, or its `undrain` has failed.
@@ -71,6 +73,7 @@ impl StepState {
             switched: false,
             started: false,
             old_gone: None,
+            is_in_place: false,
             undrain_ended: false,
             leaves_drained,
             end_ordered: None,
@@ -123,7 +126,7 @@ impl StepState {
     /// running process up.
     #[must_use]
     pub fn leaves_service_as_is(&self) -> bool {
-        self.end_ordered.is_some() && !self.started
+        self.end_ordered.is_some() && !self.started && !self.is_in_place
     }
 
     /// Whether `undrain` must run before the step closes.
@@ -235,6 +238,7 @@ impl StepState {
                 }
                 self.old_gone = Some(*killed);
             }
+            Event::ProcessKept => (self.is_in_place, self.old_gone) = (true, Some(false)),
             Event::RebootAsked { boot_id } => {
                 self.milestones.push(Milestone::RebootBegun { boot_id: *boot_id, asked_for: true });
             }
@@ -271,6 +275,7 @@ impl StepState {
             | Event::ReleaseRemoved { .. }
             | Event::LeftDown
             | Event::Undrained
+            | Event::HooksSwapped(_)
             | Event::RebootPending(_) => {}
         }
     }
@@ -433,7 +438,8 @@ fn next_from_begun(step: &StepState, event: &Event) -> Option<Status> {
     match event {
         Event::HookStarted { hook, .. } => (hook_phase(*hook) == Some(*phase)).then_some(step.status.clone()),
         Event::HookEnded { hook } if step.hook.is_some_and(|mark| mark.hook == *hook) => same,
-        Event::OldInstanceGone { .. } if *phase == Phase::Stopping => same,
+        Event::OldInstanceGone { .. } if *phase == Phase::Stopping && !step.is_in_place => same,
+        Event::ProcessKept if *phase == Phase::Stopping && step.old_gone.is_none() => same,
         // The installation of packages stops the drained neighbours.
         Event::OldInstanceGone { killed: true } if *phase == Phase::Installing && step.old_gone == Some(false) => same,
         Event::PhaseEnded { phase: ended, outcome } if ended == phase => match outcome {
@@ -462,7 +468,7 @@ fn hook_phase(hook: Hook) -> Option<Phase> {
         Hook::Drain => Some(Phase::Draining),
         Hook::PreStop | Hook::PostStop => Some(Phase::Stopping),
         Hook::Install => Some(Phase::Installing),
-        Hook::Init => Some(Phase::Starting),
+        Hook::Init | Hook::SwitchOver | Hook::Finalize => Some(Phase::Starting),
         Hook::Undrain
         | Hook::Run
         | Hook::PostRun
@@ -470,6 +476,7 @@ fn hook_phase(hook: Hook) -> Option<Phase> {
         | Hook::Suitability
         | Hook::Probe
         | Hook::Preflight
+        | Hook::Detect
         | Hook::Uninstall => None,
     }
 }

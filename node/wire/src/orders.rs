@@ -42,7 +42,9 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
             rollout,
             progress_interval: Millis(wire.progress_interval_ms),
             awaits_approval: wire.prefetch_awaits_approval,
+            knows_swaps: wire.knows_swaps,
         }),
+        may_swap: wire.may_swap,
         step: wire.step.as_ref().map(ordered_step).transpose()?,
         health: HealthRules {
             warning_is_good: wire.on_warning == "pass",
@@ -129,10 +131,18 @@ fn logged(phase: v1::Phase) -> Option<Phase> {
 }
 
 fn reason(text: &str) -> Result<Reason, OrderError> {
-    [Reason::Update, Reason::Rollback, Reason::CatchUp, Reason::Restart, Reason::Reboot]
-        .into_iter()
-        .find(|reason| reason.name() == text)
-        .ok_or_else(|| OrderError::Reason(text.to_owned()))
+    [
+        Reason::Update,
+        Reason::Rollback,
+        Reason::CatchUp,
+        Reason::Restart,
+        Reason::Reboot,
+        Reason::Reload,
+        Reason::Finalize,
+    ]
+    .into_iter()
+    .find(|reason| reason.name() == text)
+    .ok_or_else(|| OrderError::Reason(text.to_owned()))
 }
 
 pub(crate) fn optional<T: std::str::FromStr<Err = ParseError>>(text: &str) -> Result<Option<T>, ParseError> {

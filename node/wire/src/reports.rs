@@ -72,6 +72,11 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         log_tail,
         has_failed_recheck,
         has_borrowed_hooks,
+        pack,
+        progress,
+        outage,
+        can_finalize,
+        switches_in_place,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -90,6 +95,11 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         log_tail,
         failed_recheck: has_failed_recheck,
         borrowed_hooks: has_borrowed_hooks,
+        pack,
+        progress,
+        outage,
+        can_finalize,
+        switches_in_place,
     }
 }
 
@@ -160,6 +170,7 @@ fn prefetch_report(outcome: PrefetchOutcome) -> v1::PrefetchReport {
         contents: text(outcome.contents),
         no_way_back: mask_secrets(&outcome.no_way_back),
         before_approval: outcome.is_before_approval,
+        swaps_hooks: outcome.is_swap,
         plan: package_plan(outcome.plan),
     }
 }

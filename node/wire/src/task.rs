@@ -27,9 +27,12 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
             sets: version_sets(&patch.sets),
             timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
         }),
-        v1::job::Kind::Run(run) => {
-            Job::Run(RunJob { group: optional(&run.group)?, restarts: run.restart, ..command(run) })
-        }
+        v1::job::Kind::Run(run) => Job::Run(RunJob {
+            group: optional(&run.group)?,
+            restarts: run.restart,
+            reloads: run.reload,
+            ..command(run)
+        }),
         v1::job::Kind::Drain(_) => Job::Drain,
         v1::job::Kind::RunNow(run) => Job::RunNow(command(run)),
     };
@@ -51,6 +54,7 @@ fn command(wire: &v1::RunJob) -> RunJob {
         script_name: wire.script_name.clone(),
         group: None,
         restarts: false,
+        reloads: false,
         timeout: timeout_or(wire.timeout_ms, RUN_TIMEOUT),
     }
 }

@@ -198,6 +198,16 @@ features! {
         /// Alerts are told apart by their labels and sources, and a heartbeat shows that an answer is complete. A silence
         /// ends when its member breaks or a person expires it. A connection can have secret headers and a client certificate.
         AlertSources,
+        /// A member takes a release that changes only a pack's hooks without a turn.
+        HookSwaps,
+        /// A step or a run reloads a unit, and keeps its process.
+        Reloads,
+        /// A step on one member runs the hook `finalize`, and ends the way back.
+        Finalization,
+        /// No deadline passes while a failing check reports progress.
+        RecoveryProgress,
+        /// Agents name a member's pack, and say what its clients lose in a turn.
+        PackFacts,
     }
 }
 

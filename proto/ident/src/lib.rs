@@ -20,6 +20,7 @@ mod name;
 mod node_pattern;
 mod order;
 mod package_order;
+mod packs;
 mod policy_keys;
 mod release;
 mod released;
@@ -45,6 +46,7 @@ pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use node_pattern::NodePattern;
 pub use order::natural_key;
 pub use package_order::{compare_dpkg_versions, compare_rpm_versions};
+pub use packs::{PACK_REVISIONS, SHARED_FUNCTIONS, pack_revision};
 pub use release::{PackageName, ReleaseIdent};
 pub use set_names::{MAX_SETS, SetNames, SetNamesError};
 pub use setting_change::SettingChange;
@@ -53,7 +55,7 @@ pub use unit_name::UnitName;
 pub use version::version_text;
 pub use written::refuse_shell_words;
 
-/// The revision of this version's packs. It rises when users should renew the releases that they made from a pack.
+/// The last revision that all packs shared. [`pack_revision`] has that of each pack.
 pub const PACK_REVISION: u32 = 3;
 
 /// Why a text isn't a well-formed name, ident, id or duration.

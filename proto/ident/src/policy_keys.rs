@@ -150,6 +150,9 @@ macro_rules! policy_keys {
             /// How long those versions must have run there.
             45 upgrade_min_age: Millis = Millis(0), since FollowedGroups else Millis(0),
                 file Duration, api upgrade_min_age_ms: u64;
+            /// How long after its last rollout the group is finalized without a command. 0 means never.
+            46 finalize_after: Millis = Millis(0), since Finalization else Millis(0),
+                file Duration, api finalize_after_ms: u64;
         }
     };
 }

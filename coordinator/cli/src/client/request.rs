@@ -97,7 +97,7 @@ writes! {
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,
     ReleaseNodeRequest, RemoveNodeRequest, RemoveWindowRequest, ReplaceNodeRequest, RevokeTokenRequest, RolloutVerbRequest,
-    SetHealthRequest, RestartRolloutRequest, StartRolloutRequest, TaskRequest, UndoRolloutRequest,
+    SetHealthRequest, GroupWorkRequest, RestartRolloutRequest, StartRolloutRequest, TaskRequest, UndoRolloutRequest,
 }
 
 membership_changes! {

@@ -149,6 +149,7 @@ async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -
         ("needed_units", has_values(&policy.needed_units)),
         ("upgrade_from", !policy.upgrade_from().is_empty()),
         ("upgrade_min_age", policy.upgrade_min_age_ms() > 0),
+        ("finalize_after", policy.finalize_after_ms() > 0),
     ];
     let needs_level_8 = of_level_8.iter().any(|(_, is_used)| *is_used);
     let keys = [

@@ -9,7 +9,9 @@ use crate::app::App;
 use crate::args::{DigestArgs, ListArgs, ReadArgs, TargetArgs, WriteArgs};
 use crate::client::{read_options, rollouts};
 use crate::commands::pages::{OnePage, all_pages};
-use crate::commands::rollout_start::{RestartArgs, UndoArgs, restart, start, undo};
+use crate::commands::rollout_start::{
+    ReloadableRestartArgs, RestartArgs, UndoArgs, restart, restart_or_reload, start, undo,
+};
 use crate::commands::rollout_status::{self, StatusArgs, WatchArgs};
 use crate::commands::rollout_verb::{Verb, VerbArgs};
 use crate::commands::{group_settings, pass_alert};
@@ -49,7 +51,7 @@ Examples:
     },
     /// Restart every member with the release that it runs, and print the rollout's id
     #[command(after_help = "Example:\n  rollcall rollout restart redis.default --reason 'new libssl'")]
-    Restart(RestartArgs),
+    Restart(ReloadableRestartArgs),
     /// Reboot every member's machine, and print the rollout's id
     #[command(after_help = "Example:\n  rollcall rollout reboot redis.default --reason 'new kernel'")]
     Reboot(RestartArgs),
@@ -172,7 +174,7 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
     match command {
         RolloutCommand::Plan { target, read } => plan(&target, &read, app).await,
         RolloutCommand::Start { target, digest, watch, write } => start(&target, digest, &watch, write, app).await,
-        RolloutCommand::Restart(args) => restart(args, false, app).await,
+        RolloutCommand::Restart(args) => restart_or_reload(args, app).await,
         RolloutCommand::Reboot(args) => restart(args, true, app).await,
         RolloutCommand::Status(args) => rollout_status::run(args, app).await,
         RolloutCommand::List { list } => {

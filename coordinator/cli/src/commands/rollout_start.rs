@@ -57,7 +57,7 @@ async fn show_or_watch(response: v1::StartRolloutResponse, watch: &WatchArgs, ap
     live::watch(&subject, watch.fail_on_pause, app).await
 }
 
-/// The arguments of `restart`, `rollout restart` and `rollout reboot`.
+/// The arguments of `rollout reboot`, which a restart has too.
 #[derive(Debug, clap::Args)]
 pub struct RestartArgs {
     /// The group
@@ -69,7 +69,28 @@ pub struct RestartArgs {
     write: WriteArgs,
 }
 
-/// Runs `rollout restart` or `rollout reboot`.
+/// The arguments of `restart` and `rollout restart`.
+#[derive(Debug, clap::Args)]
+pub struct ReloadableRestartArgs {
+    #[command(flatten)]
+    restart: RestartArgs,
+    /// Reload each member's unit in its turn, and keep its process
+    #[arg(long)]
+    reload: bool,
+}
+
+/// Runs `restart` or `rollout restart`.
+pub async fn restart_or_reload(args: ReloadableRestartArgs, app: &App) -> Outcome {
+    let ReloadableRestartArgs { restart: args, reload } = args;
+    if !reload {
+        return restart(args, false, app).await;
+    }
+    let request = v1::GroupWorkRequest { group: args.group.to_string(), options: Some(args.write.into_wire()) };
+    let response = app.client.call(request, async |channel, request| rollouts(channel).reload(request).await).await?;
+    show_or_watch(response, &args.watch, app).await
+}
+
+/// Starts a restart or a reboot.
 pub async fn restart(args: RestartArgs, reboot: bool, app: &App) -> Outcome {
     let request =
         v1::RestartRolloutRequest { group: args.group.to_string(), reboot, options: Some(args.write.into_wire()) };

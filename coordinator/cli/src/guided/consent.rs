@@ -34,6 +34,11 @@ impl ConsentArgs {
         !self.yes || self.dry_run
     }
 
+    /// Whether a person answers the question, or would outside a dry run.
+    pub fn asks_a_person(&self) -> bool {
+        !self.yes
+    }
+
     /// Returns whether to go on, which a dry run does not. A refusal is a failure.
     pub fn ask(&self, question: &str) -> Result<bool, Failure> {
         if self.dry_run || self.yes {

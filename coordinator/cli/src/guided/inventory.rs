@@ -2,11 +2,13 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
+use rollcall_upgrades::adopt::Sighting;
 use rollcall_upgrades::{Agent, Form, Installed, Inventory, Manager, Refusal, Successor, Unit};
 
 use super::Inspected;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs};
+use crate::commands::pack::Pack;
 use crate::commands::{cluster, node};
 use crate::failure::Failure;
 
@@ -36,6 +38,26 @@ impl Inspected {
             stale_units: inventory.stale_units,
             lacks_user: inventory.lacks_user,
         })
+    }
+}
+
+impl Inspected {
+    /// Its answer to `discover`, or why it gave none.
+    pub fn sightings(&self) -> Result<Vec<Sighting>, String> {
+        self.obstacle_to_assignment().map_or(Ok(()), Err)?;
+        let discovery = self.inventory.discovery.clone().ok_or("its agent or its peer is older than 0.5")?;
+        let sighting = |v1::DiscoveredService { unit, package, pack, cluster, problem, ports, group }| Sighting {
+            node: self.name.clone(),
+            unit,
+            group,
+            package,
+            // A newer agent may know more packs.
+            pack: Pack::find(&pack).map(|_| pack).unwrap_or_default(),
+            cluster,
+            problem,
+            ports,
+        };
+        Ok(discovery.services.into_iter().map(sighting).collect())
     }
 }
 

@@ -26,7 +26,7 @@ const HEADINGS: [(&str, &[&str]); 6] = [
             "dashboard",
         ],
     ),
-    ("Group and node commands", &["adopt", "group", "node", "window", "freeze", "token"]),
+    ("Group and node commands", &["discover", "adopt", "finalize", "group", "node", "window", "freeze", "token"]),
     ("Release commands", &["package", "pack", "channel", "quarantine"]),
     ("Cluster commands", &["doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"]),
     ("Access commands", &["login", "whoami", "context", "invite", "user", "key"]),

@@ -1,6 +1,7 @@
 //! Shows a watch in a log or pipe, with one line per change.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use rollcall_ident::escape_controls;
 
@@ -9,13 +10,23 @@ use crate::output::Output;
 use crate::table::{paused_by_line, phase_text, rollout_header};
 use crate::view::{RolloutView, StepView, WaitingOnView};
 
+/// BOUND: the least time between two lines on the same wait.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A line that was printed about a wait.
+struct Said {
+    reason: String,
+    text: String,
+    at: Instant,
+}
+
 /// Prints what has changed since the last answer.
 pub struct Lines<'a> {
     output: &'a Output,
     /// How many phases have been printed for each node.
     printed: BTreeMap<String, usize>,
     /// The last printed waiting reason of each node. The empty key is the rollout's.
-    waiting: BTreeMap<String, String>,
+    waiting: BTreeMap<String, Said>,
     header: String,
     asked: Option<String>,
     is_connected: bool,
@@ -120,16 +131,20 @@ impl<'a> Lines<'a> {
         // The lines of the phases and of the status already tell of a failure and of a pause.
         let is_told = |waiting: &WaitingOnView| matches!(waiting.reason.as_str(), "step_failed" | "paused");
         let waiting = waiting.filter(|waiting| waiting.is_informative() && !is_told(waiting));
-        // Compare reasons only, because the detail may contain a counter.
-        let reason =
-            waiting.map(|waiting| format!("{} {}", waiting.reason, waiting.nodes.join(" "))).unwrap_or_default();
-        let before = self.waiting.insert(key.to_owned(), reason.clone()).unwrap_or_default();
-        match waiting {
-            Some(waiting) if reason != before => {
-                self.output.line(&format!("{}  {name}  waits on {}", clock(now), waiting.text()))
-            }
-            _ => Ok(()),
+        let Some(waiting) = waiting else {
+            self.waiting.remove(key);
+            return Ok(());
+        };
+        let (reason, text) = (format!("{} {}", waiting.reason, waiting.nodes.join(" ")), waiting.text());
+        // The text may contain a counter, such as the progress of a recovery.
+        let is_known =
+            |said: &Said| said.reason == reason && (said.text == text || said.at.elapsed() < PROGRESS_INTERVAL);
+        if self.waiting.get(key).is_some_and(is_known) {
+            return Ok(());
         }
+        self.output.line(&format!("{}  {name}  waits on {text}", clock(now)))?;
+        self.waiting.insert(key.to_owned(), Said { reason, text, at: Instant::now() });
+        Ok(())
     }
 }
 

@@ -297,7 +297,7 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("out")) {
             let later = match rollout.kind.as_str() {
-                "restart" | "reboot" => "`rollcall node in` repeats this only if the node is drained",
+                "restart" | "reboot" | "reload" => "`rollcall node in` repeats this only if the node is drained",
                 _ => "it catches up when it returns, unless catch_up is manual",
             };
             app.output.note(&format!("{} was skipped because it is out; {later}", step.node_name));

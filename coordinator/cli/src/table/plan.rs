@@ -29,6 +29,7 @@ impl At<PlanView> {
             ("takes", takes),
             ("window", window),
             ("blocked by", some_of(page, &blockers, "\n")),
+            ("outage", notes_text(&plan.notes, "outage")),
             ("out", notes_text(&plan.notes, "out")),
             ("departed", notes_text(&plan.notes, "offline")),
             ("sets", notes_text(&plan.notes, "sets_unknown")),

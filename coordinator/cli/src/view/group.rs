@@ -41,6 +41,10 @@ pub struct GroupView {
     /// When its last outage ended.
     pub outage_ended_at: Option<String>,
     pub outage_ended_at_cluster_ms: Option<u64>,
+    /// The release on which `finalize` has last succeeded.
+    pub finalized: Option<String>,
+    /// The release that waits for `finalize`.
+    pub unfinalized: Option<String>,
 }
 
 /// A group with what only its nodes know.
@@ -118,6 +122,10 @@ pub struct MemberView {
     pub version: Option<String>,
     /// How its machine differs from its release.
     pub drift: Option<String>,
+    /// The pack from which its release was made.
+    pub pack: Option<String>,
+    /// What the group's clients lose while it is down.
+    pub outage: Option<String>,
     /// Why its `drain` hook could only wait.
     pub cannot_drain: Option<String>,
     /// The systemd units that stop and start with it.
@@ -161,6 +169,8 @@ impl From<v1::Group> for GroupView {
             trouble: empty_as_none(group.trouble),
             outage_ended_at: wall(group.outage_ended_at.as_ref()),
             outage_ended_at_cluster_ms: cluster_ms(group.outage_ended_at.as_ref()),
+            finalized: Some(group.finalized).filter(|release| !release.is_empty()),
+            unfinalized: Some(group.unfinalized).filter(|release| !release.is_empty()),
         }
     }
 }
@@ -202,6 +212,8 @@ impl From<v1::Member> for MemberView {
             health,
             version: empty_as_none(facts.version),
             drift: empty_as_none(facts.drift),
+            pack: empty_as_none(facts.pack),
+            outage: empty_as_none(facts.outage),
             cannot_drain: empty_as_none(facts.cannot_drain),
             dependents: facts.dependents,
             sets: facts.sets.map(SetsView::from),

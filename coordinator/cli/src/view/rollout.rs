@@ -119,7 +119,7 @@ impl RolloutView {
     pub fn headline(&self) -> String {
         match (self.kind.as_str(), &self.task) {
             (kind, Some(task)) => format!("{kind}: {}", escape_controls(&task.summary)),
-            (kind @ ("restart" | "reboot"), None) => format!("{kind} of {}", self.group),
+            (kind @ ("restart" | "reboot" | "reload" | "finalize"), None) => format!("{kind} of {}", self.group),
             _ => format!("{} to {}", self.group, self.target),
         }
     }

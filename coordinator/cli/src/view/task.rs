@@ -44,6 +44,7 @@ pub struct RunJobView {
     pub script: Option<String>,
     pub group: Option<String>,
     pub restart: bool,
+    pub reload: bool,
     /// It takes no turn.
     pub now: bool,
     pub timeout_ms: Option<u64>,
@@ -130,6 +131,7 @@ impl From<v1::RunJob> for RunJobView {
             script: empty_as_none(String::from_utf8_lossy(&job.script).into_owned()),
             group: empty_as_none(job.group),
             restart: job.restart,
+            reload: job.reload,
             now: false,
             timeout_ms: zero_as_none(job.timeout_ms),
         }

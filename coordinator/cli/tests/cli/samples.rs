@@ -57,6 +57,8 @@ pub fn member(name: &str, release: &str, health: Health, primary: bool) -> Membe
 
 pub fn group() -> Group {
     Group {
+        finalized: String::new(),
+        unfinalized: String::new(),
         trouble: String::new(),
         outage_ended_at: None,
         spec: Some(GroupSpec {

@@ -37,6 +37,7 @@ fn label(kind: &str) -> String {
         "removed_packages" => "Removes",
         "patch_warnings" => "Warnings",
         "reboot" => "Reboots for",
+        "reloaded_groups" => "Reloads",
         "affected_groups" => "Also drains",
         "moved_groups" => "Also moves",
         "stale_units" => "Leaves on old files",

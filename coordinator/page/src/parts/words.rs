@@ -124,7 +124,7 @@ pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
 /// `update to 1.2`, `restart`, or `run: fstrim -a`. A target with a `[config]` names it, because nothing else may differ.
 pub fn purpose(rollout: &v1::Rollout) -> String {
     match (rollout.kind.as_str(), &rollout.task) {
-        (kind @ ("restart" | "reboot" | "drain"), _) => kind.to_owned(),
+        (kind @ ("restart" | "reboot" | "reload" | "finalize" | "drain"), _) => kind.to_owned(),
         (kind, Some(task)) => format!("{kind}: {}", plain(&task.summary)),
         (kind, None) => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
     }

@@ -78,7 +78,9 @@ fn tile(row: &v1::MemberRow, group: &v1::GroupSummary) -> Markup {
 fn release(member: &v1::Member, group: &v1::GroupSummary) -> String {
     let reported = member.facts.as_ref().map(|facts| facts.version.as_str()).filter(|version| !version.is_empty());
     let shown = brief(reported.unwrap_or(version(&member.release)));
-    let is_update = |it: &&v1::Rollout| it.ended_at.is_none() && !matches!(it.kind.as_str(), "restart" | "reboot");
+    let is_update = |it: &&v1::Rollout| {
+        it.ended_at.is_none() && !matches!(it.kind.as_str(), "restart" | "reboot" | "reload" | "finalize")
+    };
     match group.rollout.as_ref().filter(is_update) {
         Some(update) if update.target == member.release => format!("new: {shown}"),
         Some(_) => format!("old: {shown}"),

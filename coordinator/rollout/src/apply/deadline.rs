@@ -53,6 +53,8 @@ impl Transition<'_> {
             }
             // Its absence opens the concern.
             DeadlineKey::Standstill(_) => {}
+            // The entry itself wakes the planner.
+            DeadlineKey::FinalizeAfter(_) => {}
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),

@@ -166,6 +166,8 @@ impl Transition<'_> {
             former_hooks: None,
             absences: Default::default(),
             outage_ended_at: None,
+            finalized: None,
+            finalize_tried_for: None,
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

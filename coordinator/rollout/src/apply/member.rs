@@ -101,7 +101,11 @@ impl Transition<'_> {
         self.note_reported_release(id, group, from.as_ref(), is_one_way);
         let reports_drain =
             !(facts.cannot_drain.is_empty() && self.service_mut(id, group).facts.cannot_drain.is_empty());
+        let has_progressed = !facts.progress.is_empty() && facts.progress != self.service_mut(id, group).facts.progress;
         self.store_facts(id, group, facts);
+        if has_progressed {
+            self.note_progress(id, group);
+        }
         self.store_health(id, group, health, status.health_detail.as_str().into());
         if was_primary != status.primary {
             self.emit(Event::RoleChanged { node: id, name, group: group.clone(), primary: status.primary });

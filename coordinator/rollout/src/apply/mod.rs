@@ -27,6 +27,7 @@ mod cluster;
 mod concerns;
 mod deadline;
 mod digests;
+mod finalization;
 mod group;
 mod index;
 mod installations;
@@ -45,6 +46,7 @@ mod preview;
 mod primaries;
 mod problems;
 mod profile;
+mod progress;
 mod quarantine;
 mod receivers;
 mod reconcile;
@@ -62,6 +64,7 @@ mod standstills;
 mod step;
 mod step_report;
 mod store;
+mod swap;
 mod take_back;
 mod task;
 mod turn;
@@ -80,7 +83,7 @@ use crate::model::answer::{MaintenanceRejection, Reason, Rejection, Reply};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
 use crate::model::notify::NotifyCommand;
-use crate::model::state::State;
+use crate::model::state::{RolloutKind, State};
 use crate::rules::downgrade::Choice;
 use crate::rules::level::feature_of_command;
 use crate::{legacy, released};
@@ -270,7 +273,9 @@ impl Transition<'_> {
                 self.start_rollout_by_request(group, target, *digest, *kind, Choice::Named)
             }
             Command::StartUpgrade(upgrade) => self.start_upgrade(upgrade),
-            Command::StartRestart { group, reboots } => self.start_restart(group, *reboots),
+            Command::StartRestart { group, reboots } => self.start_restart(group, RolloutKind::of_restart(*reboots)),
+            Command::StartReload { group } => self.start_restart(group, RolloutKind::Reload),
+            Command::StartFinalize { group, is_due } => self.start_finalization(group, *is_due),
             Command::GrantLock { node } => self.grant_lock(*node),
             Command::UndoRollout { group, to } => self.undo_rollout(group, *to),
             Command::TakeBack { group, update } => self.take_back(group, *update),

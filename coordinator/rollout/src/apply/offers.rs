@@ -4,7 +4,7 @@ use rollcall_ident::{Feature, GroupName, ReleaseIdent, Revision};
 
 use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
-use crate::model::state::{OfGroup, RolloutStatus, State};
+use crate::model::state::{OfGroup, RolloutKind, RolloutStatus, State};
 use crate::rules::downgrade;
 
 impl State {
@@ -36,7 +36,9 @@ impl State {
             Command::UndoRollout { group, to: None } => self.undo_target(group).is_some(),
             Command::StartRestart { group, reboots } => self.groups.get(group).is_some_and(|group| {
                 let has_running_member = group.members.len() > group.unprovisioned.len();
-                self.has(Feature::Restarts) && has_running_member && trial.check_restart(group, *reboots).is_ok()
+                self.has(Feature::Restarts)
+                    && has_running_member
+                    && trial.check_restart(group, RolloutKind::of_restart(*reboots)).is_ok()
             }),
             command => trial.run(command).is_ok(),
         }

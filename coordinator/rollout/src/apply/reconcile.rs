@@ -26,7 +26,10 @@ impl Transition<'_> {
                 self.follow_rechecks(*node, &group);
                 self.end_grace_if_broken(*node, &group);
             }
-            let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else { continue };
+            let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else {
+                self.time_finalization(&group);
+                continue;
+            };
             for node in members {
                 self.reconcile_step(id, &group, node);
                 self.skip_if_kept(id, node);
@@ -59,12 +62,12 @@ impl Transition<'_> {
     /// Matches a member's step to its state. A member that joined or drifted gets a step, one that left is skipped, and
     /// an updated one is checked for health.
     fn reconcile_step(&mut self, id: RolloutId, name: &GroupName, node: NodeId) {
-        let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.is_active()) else { return };
+        let is_active = self.state.rollouts.get(&id).is_some_and(Rollout::is_active);
         // A step in flight is reconciled when it ends.
-        if self.is_in_flight(id, node) {
+        if !is_active || self.is_in_flight(id, node) || self.succeed_if_swapped(id, node) {
             return;
         }
-        let is_updated = rollout.steps.get(&node).is_some_and(|step| step.phase == Phase::Succeeded);
+        let is_updated = self.state.rollouts[&id].steps.get(&node).is_some_and(Step::is_verified);
         if is_updated && self.state.groups[name].members.contains_key(&node) {
             self.note_other_work(id, name, node);
         }
@@ -95,7 +98,7 @@ impl Transition<'_> {
             {
                 self.queue_step(id, node, name);
             }
-            Some(step) if step.phase == Phase::Succeeded && member.is_broken(name, on_warning) => {
+            Some(step) if step.is_verified() && member.is_broken(name, on_warning) => {
                 self.handle_unhealthy_member(id, node);
             }
             // A member that already runs the target needs no step, unless an attempt has failed, or it is down or has drifted.
@@ -167,6 +170,8 @@ impl Transition<'_> {
                 return;
             }
             match self.policy_of(id).offline_policy {
+                // No member has gone down for this rollout, and the catch-up swaps this one's hooks when it returns.
+                _ if rollout.has_only_swaps => self.skip_step(id, node, SkipCause::Offline),
                 // Let the steps in flight finish first. A pause would turn them back.
                 OfflinePolicy::Pause
                     if self.state.has(Feature::StepsBeforeDeparted) && !rollout.in_flight.is_empty() =>
@@ -192,6 +197,9 @@ impl Transition<'_> {
                 Some(back) => {
                     let causes = [back.why.causes(), kept.as_slice()].concat();
                     (RolloutStatus::RolledBack, Cause::AllRolledBack.because(&causes))
+                }
+                None if rollout.kind == RolloutKind::Finalize && rollout.tally.of(Phase::Succeeded) == 0 => {
+                    (RolloutStatus::Stopped, Cause::NotFinalized.into())
                 }
                 None => (RolloutStatus::Succeeded, succeeded(rollout).because(kept.as_slice())),
             };
@@ -308,6 +316,9 @@ impl Transition<'_> {
 fn succeeded(rollout: &Rollout) -> Cause {
     let skipped = rollout.tally.of(Phase::Skipped) as u64;
     match rollout.kind {
+        _ if rollout.has_only_swaps => Cause::AllSwapped { skipped },
+        RolloutKind::Reload => Cause::AllReloaded { skipped },
+        RolloutKind::Finalize => Cause::Finalized,
         RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => Cause::AllUpdated { skipped },
         RolloutKind::Restart => Cause::AllRestarted { skipped },
         RolloutKind::Reboot => Cause::AllRebooted { skipped },

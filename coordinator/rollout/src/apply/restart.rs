@@ -1,4 +1,4 @@
-//! Restarts and reboots: rollouts in which each member keeps the release that it runs.
+//! Restarts, reloads and reboots: rollouts in which each member keeps the release that it runs.
 //!
 //! They leave the group's target and its skipped members alone, have no rollback, and never quarantine a release.
 
@@ -7,17 +7,20 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 use super::Transition;
 use crate::model::answer::{Cause, MaintenanceRejection, NameList, Rejection, Reply};
 use crate::model::history::Event;
-use crate::model::state::{Group, Instance, Phase, Replaced, RolloutKind, SkipCause, Source, Step, StepFailure};
+use crate::model::state::{
+    Group, Instance, Phase, Replaced, Rollout, RolloutKind, SkipCause, Source, Step, StepFailure,
+};
+use crate::rules::level::knows_kind;
 
 impl Transition<'_> {
     pub(super) fn is_restart(&self, id: RolloutId) -> bool {
         self.state.rollouts.get(&id).is_some_and(|rollout| rollout.kind.is_restart())
     }
 
-    pub(super) fn start_restart(&mut self, name: &GroupName, reboots: bool) -> Result<Reply, Rejection> {
+    pub(super) fn start_restart(&mut self, name: &GroupName, kind: RolloutKind) -> Result<Reply, Rejection> {
         let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         self.expect_group_unchanged(group)?;
-        self.check_restart(group, reboots)?;
+        self.check_restart(group, kind)?;
         let provisioned = self.state.members(group).filter(|(_, service)| service.release.is_some());
         let steps: Vec<_> =
             provisioned.map(|(node, service)| Step::queued(node.id, service.release.clone(), self.now)).collect();
@@ -26,27 +29,32 @@ impl Transition<'_> {
         let target = shown
             .and_then(|step| step.from.clone())
             .ok_or_else(|| MaintenanceRejection::NothingToRestart(name.clone()))?;
-        let kind = if reboots { RolloutKind::Reboot } else { RolloutKind::Restart };
         let rollout = self.new_rollout(group, &target, kind, Source::Operator);
-        self.note_starters(name, &target);
-        let id = self.activate(rollout, steps);
-        self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target, kind });
-        self.touch_all_members(name);
-        self.update_openness(name);
-        Ok(Reply::RolloutStarted(id))
+        Ok(self.begin_restart(rollout, steps))
     }
 
-    pub(super) fn check_restart(&self, group: &Group, reboots: bool) -> Result<(), Rejection> {
+    /// Makes a rollout that changes no release the active one.
+    pub(super) fn begin_restart(&mut self, rollout: Rollout, steps: Vec<Step>) -> Reply {
+        let (name, target, kind) = (rollout.group.clone(), rollout.target.clone(), rollout.kind);
+        self.note_starters(&name, &target);
+        let id = self.activate(rollout, steps);
+        self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target, kind });
+        self.touch_all_members(&name);
+        self.update_openness(&name);
+        Reply::RolloutStarted(id)
+    }
+
+    pub(super) fn check_restart(&self, group: &Group, kind: RolloutKind) -> Result<(), Rejection> {
         if let Some(rollout) = group.active_rollout {
             return Err(MaintenanceRejection::RolloutActive { group: group.name.clone(), rollout }.into());
         }
-        if reboots && group.policy.max_reboots == 0 {
+        if kind == RolloutKind::Reboot && group.policy.max_reboots == 0 {
             return Err(MaintenanceRejection::RebootsForbidden(group.name.clone()).into());
         }
         // A gate catches the agents that are away now, or are downgraded later.
         let connected =
             self.state.members(group).filter(|(node, service)| node.session().is_some() && service.release.is_some());
-        let old = connected.filter(|(node, _)| node.capable_session.is_none());
+        let old = connected.filter(|(node, _)| node.capable_session.is_none() || !knows_kind(node, kind));
         let mut names: Vec<_> = old.map(|(node, _)| &node.name).collect();
         if !names.is_empty() {
             names.sort();

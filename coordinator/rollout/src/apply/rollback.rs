@@ -68,7 +68,7 @@ impl Transition<'_> {
                 }
             }
             (Way::Back, Phase::Succeeded) if release != step.origin => self.queue_rollback_step(id, node),
-            (Way::Back, Phase::Succeeded) if is_broken => self.handle_unhealthy_member(id, node),
+            (Way::Back, Phase::Succeeded) if is_broken && !step.is_swap => self.handle_unhealthy_member(id, node),
             _ => {}
         }
     }

@@ -23,8 +23,10 @@ impl Transition<'_> {
         kind: RolloutKind,
         choice: Choice,
     ) -> Result<Reply, Rejection> {
-        if kind.is_restart() {
-            return self.start_restart(group, kind == RolloutKind::Reboot);
+        if kind == RolloutKind::Finalize {
+            return self.start_finalization(group, false);
+        } else if kind.is_restart() {
+            return self.start_restart(group, kind);
         }
         let source = if kind == RolloutKind::CatchUp { Source::CatchUp } else { Source::Operator };
         // A release without a configuration gets the group's current one. A catch-up uses its target unchanged.

@@ -48,7 +48,8 @@ impl Transition<'_> {
         let name = self.state.name_of(node);
         self.emit(Event::TokenGranted { rollout: id, group: group.clone(), node, name, fence });
         self.enter(id, node, Phase::Granted);
-        self.rollout_mut(id).begun = true;
+        let rollout = self.rollout_mut(id);
+        (rollout.begun, rollout.has_only_swaps) = (true, false);
         Ok(Reply::Granted(fence))
     }
 
@@ -96,6 +97,7 @@ impl Transition<'_> {
         if is_given_back {
             self.return_permit(id);
         }
+        self.follow_finalization(id, phase);
         if phase == Phase::Stopping {
             self.note_update_while_out(&group, node);
             self.expose_to_alerts(id, node);

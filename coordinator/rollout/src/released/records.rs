@@ -157,7 +157,8 @@ released! {
     lacks [
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
         guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases,
-        down, broken_by_packages, set_members, former_hooks, absences, outage_ended_at
+        down, broken_by_packages, set_members, former_hooks, absences, outage_ended_at, finalized,
+        finalize_tried_for
     ]
 }
 
@@ -266,7 +267,7 @@ released! {
     }
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
-        watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts
+        watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts, has_only_swaps
     ]
 }
 
@@ -297,6 +298,6 @@ released! {
     }
     lacks [
         skips_hooks, hook_says, kill_asked, was_killed, replaced, confirms_health, legacy_soak, reboot, neighbours,
-        machine, is_down_by_other_work
+        machine, is_down_by_other_work, is_swap
     ]
 }

@@ -44,7 +44,7 @@ impl Aftermath {
 pub(crate) fn member_not_back<'a>(state: &'a State, rollout: &Rollout) -> Option<&'a Node> {
     let group =
         state.groups.get(&rollout.group).filter(|_| state.follows(WorkKind::Step, TurnRule::AwaitsOtherWork))?;
-    let updated = group.open.keys().filter(|id| rollout.steps.get(id).is_some_and(|it| it.phase == Phase::Succeeded));
+    let updated = group.open.keys().filter(|id| rollout.steps.get(id).is_some_and(|it| it.is_verified()));
     updated.map(|id| &state.nodes[id]).find(|node| Aftermath::of(state, group, node) != Aftermath::Well)
 }
 

@@ -147,6 +147,11 @@ impl<'a> Candidate<'a> {
             && self.service.prefetch.as_ref().is_some_and(|it| it.release == *self.rollout.target_of(self.step))
     }
 
+    /// Whether the member takes the step's release without a turn, because that changes only its hooks.
+    pub fn is_swap(&self) -> bool {
+        self.service.fetched.is_swap && self.has_result()
+    }
+
     /// Whether the step would take down another group's primary.
     pub(super) fn takes_another_primary(&self) -> bool {
         self.has_wide_scope()

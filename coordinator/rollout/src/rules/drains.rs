@@ -44,7 +44,13 @@ pub(crate) fn runs_again(node: &Node) -> bool {
 impl MissedWork {
     /// What a drained member misses with this step, unless it is an update. A catch-up can follow an update at any time.
     pub fn of(rollout: &Rollout, step: &Step, node: &Node) -> Option<Self> {
-        let kind = if step.way == Way::Back { RolloutKind::Rollback } else { rollout.kind };
+        let kind = match rollout.kind {
+            _ if step.way == Way::Back => RolloutKind::Rollback,
+            // Only a new process shows later that the member has read its files again.
+            RolloutKind::Reload => RolloutKind::Restart,
+            RolloutKind::Finalize => return None,
+            kind => kind,
+        };
         (kind == RolloutKind::Rollback || kind.is_restart()).then(|| Self {
             group: rollout.group.clone(),
             kind,
@@ -63,7 +69,8 @@ impl MissedWork {
         let is_after_request = |seen_at: Revision| seen_at.0 > self.rollout.0;
         let is_open = match self.kind {
             RolloutKind::Reboot => !is_after_request(drain.booted_at),
-            RolloutKind::Restart => {
+            RolloutKind::Finalize => false,
+            RolloutKind::Restart | RolloutKind::Reload => {
                 // The next process of a service that is stopped is a new one.
                 let is_stopped = node.is_down(&self.group) && service.health == Health::Critical;
                 !is_stopped && drain.processes.get(&self.group).is_some_and(|(_, seen_at)| !is_after_request(*seen_at))

@@ -56,7 +56,8 @@ pub(crate) fn copy_of(state: &State, rollout: &Rollout, node: NodeId) -> (Option
 /// Before the first grant, every connected member must have the release. After that, only the candidate must.
 fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let is_missing = |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched();
-    let waits_for_all = !candidate.rollout.begun && candidate.step.way == Way::Forward;
+    let is_first = !candidate.rollout.begun || candidate.rollout.has_only_swaps;
+    let waits_for_all = is_first && candidate.step.way == Way::Forward;
     let mut lacking: Vec<_> = if waits_for_all {
         let fetching = StepSet::Fetching.members(candidate.state, candidate.rollout);
         let others = fetching.keys().filter_map(|node| Candidate::new(candidate.state, candidate.rollout, *node));

@@ -15,6 +15,7 @@ use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
 use crate::rules::hooks::services_have_hooks;
 use crate::rules::lanes::obstacle;
+use crate::rules::level::knows_kind;
 use crate::rules::node_gates::{
     can_be_drained, has_no_other_work, has_reported_since_restore, is_idle, is_not_drained, is_not_held, is_present,
     is_reachable,
@@ -24,7 +25,7 @@ use crate::rules::task_step::{TaskStep, task_has_room};
 use crate::rules::turn_queue::{Prospect, has_no_earlier};
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::waiter::Waiter;
-use crate::rules::{alerts, downgrade, fetched, package_plans, quorum};
+use crate::rules::{alerts, downgrade, fetched, finalization, package_plans, quorum};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -236,7 +237,9 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
     rollout_moves(candidate.state, candidate.rollout)?;
     is_open(candidate.group.closed.clone())?;
     downgrade::allows(candidate)?;
+    finalization::allows(candidate)?;
     if matches!(point, Point::Grant | Point::AfterRunningTurns) {
+        needs_a_turn(candidate)?;
         candidate.can_be_drained()?;
         is_its_turn(candidate)?;
         is_reachable(candidate)?;
@@ -325,8 +328,17 @@ fn all_reboots_are_within_limit(first: &Candidate<'_>) -> Result<(), WaitingOn> 
     queued.try_for_each(|step| is_within_limit(&step))
 }
 
+/// INVARIANT I-68: new hooks alone never take a member down.
+fn needs_a_turn(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    if candidate.is_swap() {
+        return is_reachable(candidate).and(Err(WaitingOn::HookSwap { node: candidate.node.name.clone() }));
+    }
+    Ok(())
+}
+
 fn agent_knows_step(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    if !candidate.rollout.kind.is_restart() || candidate.node.has_capable_agent() {
+    let Candidate { rollout, node, .. } = candidate;
+    if !rollout.kind.is_restart() || (node.has_capable_agent() && knows_kind(node, rollout.kind)) {
         return Ok(());
     }
     Err(WaitingOn::AgentTooOld { node: candidate.node.name.clone() })

@@ -9,7 +9,7 @@
 use rollcall_ident::{FEATURE_LEVEL, Feature};
 
 use crate::model::log::{Command, LogEntry, Report};
-use crate::model::state::{Peer, State};
+use crate::model::state::{Node, Peer, RolloutKind, State};
 
 /// The highest level that this build knows.
 #[must_use]
@@ -79,6 +79,11 @@ pub fn first_of_level(level: u32) -> Option<Command> {
 pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
     Some(match command {
         Command::StartRestart { .. } => Feature::Restarts,
+        Command::StartReload { .. } | Command::StartRollout { kind: RolloutKind::Reload, .. } => Feature::Reloads,
+        Command::StartFinalize { .. } | Command::StartRollout { kind: RolloutKind::Finalize, .. } => {
+            Feature::Finalization
+        }
+        Command::StartTask(request) if request.job.reloads() => Feature::Reloads,
         Command::StartRollout { kind, .. } if kind.is_restart() => Feature::Restarts,
         Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,
         Command::TakeNodeOut { .. } | Command::BringNodeIn { .. } => Feature::NodesOut,
@@ -95,7 +100,17 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
     })
 }
 
-/// The same for an agent's report.
+/// Whether the node's agent can read the orders of such a step. Every agent that restarts can also reboot.
+pub(crate) fn knows_kind(node: &Node, kind: RolloutKind) -> bool {
+    match kind {
+        RolloutKind::Reload => node.knows(Feature::Reloads),
+        RolloutKind::Finalize => node.knows(Feature::Finalization),
+        RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => true,
+        RolloutKind::Restart | RolloutKind::Reboot => true,
+    }
+}
+
+/// The feature without which `apply` refuses an agent's report.
 pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
     match report {
         Report::Status(_)

@@ -18,6 +18,7 @@ pub(crate) mod disruption;
 pub(crate) mod downgrade;
 pub(crate) mod drains;
 pub(crate) mod fetched;
+pub(crate) mod finalization;
 pub(crate) mod follow;
 pub(crate) mod gate;
 pub(crate) mod hooks;

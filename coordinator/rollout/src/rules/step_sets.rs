@@ -4,7 +4,7 @@ use rollcall_ident::NodeId;
 
 use crate::legacy;
 use crate::model::map::Map;
-use crate::model::state::{Phase, Rollout, State, StepSet};
+use crate::model::state::{Rollout, State, StepSet};
 
 impl StepSet {
     /// Whether the step of `id` belongs in this set. Does not use the index.
@@ -20,7 +20,7 @@ impl StepSet {
             Self::WentBad => state.groups.get(&rollout.group).is_some_and(|group| {
                 group.unavailable.contains_key(&id)
                     && !group.discounted.contains_key(&id)
-                    && step().is_some_and(|step| step.phase == Phase::Succeeded)
+                    && step().is_some_and(|step| step.is_verified())
                     && node().is_some_and(|node| node.is_broken(&group.name, group.policy.on_warning))
             }),
             Self::WithoutOrigin => step().is_some_and(|step| step.is_disturbed && step.origin.is_none()),

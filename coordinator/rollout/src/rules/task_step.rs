@@ -161,6 +161,10 @@ impl<'a> TaskStep<'a> {
 
     /// The task's own conditions for a grant.
     pub fn may_begin(&self) -> Result<(), WaitingOn> {
+        // An older agent would leave the reload out.
+        if self.task.target.reloads() && !self.node.knows(Feature::Reloads) {
+            return Err(WaitingOn::AgentTooOld { node: self.node.name.clone() });
+        }
         task_has_room(self.state, self.task)?;
         let node = self.node.name.clone();
         match self.readiness() {

@@ -55,6 +55,9 @@ pub(crate) fn step_waiting_on(candidate: &Candidate<'_>) -> WaitingOn {
         Phase::Verifying if step.healthy_since.is_none() && !step.is_soaked => {
             WaitingOn::HealthNotGood { node, detail: candidate.service.health_detail.clone() }
         }
+        Phase::Starting if !candidate.service.facts.progress.is_empty() => {
+            WaitingOn::HealthNotGood { node, detail: candidate.service.health_detail.clone() }
+        }
         phase => match other_service().or_else(|| awaited_neighbour(candidate)) {
             Some(on) => WaitingOn::OtherService { node, on },
             None if phase == Phase::Verifying && !step.is_soaked => WaitingOn::Soak { node },

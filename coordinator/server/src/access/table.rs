@@ -101,6 +101,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Rollout", "Plan" | "PlanRollback" | "Get" | "List" | "Watch" | "Explain") => (Viewer, UntilFinished),
         ("Rollout", "Start" | "Undo" | "Pause" | "Resume" | "Promote" | "Next") => (Operator, UntilFinished),
         ("Rollout", "Stop" | "Abort" | "Retry" | "Skip" | "Restart" | "RollBack") => (Operator, UntilFinished),
+        ("Rollout", "Reload" | "Finalize") => (Operator, UntilFinished),
         ("Rollout", "Approve" | "Deny") => (Approver, UntilFinished),
         // The service limits a node to the packages of its groups.
         ("Store", "List" | "Download") => (AnyKey, UntilFinished),

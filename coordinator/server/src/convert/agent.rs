@@ -118,6 +118,13 @@ pub fn node_report(
                     }
                     facts.failed_recheck &= Feature::Rechecks.is_in(feature_level);
                     facts.borrowed_hooks &= Feature::DrainFacts.is_in(feature_level);
+                    facts.can_finalize &= Feature::Finalization.is_in(feature_level);
+                    if !Feature::RecoveryProgress.is_in(feature_level) {
+                        facts.progress.clear();
+                    }
+                    if !Feature::PackFacts.is_in(feature_level) {
+                        (facts.pack, facts.outage, facts.switches_in_place) = Default::default();
+                    }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
                 None => Report::Checked(checked),
@@ -297,6 +304,8 @@ fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
         prefetch_rollout_id: report_to.map(|(rollout, _)| rollout.to_string()).unwrap_or_default(),
         progress_interval_ms: report_to.map_or(0, |(_, interval)| interval.0),
         prefetch_awaits_approval: prefetch.as_ref().is_some_and(|prefetch| prefetch.awaits_approval),
+        knows_swaps: prefetch.as_ref().is_some_and(|prefetch| prefetch.may_swap.is_some()),
+        may_swap: prefetch.as_ref().is_some_and(|prefetch| prefetch.may_swap == Some(true)),
         group: group.to_string(),
         package: package.as_ref().map(ToString::to_string).unwrap_or_default(),
         prefetch: prefetch.as_ref().map(|prefetch| prefetch.release.to_string()).unwrap_or_default(),
@@ -326,6 +335,8 @@ fn step_order(order: &StepOrder) -> v1::StepOrder {
         RolloutKind::CatchUp => "catch-up",
         RolloutKind::Restart => "restart",
         RolloutKind::Reboot => "reboot",
+        RolloutKind::Reload => "reload",
+        RolloutKind::Finalize => "finalize",
     };
     v1::StepOrder {
         rollout_id: rollout.to_string(),

@@ -40,6 +40,11 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         log_tail,
         failed_recheck,
         borrowed_hooks,
+        pack,
+        progress,
+        outage,
+        can_finalize,
+        switches_in_place,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -61,6 +66,11 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         log_tail: masked(&log_tail, MAX_OUTPUT_BYTES, Keep::End),
         has_failed_recheck: failed_recheck,
         has_borrowed_hooks: borrowed_hooks,
+        pack: name(pack),
+        progress: masked(&progress, MAX_DETAIL_BYTES, Keep::Begin),
+        outage: masked(&outage, MAX_DETAIL_BYTES, Keep::Begin),
+        can_finalize,
+        switches_in_place,
     })
 }
 
@@ -136,6 +146,11 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         log_tail: String::new(),
         failed_recheck: facts.has_failed_recheck,
         borrowed_hooks: facts.has_borrowed_hooks,
+        pack: facts.pack.clone(),
+        progress: facts.progress.clone(),
+        outage: facts.outage.clone(),
+        can_finalize: facts.can_finalize,
+        switches_in_place: facts.switches_in_place,
     })
 }
 
@@ -155,6 +170,7 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
         contents: optional("contents", &report.contents)?,
         no_way_back: masked(&report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
         is_before_approval: report.before_approval,
+        is_swap: report.swaps_hooks && Feature::HookSwaps.is_in(feature_level),
         plan: plan.map(package_plan).transpose()?.map(Arc::new),
         ..FetchFacts::default()
     };

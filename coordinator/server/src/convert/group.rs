@@ -66,6 +66,8 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
         omitted_members: 0,
         trouble: rollcall_rollout::trouble_in(state, group).unwrap_or_default(),
         outage_ended_at: group.outage_ended_at.map(super::moment),
+        finalized: group.finalized.as_ref().map(ToString::to_string).unwrap_or_default(),
+        unfinalized: state.unfinalized_release(group).map(|it| it.bare().to_string()).unwrap_or_default(),
     }
 }
 

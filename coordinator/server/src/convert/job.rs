@@ -32,6 +32,9 @@ pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
         Kind::RunNow(run) if run.restart => {
             return Err(FieldError::new("restart", "needs a turn, which a command that runs now does not take"));
         }
+        Kind::RunNow(run) if run.reload => {
+            return Err(FieldError::new("reload", "needs a turn, which a command that runs now does not take"));
+        }
         Kind::RunNow(run) => Job::RunNow(parse_run(run)?),
         Kind::Drain(v1::DrainJob { until_ms, waive_majority }) => {
             Job::Drain(DrainJob { until: until_ms.map(WallTime), waives_majority: waive_majority })
@@ -40,7 +43,7 @@ pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
 }
 
 fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
-    let v1::RunJob { arguments, script, script_name, group, restart, timeout_ms } = run;
+    let v1::RunJob { arguments, script, script_name, group, restart, timeout_ms, reload } = run;
     if script.is_empty() && arguments.first().is_none_or(String::is_empty) {
         return Err(FieldError::new("arguments", "must name a program, unless there is a script"));
     }
@@ -50,6 +53,9 @@ fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
     if restart && group.is_empty() {
         return Err(FieldError::new("restart", "needs the group whose service it restarts"));
     }
+    if reload && (restart || group.is_empty()) {
+        return Err(FieldError::new("reload", "needs the group whose unit it reloads, and no restart"));
+    }
     at_most("arguments", arguments.iter().map(|argument| argument.len() + 1).sum(), MAX_COMMAND_BYTES)?;
     at_most("script", script.len(), MAX_COMMAND_BYTES)?;
     Ok(RunJob {
@@ -58,6 +64,7 @@ fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
         script_name: short("script_name", &script_name)?,
         group: optional("group", &group)?,
         restarts: restart,
+        reloads: reload,
         timeout: parse_timeout(timeout_ms)?,
     })
 }
@@ -78,6 +85,7 @@ pub(super) fn job_outline(job: &Job) -> v1::Job {
         script_name: run.script_name.clone(),
         group: run.group.as_ref().map(ToString::to_string).unwrap_or_default(),
         restart: run.restarts,
+        reload: run.reloads,
         timeout_ms: in_ms(run.timeout),
     };
     let kind = match job {

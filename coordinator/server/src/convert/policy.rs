@@ -172,6 +172,7 @@ mod tests {
             needed_units: vec!["app.service".to_owned()],
             upgrade_from: "redis.staging".to_owned(),
             upgrade_min_age: Millis(11),
+            finalize_after: Millis(12),
             ..Policy::default_at(1)
         }
     }

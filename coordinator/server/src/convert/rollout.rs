@@ -56,6 +56,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
             Source::Operator => "operator".to_owned(),
             Source::Channel(channel) => format!("channel {channel}"),
             Source::CatchUp => "catch_up".to_owned(),
+            Source::Delay => "finalize_after".to_owned(),
         },
         started_by: rollout.started_by.0.clone(),
         reason: rollout.reason.clone().unwrap_or_default(),

@@ -63,8 +63,11 @@ pub(super) fn start(
     convert::check_inventory_query(query)?;
     let selector = convert::selector(&request.nodes, &request.labels)?;
     let is_patch = query.patch.is_some() || query.updates.is_some();
-    let is_about_machines = is_patch && query.group.is_empty() && !selector.is_empty();
+    let is_about_machines = (is_patch || query.discover) && query.group.is_empty() && !selector.is_empty();
     let group = (!is_about_machines).then(|| convert::required("query.group", &query.group)).transpose()?;
+    if query.discover {
+        caller.authorize_inspection(state, None)?;
+    }
     let nodes = nodes_to_ask(caller, state, &selector, group.as_ref())?;
     if is_patch {
         caller.authorize_task(state, JobKind::Patch, nodes.iter().map(|node| &node.id))?;

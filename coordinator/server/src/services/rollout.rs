@@ -68,6 +68,22 @@ impl RolloutService for Services {
         start_with(&self.api, &caller, limit, options, command).await
     }
 
+    async fn reload(&self, request: Request<v1::GroupWorkRequest>) -> Started {
+        let (caller, limit) = (Caller::of(&request), AnswerLimit::of(&request));
+        let v1::GroupWorkRequest { group, options } = request.into_inner();
+        self.api.expect_feature(Feature::Reloads, "reload")?;
+        let command = Command::StartReload { group: convert::required("group", &group)? };
+        start_with(&self.api, &caller, limit, options, command).await
+    }
+
+    async fn finalize(&self, request: Request<v1::GroupWorkRequest>) -> Started {
+        let (caller, limit) = (Caller::of(&request), AnswerLimit::of(&request));
+        let v1::GroupWorkRequest { group, options } = request.into_inner();
+        self.api.expect_feature(Feature::Finalization, "finalize")?;
+        let command = Command::StartFinalize { group: convert::required("group", &group)?, is_due: false };
+        start_with(&self.api, &caller, limit, options, command).await
+    }
+
     async fn undo(&self, request: Request<v1::UndoRolloutRequest>) -> Started {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);

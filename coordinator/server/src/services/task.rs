@@ -85,6 +85,8 @@ impl Services {
     fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
         if job.removes_old_kernels() {
             self.api.expect_feature(Feature::PatchRemovals, "remove_old_kernels")
+        } else if job.reloads() {
+            self.api.expect_feature(Feature::Reloads, "reload")
         } else if job.kind().takes_turns() {
             self.api.expect_feature(Feature::Tasks, &job.kind().to_string())
         } else {

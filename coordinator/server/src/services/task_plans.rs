@@ -3,7 +3,7 @@
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use rollcall_ident::{GroupName, NodeId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Job, Node, SkipCause, StartTask, State, hidden_alerts_warning};
+use rollcall_rollout::{Job, Node, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning, loss_of_clients};
 use tonic::Status;
 
 use super::api::Api;
@@ -26,8 +26,12 @@ pub(super) fn machine_plans(
             (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
                 let scope = job.scope_on(node);
                 let drained_groups = running_groups(node, |group| scope.contains(group));
-                let warnings =
+                let mut warnings =
                     if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
+                // A drain is for work that stops the machine. Whether a command stops anything is unknown.
+                if matches!(job, Job::Drain(_) | Job::Run(RunJob { restarts: true, .. })) {
+                    warnings.extend(losses_on(state, node, &drained_groups, Stop::Always));
+                }
                 known.push(v1::MachinePlan { drained_groups, warnings, ..outline(state, node) });
             }
         }
@@ -66,6 +70,12 @@ fn warnings_on(state: &State, drained_groups: &[String]) -> Vec<String> {
     groups.filter_map(|group| Some(format!("{}: {}", group.name, hidden_alerts_warning(state, group)?))).collect()
 }
 
+/// What clients lose while the node's members of these groups are down.
+fn losses_on(state: &State, node: &Node, groups: &[String], stop: Stop) -> Vec<String> {
+    let members = node.services.iter().filter(|(name, _)| groups.iter().any(|group| group == name.as_str()));
+    members.filter_map(|(name, member)| loss_of_clients(state.groups().get(name)?, member, stop)).collect()
+}
+
 fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan> {
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let outline = outline(state, node);
@@ -79,7 +89,11 @@ fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan
                 !plan.reboot.is_empty() || plan.groups.contains(&group.to_string()) || needs_unit(group)
             };
             let drained_groups = running_groups(node, is_in_scope);
-            let warnings = warnings_on(state, &drained_groups);
+            let mut warnings = warnings_on(state, &drained_groups);
+            warnings.extend(match plan.reboot.is_empty() {
+                true => losses_on(state, node, &plan.groups, Stop::IfNeeded),
+                false => losses_on(state, node, &drained_groups, Stop::Always),
+            });
             v1::MachinePlan { drained_groups, warnings, patch: Some(plan), ..outline }
         }
         None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },

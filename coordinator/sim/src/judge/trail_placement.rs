@@ -168,7 +168,7 @@ impl PlacementTrail {
     }
 
     fn is_restart(&self, rollout: RolloutId) -> bool {
-        matches!(self.kinds.get(&rollout), Some(RolloutKind::Restart | RolloutKind::Reboot))
+        matches!(self.kinds.get(&rollout), Some(RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload))
     }
 
     /// Checks that the first step goes alone, and that no member catches up twice.

@@ -62,7 +62,8 @@ impl Versions {
         match event {
             Event::RolloutStarted { rollout, target, kind, .. } => {
                 self.targets.insert(*rollout, self.group.index_of(target));
-                if is_from_operator && !matches!(kind, RolloutKind::Restart | RolloutKind::Reboot) {
+                if is_from_operator && !matches!(kind, RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload)
+                {
                     self.named.insert(*rollout);
                     self.saved.clear();
                     self.left.remove(&self.targets[rollout]);

@@ -145,6 +145,14 @@ impl Engine {
         let service = self.service.clone();
         service.judge.stops(&service.name, service.step().opened.fence);
         let is_running = service.model.borrow().process.is_some();
+        let step = service.step();
+        let may_keep = is_running && step.opened.reason == Reason::Reload && step.old_gone.is_none();
+        if may_keep {
+            self.append(Event::ProcessKept).await;
+        }
+        if may_keep || step.is_in_place {
+            return self.done(Phase::Stopping, false).await;
+        }
         if is_running {
             self.run_once(Hook::PreStop).await;
         }

@@ -257,6 +257,7 @@ impl Service {
             contents: Some(Digest([0xcd; 32])),
             no_way_back: String::new(),
             is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
+            is_swap: false,
         };
         self.agent.report(Report::Prefetch(Box::new(outcome)), None);
     }

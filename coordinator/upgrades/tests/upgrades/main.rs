@@ -4,7 +4,9 @@
 
 mod adoption;
 mod choice;
+mod discovery;
 mod history;
+mod hops;
 mod options;
 mod properties;
 mod support;

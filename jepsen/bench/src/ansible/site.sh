@@ -51,7 +51,7 @@ set_up_rollcall() {
     done
     expect_nodes 9
     rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster --yes
-    rollcall adopt web --nodes 'm[7-9]' --package nginx --check http://localhost/ --yes
+    rollcall adopt web --nodes 'm[7-9]' --pack nginx --set check_url=http://localhost/ --yes
     for group in redis web; do
         printf '[group]\nname = "%s.default"\n[policy]\nmax_parallel = 3\nmax_unavailable = 3\nmin_healthy_time = "%ss"\n' $group "$1" |
             rollcall group apply -f -

@@ -10,6 +10,7 @@ mod systemd_machines;
 mod systems;
 mod tasks;
 mod transactions;
+mod trials;
 mod twins;
 mod week;
 

@@ -164,7 +164,25 @@ fn adoption_takes_different_versions_and_names_nodes_that_are_away_or_decline() 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn own_pack_is_adopted_upgraded_and_changed_without_its_folder() {
-    SystemdMachines::start().run(". own-pack.sh; run_cases apt 'm1 m2' own_pack_works_like_a_built_in_one");
+    SystemdMachines::start().run(
+        ". own-pack.sh; run_cases apt 'm1 m2' own_pack_works_like_a_built_in_one \
+         new_hooks_need_a_check_and_an_approval_and_reach_an_absent_member",
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn own_pack_has_hops_a_finalization_and_long_recoveries() {
+    SystemdMachines::start().run(
+        ". own-pack.sh; run_cases apt 'm1 m2' hops_wait_for_finalize \
+         switch_over_must_replace_the_process recovery_outlasts_its_deadline",
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn discover_sorts_services_into_clusters_and_adopts_them() {
+    machines_offering(&["nginx", "memcached", "postgresql-17", "libssl3t64"]).run(". discovery.sh; discover_and_adopt");
 }
 
 #[test]
@@ -181,9 +199,8 @@ fn reinstalled_member_drains_with_the_hooks_of_its_group() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn adoption_finds_debians_etcd_postgresql_and_patroni() {
-    let packages = ["etcd-server", "etcd-client", "postgresql-17-cron", "patroni", "python3-etcd", "iproute2"];
-    machines_offering(&packages).run(". adoption.sh; adopt_databases");
+fn adoption_finds_the_unit_of_debians_postgresql() {
+    machines_offering(&["postgresql-17-cron"]).run(". adoption.sh; adopt_postgresql");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::sync::Mutex;
 
+use rollcall_ident::ReleaseIdent;
 use rollcall_packages::{Occasion, Staleness};
 use rollcall_steps::{Instance, PackagePlan, ServiceFacts};
 use tokio::sync::watch;
@@ -13,6 +14,8 @@ pub struct PackageState {
     pub reported: Mutex<Option<(Occasion, PackagePlan)>>,
     /// The processes that use replaced files.
     pub stale: watch::Sender<StaleView>,
+    /// A release with the present packages and other hooks, which have passed their checks.
+    pub checked_swap: watch::Sender<Option<ReleaseIdent>>,
 }
 
 /// The result of the last look for processes that use replaced files.

@@ -138,7 +138,7 @@ impl ServiceContext {
     pub fn user_for(&self, release: &Release, hook: Hook) -> Result<Option<Account>, String> {
         let Some(name) = &release.manifest.service.user else { return Ok(None) };
         match hook {
-            Hook::Preflight | Hook::Install | Hook::Uninstall | Hook::Probe => Ok(None),
+            Hook::Preflight | Hook::Install | Hook::Uninstall | Hook::Probe | Hook::SwitchOver => Ok(None),
             Hook::ReadyToUpdate
             | Hook::Drain
             | Hook::Undrain
@@ -148,6 +148,8 @@ impl ServiceContext {
             | Hook::Run
             | Hook::PostRun
             | Hook::HealthCheck
+            | Hook::Finalize
+            | Hook::Detect
             | Hook::Suitability => Account::find(name)
                 .map(Some)
                 .map_err(|why| format!("[service] user = {name:?} in its rollcall.toml: {why}")),

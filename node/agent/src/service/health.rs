@@ -5,9 +5,10 @@
 //! - An exit makes the health critical at once, without waiting for a sample.
 //! - The checks for another node's turn don't make a healthy service unhealthy sooner than its own checks would.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
+use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{Health, HealthRules, Instance, ServiceFacts};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -21,6 +22,9 @@ use crate::service::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
 
 /// The time between samples during a soak: short enough to see a brief outage, long enough to keep checks cheap.
 const SOAK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The longest time between samples while they report progress. BOUND: each may add an entry to the log.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 
@@ -177,6 +181,9 @@ pub(crate) async fn watch_health(
                     if is_verifying {
                         publish(&view, gone(&seen).with_log_tail(context.log_tail(Subject::Service).await));
                     }
+                    if seen.is_starting {
+                        follow_long_start(&context, &view).await;
+                    }
                     std::future::pending().await
                 };
                 tokio::select! {
@@ -197,6 +204,23 @@ pub(crate) async fn watch_health(
                     changed = until_other_instance(&mut process, &instance) => if changed.is_err() { return },
                 }
             }
+        }
+    }
+}
+
+/// Reports the progress of a unit that recovers before it counts as started, as a Galera member does.
+async fn follow_long_start(context: &Arc<ServiceContext>, view: &watch::Sender<HealthView>) {
+    let in_use = context.node.in_use.lock().unwrap_or_else(PoisonError::into_inner).get(&context.group).cloned();
+    let Some(current) = in_use.filter(|_| context.unit.is_some()).and_then(|all| all.into_iter().next()) else {
+        return;
+    };
+    loop {
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+        let Some(sample) = sample_detached(context, &current, Duration::ZERO, Some(0)).await else { return };
+        if !sample.facts.progress.is_empty() {
+            let mut next = HealthView { detail: sample.detail, ..view.borrow().clone() };
+            next.facts.progress = sample.facts.progress;
+            publish(view, next);
         }
     }
 }
@@ -236,7 +260,9 @@ async fn watch_instance(
         if priority.is_none() {
             ranked_at = Instant::now();
         }
-        let Some(mut sample) = sample_detached(context, instance, since.elapsed(), priority).await else { return };
+        let Some(mut sample) = sample_detached(context, &instance.release, since.elapsed(), priority).await else {
+            return;
+        };
         let sampled_at = Instant::now();
         let settings_at_end = *settings.borrow();
         sample.facts.log_tail = log_tail_after(context, sample.health, settings_at_end, view).await;
@@ -265,6 +291,7 @@ async fn watch_instance(
             let delay = match (health.is_good(rules) && !has_failed_recheck, mode) {
                 (true, SamplingMode::Idle) => interval,
                 (true, SamplingMode::Verifying) => SOAK_INTERVAL.min(interval),
+                (false, _) if !view.borrow().facts.progress.is_empty() => PROGRESS_INTERVAL,
                 (false, _) => retry_delay(&mut backoff, since, interval),
             };
             tokio::select! {
@@ -301,12 +328,12 @@ async fn log_tail_after(
 /// Takes a sample on its own task, so that its hooks finish and are reaped even if the caller is cancelled.
 async fn sample_detached(
     context: &Arc<ServiceContext>,
-    instance: &Instance,
+    release: &ReleaseIdent,
     up: Duration,
     known_priority: Option<u64>,
 ) -> Option<Sample> {
-    let (context, instance) = (Arc::clone(context), instance.clone());
-    tokio::spawn(async move { take_sample(&context, &instance, up, known_priority).await }).await.ok()
+    let (context, release) = (Arc::clone(context), release.clone());
+    tokio::spawn(async move { take_sample(&context, &release, up, known_priority).await }).await.ok()
 }
 
 /// The next back-off delay, shortened to the moment when a service without a health check becomes healthy.

@@ -5,6 +5,7 @@
 
 pub(crate) mod adoption;
 pub(crate) mod borrowed_hooks;
+pub(crate) mod discovery;
 pub(crate) mod download_reports;
 pub mod driver;
 pub mod error;
@@ -20,4 +21,6 @@ pub(crate) mod removal;
 pub(crate) mod sample;
 pub(crate) mod status;
 pub(crate) mod step_packages;
+mod swap;
+mod switch_over;
 pub(crate) mod unit_link;

@@ -121,6 +121,7 @@ pub(crate) async fn run_prefetch(
                     return;
                 }
                 checks.target_voters.send_replace(None);
+                context.packages.checked_swap.send_replace(None);
             }
         }
     }
@@ -177,7 +178,9 @@ async fn fetch_with_retries(
         if failure.is_none() || failure != last_failure {
             report_readiness(context, &target.release, waiter.map(|waiter| waiter.rollout), awaits_approval, &fetched);
         }
-        if fetched.is_ok() {
+        if let Ok((_, readiness)) = &fetched {
+            // ORDER: after the report. The cluster would otherwise take the member for one that never needed a step.
+            context.packages.checked_swap.send_replace(Some(target.release.clone()).filter(|_| readiness.is_swap));
             let current = checks.journal.lock().unwrap_or_else(PoisonError::into_inner).state().current.clone();
             prefetched.send_replace(Some(target.release.clone()).filter(|release| Some(release) != current.as_ref()));
             return;
@@ -206,7 +209,7 @@ pub fn report_readiness(
         }
     };
     let (fetched, readiness) = fetched.as_ref().ok().cloned().unzip();
-    let Readiness { no_way_back, plan } = readiness.unwrap_or_default();
+    let Readiness { no_way_back, plan, is_swap } = readiness.unwrap_or_default();
     let reported = (ServiceContext::occasion(rollout, release), plan.clone());
     *context.packages.reported.lock().unwrap_or_else(PoisonError::into_inner) = Some(reported);
     context.node.outbox.push_prefetch(PrefetchOutcome {
@@ -223,6 +226,7 @@ pub fn report_readiness(
         no_way_back,
         is_before_approval,
         plan,
+        is_swap,
     });
 }
 

@@ -16,6 +16,7 @@ use crate::host::process::Exit;
 use crate::service::driver::prepare_unit;
 use crate::service::sample::read_voters;
 use crate::service::status::effective_voters;
+use crate::service::swap::{check_new_hooks, is_swap};
 use crate::tools::hooks::{HookEnd, HookReason, StepFacts};
 use crate::tools::package_worker::{Question, Task, ask};
 use crate::tools::releases::{FetchError, Release};
@@ -33,6 +34,8 @@ pub struct Readiness {
     pub no_way_back: String,
     /// What the release's system packages do to the machine.
     pub plan: PackagePlan,
+    /// The release changes only the hooks, so the agent takes it without a step.
+    pub is_swap: bool,
 }
 
 /// Downloads the packages of `wish`, and runs the `preflight` hook. Returns `None` if there is neither. Dropping the future
@@ -90,7 +93,12 @@ impl EarlyChecks {
         }
         let release = context.load(target)?;
         context.check_unit_runs(&release).await.map_err(FetchError::Unit)?;
-        let wish = context.wish_of(&release, rollout);
+        let mut swapping = None;
+        if waiter.is_some_and(|waiter| waiter.knows_swaps) && context.unit.is_some() && release.pack().is_some() {
+            let status = self.status.clone().wait_for(|status| !status.is_pending).await.map(|status| status.clone());
+            swapping = status.ok().filter(|status| is_swap(context, status, &release));
+        }
+        let wish = context.wish_of(&release, rollout).filter(|_| swapping.is_none());
         if waiter.is_some_and(|waiter| waiter.awaits_approval) {
             let Some(wish) = wish else { return Ok(Readiness::default()) };
             let plan = ask(Question::Plan(context.package_folders(), wish), PLAN_LIMIT).await;
@@ -100,6 +108,10 @@ impl EarlyChecks {
         let end = run_preflight(context, &release, HookReason::Start, None, wish).await;
         if let Some(end) = end.as_ref().filter(|end| end.exit != Exit::Code(0)) {
             return Err(FetchError::Preflight(end.summary(Hook::Preflight)));
+        }
+        if let Some(status) = swapping {
+            check_new_hooks(context, &status, &release).await?;
+            return Ok(Readiness { is_swap: true, ..Readiness::default() });
         }
         let voters = read_voters(end.as_ref(), &release);
         self.target_voters.send_replace(voters);
@@ -136,5 +148,6 @@ async fn readiness(
     Ok(Readiness {
         no_way_back: plan.no_way_back.as_deref().or(of_hook).unwrap_or_default().to_owned(),
         plan: context.effects_of(&plan).await.map_err(FetchError::Unit)?,
+        is_swap: false,
     })
 }

@@ -8,7 +8,8 @@ mod status_file;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_steps::{Health, Hook, Instance, ServiceFacts};
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::{Health, Hook, ServiceFacts};
 
 use crate::context::service::{ServiceContext, new_token};
 use crate::host::process::Exit;
@@ -36,15 +37,15 @@ pub(super) struct Sample {
     pub facts: ServiceFacts,
 }
 
-/// Samples `instance`, whose uptime is `up`. A `known_priority` takes the place of the `suitability` hook.
+/// Samples the service with the hooks of `release`. Its process has run for `up`. A `known_priority` takes the place of the `suitability` hook.
 pub(super) async fn take_sample(
     context: &Arc<ServiceContext>,
-    instance: &Instance,
+    release: &ReleaseIdent,
     up: Duration,
     known_priority: Option<u64>,
 ) -> Sample {
     let status_file = context.layout.status();
-    let release = match context.load(&instance.release) {
+    let release = match context.load(release) {
         Ok(release) => release,
         Err(error) => {
             let (detail, primary) = (error.to_string(), known_role(&status_file));
@@ -68,9 +69,11 @@ pub(super) async fn take_sample(
     };
     let status_file = StatusFile::load(&status_file);
     let Role { is_primary, problem } = read_role(check.as_ref(), &status_file);
-    let detail: Vec<String> = [problem, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
-    let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
     let facts = ServiceFacts { sets: read_sets(check.as_ref(), &status_file), ..read_facts(check.as_ref(), &release) };
+    let progress = Some(facts.progress.clone()).filter(|progress| !detail.contains(progress));
+    let detail: Vec<String> =
+        [problem, progress, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
+    let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
     Sample { health, detail, primary: is_primary, priority, facts }
 }
 
@@ -90,7 +93,9 @@ fn health_of(end: &HookEnd) -> (Health, String) {
         Exit::Code(_) | Exit::Signal(_) | Exit::TimedOut(_) | Exit::CutOff | Exit::NotStarted(_) => Health::Unknown,
     };
     // A check names its log file first, and may then hang.
-    let message = Some(last_line(&end.output.tail)).filter(|line| !line.starts_with("status log_file=")).unwrap_or("");
+    let message = Some(last_line(&end.output.tail))
+        .filter(|line| !line.starts_with("status log_file=") && !line.starts_with("status progress="))
+        .unwrap_or("");
     let detail = match (&end.exit, message) {
         (Exit::Code(0), _) => String::new(),
         (Exit::Code(1 | 2), message) if !message.is_empty() => message.to_owned(),

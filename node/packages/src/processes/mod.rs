@@ -40,6 +40,9 @@ pub struct StaleUnit {
     pub unit: String,
     /// One of the processes that use such a file.
     pub pid: u32,
+    /// The others.
+    #[serde(default)]
+    pub further_pids: Vec<u32>,
 }
 
 /// A file with code that a process has mapped.
@@ -254,7 +257,11 @@ impl Processes {
 
 pub(crate) fn stale_units(manager: Option<&dyn Manager>) -> Result<Vec<StaleUnit>> {
     let stale = Processes::scan()?.stale(manager)?;
-    Ok(stale.by_unit.into_iter().map(|(unit, pids)| StaleUnit { unit, pid: pids[0] }).collect())
+    Ok(stale
+        .by_unit
+        .into_iter()
+        .map(|(unit, pids)| StaleUnit { unit, pid: pids[0], further_pids: pids[1..].to_vec() })
+        .collect())
 }
 
 /// Returns when all of the processes have ended, or after `limit`.

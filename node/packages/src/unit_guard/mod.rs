@@ -41,6 +41,9 @@ pub struct GuardedUnits {
     pub restarted: Vec<String>,
     /// Those of the services that are not drained.
     pub kept_running: Vec<String>,
+    /// The unit that keeps running, and that the agent switches over once the new files have passed their checks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switched_later: Option<String>,
     /// Shell patterns of the units that the operator has spared.
     pub spared: Vec<String>,
     /// The records of the machine's patches, which keep the restarts that are owed.
@@ -65,7 +68,11 @@ impl GuardedUnits {
     /// scripts shows, so it needs a reason: a unit to protect, or a restart to defer.
     pub(crate) fn ignore_direct_calls(&self, plan: &Plan) -> bool {
         let has_deferrals = self.defers_restarts && (plan.has_direct_calls || !self.held_down.is_empty());
-        plan.unguarded_units.is_none() && (has_deferrals || !self.kept_running.is_empty() || !self.spared.is_empty())
+        plan.unguarded_units.is_none()
+            && (has_deferrals
+                || self.switched_later.is_some()
+                || !self.kept_running.is_empty()
+                || !self.spared.is_empty())
     }
 
     /// Writes the stand-in into a new folder in `records`. It calls this program with the argument `guarded-systemctl`.
@@ -83,9 +90,26 @@ impl GuardedUnits {
         let script = format!(
             "#!/bin/sh\nunset SYSTEMD_OFFLINE SYSTEMD_LOG_TARGET\nexport PATH={path}\nexec {program} guarded-systemctl {json} \"$@\"\n"
         );
-        let file = folder.path().join("systemctl");
-        let written = fs::write(&file, script).and_then(|()| fs::set_permissions(&file, Permissions::from_mode(0o755)));
-        written.map_err(Error::at(&file))?;
+        write_program(&folder.path().join("systemctl"), &script)?;
+        if let Some((unit, real)) = self.switched_later.as_ref().zip(find_program("invoke-rc.d")) {
+            write_program(&folder.path().join("invoke-rc.d"), &init_script_guard(unit, &real))?;
+        }
         Ok(folder)
     }
+}
+
+fn write_program(file: &Path, script: &str) -> Result<()> {
+    let written = fs::write(file, script).and_then(|()| fs::set_permissions(file, Permissions::from_mode(0o755)));
+    written.map_err(Error::at(file))
+}
+
+/// An `invoke-rc.d` that lets only `stop` and `status` reach the unit's init script. An action of that script's own, such as nginx's
+/// `upgrade`, sends signals and never calls `systemctl`.
+fn init_script_guard(unit: &str, real: &Path) -> String {
+    let [name, real] = [unit.trim_end_matches(".service"), &real.to_string_lossy()]
+        .map(|text| shlex::try_quote(text).expect("neither has a NUL").into_owned());
+    format!(
+        "#!/bin/sh\ncase \" $* \" in *\" \"{name}\" stop \"* | *\" status \"*) ;; *\" \"{name}\" \"*)\n\
+         echo \"Rollcall switches\" {name} \"over, so invoke-rc.d $* leaves it alone.\" >&2; exit 0 ;;\nesac\nexec {real} \"$@\"\n"
+    )
 }

@@ -17,8 +17,8 @@ use crate::units::Units;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Passes,
-    /// The unit stays down, and is started after the installation.
-    StaysDown,
+    /// The unit stays as it is, and the agent starts it or switches it over after the installation.
+    LeftToAgent,
     /// The unit keeps running, and is owed a restart.
     Owed,
     /// It would stop a service that is not drained.
@@ -73,7 +73,7 @@ impl Guard {
             ids.filter(|id| self.verdict_on(command.verb, id, &units, &stopped) == wanted).map(str::to_owned).collect()
         };
         let [passed, down, owed, forbidden] =
-            [Verdict::Passes, Verdict::StaysDown, Verdict::Owed, Verdict::Forbidden].map(with);
+            [Verdict::Passes, Verdict::LeftToAgent, Verdict::Owed, Verdict::Forbidden].map(with);
         if !forbidden.is_empty() {
             let reached = forbidden.iter().flat_map(|unit| units.reach_of(unit));
             notes.add_forbidden(reached.filter(|unit| units.is_among(unit, &self.units.kept_running)))?;
@@ -108,7 +108,10 @@ impl Guard {
             let stays_down = awaits_end || units.is_among(unit, &self.units.held_down);
             // A reload of a stopped unit fails, and so would the script.
             let needs_it_up = matches!(verb, Verb::Start | Verb::Restart | Verb::Reload | Verb::ReloadOrRestart);
-            return if stays_down && needs_it_up { Verdict::StaysDown } else { Verdict::Passes };
+            return if stays_down && needs_it_up { Verdict::LeftToAgent } else { Verdict::Passes };
+        }
+        if verb != Verb::Stop && units.is_among(unit, self.units.switched_later.as_slice()) {
+            return Verdict::LeftToAgent;
         }
         let reach = units.reach_of(unit);
         let is_spared = reach.iter().any(|reached| units.is_spared(reached));
@@ -234,9 +237,9 @@ mod tests {
             ("restart below-cache", Verdict::Owed, Verdict::Owed),
             ("restart cache", Verdict::Owed, Verdict::Owed),
             ("reload kept", Verdict::Passes, Verdict::Passes),
-            ("reload own", Verdict::StaysDown, Verdict::StaysDown),
-            ("enable --now own", Verdict::StaysDown, Verdict::StaysDown),
-            ("restart drained", Verdict::StaysDown, Verdict::StaysDown),
+            ("reload own", Verdict::LeftToAgent, Verdict::LeftToAgent),
+            ("enable --now own", Verdict::LeftToAgent, Verdict::LeftToAgent),
+            ("restart drained", Verdict::LeftToAgent, Verdict::LeftToAgent),
         ] {
             assert_eq!(
                 (verdict(false, command), verdict(true, command)),

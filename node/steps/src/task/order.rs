@@ -146,6 +146,8 @@ pub struct RunJob {
     pub group: Option<GroupName>,
     /// Restart that service after the command has succeeded.
     pub restarts: bool,
+    /// Reloads its unit after the command.
+    pub reloads: bool,
     /// The limit for the command.
     pub timeout: Millis,
 }

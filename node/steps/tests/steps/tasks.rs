@@ -13,7 +13,15 @@ const DONE: TaskOutcome = TaskOutcome::Done(None);
 fn run() -> Job {
     let arguments = vec!["true".to_owned()];
     let (script, script_name) = Default::default();
-    Job::Run(RunJob { arguments, script, script_name, group: None, restarts: false, timeout: Millis(1) })
+    Job::Run(RunJob {
+        arguments,
+        script,
+        script_name,
+        group: None,
+        restarts: false,
+        reloads: false,
+        timeout: Millis(1),
+    })
 }
 
 fn run_now() -> Job {

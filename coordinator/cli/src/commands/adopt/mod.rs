@@ -2,6 +2,7 @@
 
 mod approval;
 mod catch_up;
+mod detection;
 mod releases;
 mod search;
 mod view;
@@ -34,8 +35,8 @@ const USER_SETTING: &str = "user";
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster
-  rollcall adopt web --nodes 'web-*' --package nginx --check http://localhost/ --validate 'nginx -t'
+  rollcall adopt redis --nodes 'm[1-6]'
+  rollcall adopt cache --nodes 'cache-*' --package memcached --check 11211
   rollcall adopt redis --approve                 as the second person, if the group requires approvals
 
 Run it again to add nodes; omitted options keep their values.
@@ -46,7 +47,7 @@ pub struct AdoptArgs {
     group: GroupName,
     #[command(flatten)]
     selector: SelectorArgs,
-    /// The pack with the service's checks; one that `rollcall pack` lists, or a folder like ./zookeeper
+    /// The pack with the service's checks; one that `rollcall pack` lists, or a folder like ./zookeeper [default: detected]
     #[arg(long, value_name = "PACK", value_parser = Pack::parse)]
     pack: Option<Pack>,
     /// The systemd unit, or a pattern for it [default: the one that the package has]
@@ -61,10 +62,30 @@ pub struct AdoptArgs {
     consent: ConsentArgs,
     #[command(flatten)]
     write: WriteArgs,
+    /// The consent holds only if nothing is restarted.
+    #[arg(skip)]
+    must_not_restart: bool,
 }
 
 /// Runs the command.
 pub async fn run(args: AdoptArgs, app: &App) -> Outcome {
+    let (exit, view) = carry_out(&args, app).await?;
+    if app.output.format() != Format::Table {
+        app.output.show_change(&view, "")?;
+    }
+    Ok(exit)
+}
+
+/// Runs the command with these arguments, for a person who has agreed to it and expects no restart.
+pub async fn run_without_restart(arguments: &[String], app: &App) -> Outcome {
+    let words = ["adopt", "--yes"].into_iter().chain(arguments.iter().map(String::as_str));
+    let matches = <AdoptArgs as clap::Args>::augment_args(clap::Command::new("adopt")).try_get_matches_from(words);
+    let args =
+        matches.and_then(|it| <AdoptArgs as clap::FromArgMatches>::from_arg_matches(&it)).map_err(Failure::failed)?;
+    Ok(carry_out(&AdoptArgs { must_not_restart: true, ..args }, app).await?.0)
+}
+
+async fn carry_out(args: &AdoptArgs, app: &App) -> Result<(Exit, AdoptView), Failure> {
     let group = group::find(args.group.as_str(), app).await?;
     let mut view = AdoptView {
         revision: group.as_ref().map_or(0, |group| group.revision),
@@ -78,14 +99,11 @@ pub async fn run(args: AdoptArgs, app: &App) -> Outcome {
     };
     let group = group.as_ref().map(|group| &group.item);
     let exit = if args.approve {
-        approval::approve(&args, group, &mut view, app).await?
+        approval::approve(args, group, &mut view, app).await?
     } else {
-        adopt(&args, group, &mut view, app).await?
+        adopt(args, group, &mut view, app).await?
     };
-    if app.output.format() != Format::Table {
-        app.output.show_change(&view, "")?;
-    }
-    Ok(exit)
+    Ok((exit, view))
 }
 
 async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView, app: &App) -> Outcome {
@@ -93,9 +111,15 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let current = group.and_then(|group| group.assignment.as_ref());
     let package = package_of(name, group)?;
     let earlier = earlier_release(group, app).await?;
-    let mut recipe = recipe_for(args, earlier.as_ref())?;
     let mut request = args.selector.added_to(name, current)?;
+    let is_first = earlier.is_none() && args.pack.is_none();
+    let is_unnamed = is_first && args.settings.packages(Pack::generic(), &[])?.is_empty();
+    let pack = if is_unnamed { Some(detection::choose_pack(args, &request, app).await?) } else { args.pack };
+    let mut recipe = recipe_for(args, pack, earlier.as_ref())?;
     let (answers, found) = find_services(args, &recipe, &request, group, app).await?;
+    if is_first && recipe.pack().name == GENERIC {
+        detection::warn_of_better_pack(args, &request, &found, app).await;
+    }
     choose_user(args, earlier.as_ref(), &found, &mut recipe)?;
     let form = recipe.form(usable_form(name, &answers, app).await?);
     let target: Option<ReleaseIdent> = group.and_then(|group| group.target.as_ref()?.parse().ok());
@@ -143,11 +167,11 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
 }
 
 /// The group's pack and settings, with those that the options change. Another pack begins with its defaults.
-fn recipe_for(args: &AdoptArgs, earlier: Option<&PackRelease>) -> Result<Recipe, Failure> {
-    let kept = earlier.filter(|earlier| args.pack.is_none_or(|pack| pack.name == earlier.recipe.pack().name));
-    let pack = args.pack.unwrap_or_else(|| Pack::find(GENERIC).expect("this pack is built in"));
+fn recipe_for(args: &AdoptArgs, named: Option<Pack>, earlier: Option<&PackRelease>) -> Result<Recipe, Failure> {
+    let kept = earlier.filter(|earlier| named.is_none_or(|pack| pack.name == earlier.recipe.pack().name));
+    let pack = named.unwrap_or_else(Pack::generic);
     let mut recipe = match kept {
-        Some(earlier) => earlier.recipe.with_pack(args.pack.unwrap_or(earlier.recipe.pack()))?,
+        Some(earlier) => earlier.recipe.with_pack(named.unwrap_or(earlier.recipe.pack()))?,
         None => Recipe::of(pack),
     };
     recipe.set(&args.settings.values(recipe.pack())?)?;
@@ -202,6 +226,9 @@ fn confirm(args: &AdoptArgs, policy: &toml::Table, view: &AdoptView, app: &App) 
     let page = app.output.page();
     args.consent.show(&format!("{}{}", view.findings_table(page), policy_text(policy, page)), app)?;
     let effect = view.nodes.iter().filter_map(|node| node.effect).max().unwrap_or(Effect::Nothing);
+    if args.must_not_restart && effect != Effect::Nothing {
+        return Err(Failure::Failed(format!("not adopted: {effect} Run this command yourself to agree to that.")));
+    }
     let is_confirmed = args.consent.ask(&format!("Adopt these as {name}? {effect}"))?;
     if !is_confirmed {
         say(&format!("dry run: these nodes would be adopted as {name}. {effect}"), app)?;

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use rollcall_ident::pack_revision;
+pub use rollcall_release::{built_in_folder, built_in_text};
 use rollcall_toml::{ConfigTypes, ValueType};
+use rollcall_upgrades::upgrade::Hop;
 use serde::Deserialize;
 
 use super::folder::{COPY, Folder};
@@ -11,13 +14,16 @@ use super::pinning::VERSION;
 use super::setting::Setting;
 use super::settings::SETTINGS_FILE;
 
-/// Each file's path below `node/packs` and its text, sorted by path.
-const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/packs.rs"));
-
 pub const MANIFEST: &str = "rollcall.toml";
 pub const SCRIPT: &str = "settings.sh";
 pub const RULES: &str = "adopt.toml";
 pub const README: &str = "README.md";
+
+/// What `scripts/trial` reads. No hook does.
+pub const TRIAL: &str = "trial.bash";
+
+/// The file of a release with the pack's revision, as agents of every version read it.
+pub const REVISION_FILE: &str = "common/revision";
 
 /// The pack for any package.
 pub const GENERIC: &str = "generic";
@@ -53,6 +59,33 @@ pub struct AdoptionRules {
     pub pins: Vec<PinRule>,
     #[serde(default)]
     pub policy: toml::Table,
+    /// Which versions may follow which.
+    #[serde(default)]
+    pub hops: Vec<HopRule>,
+    /// The agents leave these units out of a discovery.
+    #[serde(default, rename = "helper_units")]
+    _helper_units: Vec<String>,
+    /// The service is a database or a broker, which a restart without hooks can harm.
+    #[serde(default)]
+    pub holds_data: bool,
+}
+
+/// A [`Hop`] as a pack writes it.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HopRule {
+    from: String,
+    to: Vec<String>,
+    #[serde(default)]
+    one_way: bool,
+    #[serde(default)]
+    pub needs_finalize: bool,
+}
+
+impl From<HopRule> for Hop {
+    fn from(HopRule { from, to, one_way, needs_finalize }: HopRule) -> Self {
+        Self { from, to, is_one_way: one_way, needs_finalize }
+    }
 }
 
 /// How the settings pin one package.
@@ -74,15 +107,6 @@ fn standard_pins() -> Vec<PinRule> {
     }]
 }
 
-/// The files below a folder of `node/packs`, by their paths in it.
-pub fn built_in_folder(name: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
-    FILES.iter().filter_map(move |&(path, text)| Some((path.strip_prefix(name)?.strip_prefix('/')?, text)))
-}
-
-pub fn built_in_text(path: &str) -> &'static str {
-    FILES.iter().find(|(other, _)| *other == path).expect("this file is built in").1
-}
-
 /// The last part of the path, if it can name a pack.
 pub fn name_of_folder(path: &Path) -> Result<&str, String> {
     let is_name = |name: &&str| {
@@ -96,8 +120,12 @@ pub fn name_of_folder(path: &Path) -> Result<&str, String> {
 impl Pack {
     /// The built-in packs.
     pub fn all() -> impl Iterator<Item = Self> {
-        let names = FILES.iter().filter_map(|(path, _)| path.strip_suffix(MANIFEST)?.strip_suffix('/'));
-        names.map(|name| Self { name, folder: None })
+        rollcall_release::built_in_packs().map(|name| Self { name, folder: None })
+    }
+
+    /// The pack for any package.
+    pub fn generic() -> Self {
+        Self { name: GENERIC, folder: None }
     }
 
     /// A built-in pack.
@@ -137,6 +165,17 @@ impl Pack {
         self.folder.map_or_else(|| self.name.to_owned(), |folder| format!("{} {}", self.name, folder.short_digest()))
     }
 
+    /// Rises with each fix of its code. That of a user's pack is the revision of the shared functions.
+    pub fn revision(self) -> u32 {
+        pack_revision(self.name)
+    }
+
+    /// Differs between any two states of its code.
+    pub fn state_of_code(self) -> String {
+        let digest = self.folder.map(|folder| format!(" {}", folder.short_digest()));
+        format!("{}{}", self.revision(), digest.unwrap_or_default())
+    }
+
     fn own_files(self) -> Vec<(&'static str, &'static str)> {
         self.folder.map_or_else(|| built_in_folder(self.name).collect(), |folder| folder.files().collect())
     }
@@ -144,7 +183,7 @@ impl Pack {
     /// The pack's own files and the common ones, by their paths in a release.
     pub fn files(self, is_old_form: bool) -> impl Iterator<Item = (String, &'static str)> {
         let below = |folder: &'static str| move |(path, text)| (format!("{folder}/{path}"), text);
-        let own = self.own_files().into_iter().filter(|(path, _)| *path != RULES);
+        let own = self.own_files().into_iter().filter(|(path, _)| ![RULES, TRIAL].contains(path));
         let common = built_in_folder("common").chain(built_in_folder(OLD_FORM).filter(|_| is_old_form));
         let copy = self.folder.into_iter().flat_map(Folder::files);
         let added = common.map(below("common")).chain(copy.map(below(COPY)));
@@ -153,7 +192,7 @@ impl Pack {
 
     /// Whether a release of either form gets a file with this path from the pack.
     pub fn has_file(self, path: &str) -> bool {
-        path == SETTINGS_FILE || self.files(true).any(|(own, _)| own == path)
+        [SETTINGS_FILE, REVISION_FILE].contains(&path) || self.files(true).any(|(own, _)| own == path)
     }
 
     /// The setting with the name of the service's own package.

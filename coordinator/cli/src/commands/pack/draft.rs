@@ -1,7 +1,7 @@
 //! Releases that `adopt` and `upgrade` make from a pack and upload. They lack a timestamp, so the same package versions
 //! and settings always give the same stored release.
 
-use rollcall_ident::PackageName;
+use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_upgrades::{Form, Pins, ident_version};
 use tempfile::TempDir;
 
@@ -20,15 +20,21 @@ pub struct Draft {
 impl Draft {
     /// The release of `recipe` with these pins.
     pub fn new(recipe: &Recipe, package: &PackageName, pins: &Pins, form: &Form) -> Result<Self, Failure> {
-        let version = &pins.own.version;
-        let name = format!("{package}/{}", ident_version(version));
-        let ident = format!("{name}/19700101000000").parse();
-        let ident =
-            ident.map_err(|_| Failure::Failed(format!("can't name a release after the version {version:?}")))?;
         let mut recipe = recipe.clone();
         recipe.settings.pin(pins)?;
+        Self::write(recipe, &format!("{package}/{}", ident_version(&pins.own.version)), form)
+    }
+
+    /// The release of `recipe` with the pins that it has, under the version of `earlier`.
+    pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent, form: &Form) -> Result<Self, Failure> {
+        Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()), form)
+    }
+
+    fn write(recipe: Recipe, name: &str, form: &Form) -> Result<Self, Failure> {
+        let ident = format!("{name}/19700101000000").parse();
+        let ident = ident.map_err(|_| Failure::Failed(format!("can't name a release {name:?}")))?;
         let depot = TempDir::new()?;
-        let folder = recipe.release(&ident, &name, form)?.store(depot.path())?;
+        let folder = recipe.release(&ident, name, form)?.store(depot.path())?;
         Ok(Self { release: LocalRelease::open(&folder)?, recipe, _depot: depot })
     }
 }

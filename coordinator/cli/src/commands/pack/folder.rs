@@ -7,7 +7,7 @@ use std::path::Path;
 
 use rollcall_toml::{ConfigTypes, variable_for};
 
-use super::catalog::{AdoptionRules, MANIFEST, README, RULES, SCRIPT, built_in_text};
+use super::catalog::{AdoptionRules, MANIFEST, README, RULES, SCRIPT, TRIAL, built_in_text};
 use super::manifest::ManifestText;
 use super::pinning::VERSION;
 use super::recipe::PACK_KEY;
@@ -19,11 +19,12 @@ use crate::group_file;
 pub const COPY: &str = "pack";
 
 /// The names of the manifest's settings, and of the shared functions' own variables.
-const RESERVED_NAMES: [&str; 12] = [
+const RESERVED_NAMES: [&str; 13] = [
     PACK_KEY,
     "user",
     "stop_timeout",
     "install_timeout",
+    "check_timeout",
     "data",
     "unit",
     "output",
@@ -75,13 +76,13 @@ impl Folder {
         self.0.get(file).map_or("", String::as_str)
     }
 
-    /// Tells two states of the pack apart. The README and the policy change no hook, and so do not count.
+    /// Tells two states of the pack apart. The README, the trial and the policy change no hook, and so do not count.
     pub fn short_digest(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         let mut rules: toml::Table = self.text(RULES).parse().unwrap_or_default();
         rules.remove("policy");
         hasher.update(rules.to_string().as_bytes());
-        for (path, text) in self.files().filter(|(path, _)| ![README, RULES].contains(path)) {
+        for (path, text) in self.files().filter(|(path, _)| ![README, RULES, TRIAL].contains(path)) {
             hasher.update(format!("{path:?} {text:?}\n").as_bytes());
         }
         hasher.finalize().to_hex()[..8].to_owned()
@@ -119,6 +120,9 @@ impl Folder {
         if rules.pins.first().is_none_or(|pin| pin.version_setting != VERSION) {
             return Err(format!("{RULES}: the first of the pins needs version_setting = \"{VERSION}\""));
         }
+        if rules.hops.iter().any(|hop| hop.needs_finalize) && !self.0.contains_key("hooks/finalize") {
+            return Err(format!("{RULES}: a hop needs finalize, but there is no hooks/finalize"));
+        }
         let standard = keys_in(built_in_text(STANDARD_SETTINGS))?;
         let mut named = rules.pins.iter().flat_map(|pin| pin.package_setting.iter().chain([&pin.version_setting]));
         match named.find(|key| !own_keys.contains(*key) && !standard.contains(*key)) {
@@ -147,7 +151,7 @@ fn check_size(file_count: usize, byte_count: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Gives each of the manifest's settings the comment that marks it as one, and adds the limit of the installation.
+/// Gives each of the manifest's settings the comment that marks it as one, and adds the time limits that it lacks.
 fn with_manifest_settings(manifest: &str) -> String {
     let (mut text, mut previous) = (String::new(), "");
     for line in manifest.lines() {
@@ -158,10 +162,11 @@ fn with_manifest_settings(manifest: &str) -> String {
         text.extend([line, "\n"]);
         previous = line;
     }
-    let values: toml::Table = manifest.parse().unwrap_or_default();
-    let extended = format!("{text}{}", built_in_text(STANDARD_MANIFEST));
-    let has_limit = values.get("hooks").is_some_and(|hooks| hooks.get("install").is_some());
-    if has_limit || extended.parse::<toml::Table>().is_err() { text } else { extended }
+    // A table that the manifest has already makes the text invalid.
+    built_in_text(STANDARD_MANIFEST).split("\n\n").fold(text, |text, table| {
+        let extended = format!("{text}\n{}\n", table.trim());
+        if extended.parse::<toml::Table>().is_ok() { extended } else { text }
+    })
 }
 
 /// Follows links, skips hidden files and editors' backups, and cleans what was saved on Windows.
@@ -173,7 +178,7 @@ fn read_texts(root: &Path) -> Result<BTreeMap<String, String>, String> {
         for entry in fs::read_dir(root.join(&prefix)).map_err(|error| format!("can't read ./{prefix}: {error}"))? {
             let name = entry.map_err(|error| format!("can't read ./{prefix}: {error}"))?.file_name();
             let name = name.to_string_lossy();
-            if name.starts_with('.') || name.ends_with('~') || name == "__pycache__" {
+            if name.starts_with('.') || name.ends_with('~') || name == "__pycache__" || name == "trial.bash" {
                 continue;
             }
             let path = format!("{prefix}{name}");

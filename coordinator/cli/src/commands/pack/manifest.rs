@@ -37,6 +37,18 @@ impl ManifestText {
         self.values.contains_key("packages")
     }
 
+    pub fn names_rollback(&self) -> bool {
+        self.values.contains_key("rollback")
+    }
+
+    /// Adds or removes `rollback = false`.
+    pub fn set_one_way(&mut self, is_one_way: bool) {
+        const LINE: &str = "rollback = false\n";
+        self.values.remove("rollback");
+        self.values.extend(is_one_way.then(|| ("rollback".to_owned(), false.into())));
+        self.take_text(format!("{}{}", if is_one_way { LINE } else { "" }, self.text.replacen(LINE, "", 1)));
+    }
+
     /// An empty value removes the key.
     pub fn set(&mut self, table: &str, key: &str, value: &str) {
         if self.get(table, key) == value {

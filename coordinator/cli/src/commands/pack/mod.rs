@@ -33,7 +33,7 @@ use self::view::{PackView, PacksView, WrittenView};
 use crate::app::App;
 use crate::failure::{Exit, Failure, Outcome};
 
-/// Write a release for Redis Cluster, PostgreSQL, Patroni or etcd from ready-made hooks, or begin your own pack
+/// List the packs, write a release from one, or begin your own
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use rollcall_ident::ReleaseIdent;
 use rollcall_upgrades::{Form, OldFormCause, SettingChange};
 
-use super::catalog::{MANIFEST, Pack, README, SCRIPT};
+use super::catalog::{MANIFEST, Pack, README, REVISION_FILE, SCRIPT};
 use super::manifest::ManifestText;
 use super::older_script;
 use super::own_code::OwnCode;
@@ -153,6 +153,19 @@ impl Recipe {
             || is_in_code()
     }
 
+    /// Whether the release that was read has an earlier revision of its pack than a new one would.
+    pub fn has_older_hooks(&self) -> bool {
+        let revision_in = |folder: &Path| fs::read_to_string(folder.join(REVISION_FILE)).ok()?.trim().parse().ok();
+        self.base.as_ref().is_some_and(|(folder, pack)| revision_in(folder).unwrap_or(1) < pack.revision())
+    }
+
+    /// Says in the manifest whether the hop to this release is one-way, if the pack has hops and leaves that open.
+    pub fn set_one_way(&mut self, is_one_way: bool) {
+        if !self.pack().adoption_rules().hops.is_empty() && !Self::of(self.pack()).manifest.names_rollback() {
+            self.manifest.set_one_way(is_one_way);
+        }
+    }
+
     /// Whether the release that was read has the new form.
     pub fn has_manifest_pins(&self) -> bool {
         self.manifest.has_packages()
@@ -169,7 +182,9 @@ impl Recipe {
     /// The release in this form. Its manifest names it `name`, which may lack the timestamp.
     pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, Failure> {
         let is_old = *form != Form::New;
-        if let (Form::Old(cause), false) = (form, self.pack().is_built_in()) {
+        let has_old_form = self.pack().is_built_in()
+            && self.pack().files(true).any(|(path, text)| path == "hooks/install" && text.contains("install_packages"));
+        if let (Form::Old(cause), false) = (form, has_old_form) {
             let name = self.pack().name;
             return Err(Failure::Failed(format!("the pack {name} can't install packages in its hooks: {cause}")));
         }
@@ -178,6 +193,7 @@ impl Recipe {
         let mut files: BTreeMap<_, _> = self.pack().files(is_old).map(|(path, text)| (path, text.to_owned())).collect();
         files.insert(MANIFEST.to_owned(), self.manifest.clone().render(name, &packages));
         files.insert(SCRIPT.to_owned(), script);
+        files.insert(REVISION_FILE.to_owned(), format!("{}\n", self.pack().revision()));
         files.insert(SETTINGS_FILE.to_owned(), settings_file);
         Ok(Release { ident: ident.clone(), files, base: self.base.clone() })
     }

@@ -4,8 +4,8 @@ use rollcall_ident::Millis;
 use rollcall_toml::ValueType;
 use serde::Serialize;
 
-/// The manifest's table whose `timeout` limits the installation.
-const INSTALL_TABLE: &str = "hooks.install";
+/// The manifest's tables whose `timeout` is a setting, each with that setting's name.
+const TIME_LIMITS: [(&str, &str); 2] = [("hooks.install", "install_timeout"), ("hooks.health-check", "check_timeout")];
 
 /// A value that `--set` can change, in `settings.sh` or in the manifest.
 #[derive(Debug, Serialize)]
@@ -31,8 +31,9 @@ impl<'a> Setting<'a> {
             let is_name =
                 |name: &&str| name.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_');
             let name = Some(name.trim()).filter(is_name)?;
+            let limit = TIME_LIMITS.iter().find(|(of, _)| table == Some(*of) && name == "timeout");
             Some(Self {
-                key: if table == Some(INSTALL_TABLE) && name == "timeout" { "install_timeout" } else { name },
+                key: limit.map_or(name, |(_, key)| key),
                 default: value.split(['\'', '"']).nth(1)?,
                 meaning: comment.strip_prefix("# ")?,
                 line,
@@ -49,7 +50,7 @@ impl<'a> Setting<'a> {
             "stop_timeout" if duration.is_none() && value != "infinity" => {
                 Err("a duration like 10m, or infinity".to_owned())
             }
-            "install_timeout" if duration.is_none_or(|limit| limit == Millis::default()) => {
+            "install_timeout" | "check_timeout" if duration.is_none_or(|limit| limit == Millis::default()) => {
                 Err("a duration above zero, like 30m".to_owned())
             }
             _ => Ok(value),

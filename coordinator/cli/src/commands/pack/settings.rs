@@ -37,6 +37,9 @@ pub struct Settings {
 #[derive(Serialize, Deserialize)]
 struct Stored {
     pack: String,
+    /// Agents swap the hooks of two releases that differ in this, and not in their packages.
+    #[serde(default)]
+    revision: String,
     /// The BLAKE3 of the generated `settings.sh`. It shows whether somebody has edited that.
     script_digest: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -103,6 +106,7 @@ impl Settings {
         let script: String = lines.iter().chain(&self.shell).flat_map(|line| [line.as_str(), "\n"]).collect();
         let stored = Stored {
             pack: self.pack.name.to_owned(),
+            revision: self.pack.state_of_code(),
             script_digest: digest_of(&script),
             shell: self.shell.clone(),
             settings,

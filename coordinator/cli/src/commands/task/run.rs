@@ -3,13 +3,15 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{Feature, GroupName};
 use rollcall_proto::v1;
 use serde::Serialize;
 
 use super::{MachineArgs, Task, job_timeout_arg, script};
 use crate::app::App;
 use crate::args::Format;
+use crate::args::ReadArgs;
+use crate::commands::cluster;
 use crate::commands::logs;
 use crate::failure::{Failure, Outcome};
 use crate::guided::Roll;
@@ -44,6 +46,9 @@ pub struct RunArgs {
     /// With --group: restart the service after the command has succeeded
     #[arg(long, requires = "group")]
     restart: bool,
+    /// With --group: reload the service's unit after the command has succeeded
+    #[arg(long, requires = "group", conflicts_with_all = ["restart", "now"])]
+    reload: bool,
     /// Run it at once on all machines, or --parallel of them: no budget, drain or verification
     #[arg(long)]
     now: bool,
@@ -69,6 +74,10 @@ struct RunView<'a> {
 pub async fn run(args: RunArgs, app: &App) -> Outcome {
     refuse_contradictions(&args)?;
     let job = job(&args, app)?;
+    // Older peers would run the command without the reload.
+    if args.reload && !Feature::Reloads.is_in(cluster::fetch_status(&ReadArgs::default(), app).await?.feature_level) {
+        return Err(Failure::Failed("--reload needs version 0.5 on all peers".to_owned()));
+    }
     let mut task = if args.now {
         let request = args.machines.request(v1::job::Kind::RunNow(job.clone()));
         Task::plan(request, &args.roll, NOW, app).await.map_err(with_unknown_job_explained)?
@@ -137,13 +146,15 @@ fn job(args: &RunArgs, app: &App) -> Result<v1::RunJob, Failure> {
         script_name: script_name.to_string_lossy().into_owned(),
         group: args.group.as_ref().map(ToString::to_string).unwrap_or_default(),
         restart: args.restart,
+        reload: args.reload,
         timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0),
     })
 }
 
 fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
-    let restart =
-        job.group.as_ref().filter(|_| job.restart).map(|group| format!(", restart {group}")).unwrap_or_default();
+    let verb = if job.reload { "reload" } else { "restart" };
+    let restart = job.group.iter().filter(|_| job.restart || job.reload).map(|group| format!(", {verb} {group}"));
+    let restart: String = restart.collect();
     let turn_of = |machine: &MachinePlanView| match machine.drained_groups.join(", ") {
         _ if job.now => "run it now, without a turn, a drain or a verification".to_owned(),
         groups if groups.is_empty() => "run it; there is no service to drain".to_owned(),

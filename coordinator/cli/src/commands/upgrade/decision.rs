@@ -2,15 +2,16 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
-use rollcall_upgrades::upgrade::{Choice, Group, Request, Wish};
-use rollcall_upgrades::{Form, NodeTexts};
+use rollcall_upgrades::upgrade::{Choice, Group, Hops, Next, Request, Wish};
+use rollcall_upgrades::{Form, NodeTexts, Refusal};
 
+use super::hook_swap::Swap;
 use super::view::UpgradeView;
 use super::{UpgradeArgs, members, wish};
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{PackRelease, Recipe, Stored};
+use crate::commands::pack::{PackRelease, Recipe, Stored, bare_release};
 use crate::failure::Failure;
 use crate::guided::{package_version, usable_form};
 use crate::view::{At, GroupView};
@@ -33,14 +34,23 @@ pub(super) struct Decision {
     pub verdict: String,
     /// The clauses for the members of which that may not be true.
     pub exceptions: String,
+    /// A member takes a hop that has no way back.
+    pub is_one_way: bool,
+    /// What follows this upgrade, if the members are offered a later series.
+    pub next: Option<Next>,
 }
 
 impl Decision {
-    pub async fn make(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<(Self, UpgradeView), Failure> {
+    pub async fn make(
+        name: &GroupName,
+        args: &UpgradeArgs,
+        swap: &Swap,
+        app: &App,
+    ) -> Result<(Self, UpgradeView), Failure> {
         let (found, stored, base) = read_group(name, args, app).await?;
         let settings = &base.recipe.settings;
         let mut recipe = base.recipe.with_pack(args.pack.unwrap_or(settings.pack))?;
-        let has_new_hooks = recipe.pack().label() != settings.pack.label();
+        let has_new_hooks = *swap == Swap::None && recipe.pack().label() != settings.pack.label();
         let mut values = args.settings.values(recipe.pack())?;
         recipe.set(&values)?;
         let packages = args.settings.packages(settings.pack, &settings.extra_packages())?;
@@ -60,15 +70,31 @@ impl Decision {
             wish::version_settings(&wish, &recipe, survey.manager(), app).await?.into_iter().chain(values).collect();
         recipe.set(&values)?;
         let form = recipe.form(usable_form(name, &nodes, app).await?);
+        let hops = Hops {
+            group: name.to_string(),
+            package: package.clone(),
+            rules: recipe.pack().adoption_rules().hops.into_iter().map(Into::into).collect(),
+            finalized: found.item.finalized.as_deref().and_then(bare_release).map(|it| it.version().to_owned()),
+            manager: survey.manager(),
+        };
+        let has_consent = args.to.is_some() || args.roll.consent.asks_a_person();
+        let is_newest = matches!(wish, Wish::Newest);
+        let reachable = if is_newest { hops.reachable(&group, has_consent) } else { group.clone() };
         let choice = Choice::make(&Request {
-            group: &group,
-            survey: &survey,
+            group: &reachable,
+            survey: &reachable.survey(args.to.is_some())?,
             current: &current,
             packages: &packages,
             wish: &wish,
             changes_settings: has_new_hooks || !values.is_empty(),
             form: &form,
         })?;
+        let is_one_way = hops.check(&survey, &choice.pins.own, has_consent)?;
+        recipe.set_one_way(is_one_way);
+        let next = hops.next(&survey, &choice.pins.own);
+        if let Some(Next(next)) = next.clone().filter(|_| is_newest && choice.is_up_to_date) {
+            return Err(Refusal::HopWaits { group: name.to_string(), next }.into());
+        }
         let view = UpgradeView::new(args.roll.view(name, found.revision), &survey, package, &choice.pins);
         let installed: Vec<_> = nodes.iter().filter_map(|node| node.package(package)).collect();
         // The versions of two packages have no order.
@@ -90,6 +116,8 @@ impl Decision {
                 upgrade,
                 verdict,
                 exceptions: exceptions(&found.item),
+                is_one_way,
+                next,
             },
             view,
         ))
@@ -102,7 +130,7 @@ pub(super) fn warn_of(texts: &NodeTexts, prefix: &str, app: &App) {
 }
 
 /// The group, its package's stored releases, and the one among them whose settings a new release keeps.
-async fn read_group(
+pub(super) async fn read_group(
     name: &GroupName,
     args: &UpgradeArgs,
     app: &App,

@@ -55,7 +55,7 @@ fn record(rollout: &RolloutView, now_ms: u64) -> Option<Record> {
     let reached_by = to_target().filter(|step| step.phase == "succeeded").map(name);
     let reached_by = reached_by.chain(rollout.unchanged_nodes.iter().cloned()).collect();
     // A failure in a restart, or before the installation, says nothing about the versions.
-    let installs = !matches!(rollout.kind.as_str(), "restart" | "reboot");
+    let installs = !matches!(rollout.kind.as_str(), "restart" | "reboot" | "reload" | "finalize");
     let failed_on =
         to_target().filter(|step| installs && step.phase != "succeeded" && has_failed(step)).map(name).collect();
     let is_unhealthy = rollout.pause_causes.iter().any(|cause| cause.contains("unhealthy"));

@@ -2,6 +2,7 @@
 
 mod decision;
 mod history;
+mod hook_swap;
 mod members;
 mod package_plans;
 mod prepared;

@@ -7,6 +7,7 @@ use rollcall_upgrades::upgrade::Move;
 use rollcall_upgrades::{Form, NodeTexts};
 
 use super::decision::{Decision, warn_of};
+use super::hook_swap::{self, Swap};
 use super::package_plans::PackagePlanView;
 use super::view::{Ending, SummaryRow, UpgradeView};
 use super::{UpgradeArgs, history, members, package_plans};
@@ -38,7 +39,10 @@ pub(super) struct Prepared {
 impl Prepared {
     /// Chooses the versions, and shows what their rollout would do.
     pub async fn make(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<Self, Failure> {
-        let (decision, view) = Decision::make(name, args, app).await?;
+        let swap = hook_swap::run(name, args, app).await?;
+        let (decision, mut view) = Decision::make(name, args, &swap, app).await?;
+        view.swaps_hooks = swap != Swap::None;
+        (view.one_way, view.next) = (decision.is_one_way, decision.next.clone().map(|next| next.0));
         args.roll.consent.show(&view.versions_table(app.output.page()), app)?;
         let mut prepared = Self {
             view,
@@ -50,7 +54,11 @@ impl Prepared {
             rollout_id: None,
             decision,
         };
-        if !prepared.decision.choice.is_up_to_date {
+        if let Swap::Waits(id) = swap {
+            let text = format!("{id} swaps the hooks of {name}; run `rollcall upgrade {name}` again when it has ended");
+            prepared.ending = (Ending::Started, text.clone());
+            (prepared.decision.verdict, prepared.decision.exceptions) = (text, String::new());
+        } else if !prepared.decision.choice.is_up_to_date {
             prepared.make_release(&args.roll, app).await?;
             if args.to.is_none() {
                 prepared.check_history(name, app).await?;
@@ -60,6 +68,7 @@ impl Prepared {
                 prepared.check_history_of_moved_groups(name, app).await?;
             }
         }
+        prepared.view.roll.changed |= prepared.view.swaps_hooks;
         prepared.view.roll.target = Some(prepared.target.to_string());
         Ok(prepared)
     }
@@ -124,6 +133,9 @@ impl Prepared {
         for package_plan in &self.view.package_plans {
             args.roll.consent.show(&package_plan.to_text(app.output.page()), app)?;
         }
+        if self.decision.is_one_way {
+            args.roll.consent.show("This hop is one-way: a member that has taken it can't be rolled back.", app)?;
+        }
         self.ending.0 = Ending::Planned;
         self.plan = Some(plan);
         Ok(())
@@ -132,7 +144,8 @@ impl Prepared {
     /// What to ask before its rollout, if it needs one.
     pub fn question(&self) -> Option<String> {
         let verb = if self.plan.as_ref()?.item.downgrades() { "Downgrade" } else { "Roll" };
-        Some(format!("{verb} {} to {}?", self.view.roll.group, self.decision.choice.text()))
+        let warning = if self.decision.is_one_way { " There is no way back." } else { "" };
+        Some(format!("{verb} {} to {}?{warning}", self.view.roll.group, self.decision.choice.text()))
     }
 
     pub async fn upload(&mut self, roll: &Roll, app: &App) -> Result<(), Failure> {
@@ -161,7 +174,8 @@ impl Prepared {
             let participle = if plan.item.downgrades() { "downgraded" } else { "rolled" };
             self.view.roll.plan = Some(plan.item);
             let versions = self.decision.choice.text();
-            return say(&format!("dry run: {} would be {participle} to {versions}", self.view.roll.group), app);
+            say(&format!("dry run: {} would be {participle} to {versions}", self.view.roll.group), app)?;
+            return self.say_next(app);
         }
         let Some(id) = &self.rollout_id else {
             self.name_stale_units(app);
@@ -174,8 +188,20 @@ impl Prepared {
             self.ending.0 = Ending::Upgraded;
             self.update_stale_units(app).await;
             self.name_stale_units(app);
+            self.say_next(app)?;
         }
         Ok(exit)
+    }
+
+    fn say_next(&self, app: &App) -> Outcome {
+        let has_finalize = !self.decision.recipe.pack().text("hooks/finalize").is_empty();
+        match &self.view.next {
+            Some(next) => say(&format!("next: {next}"), app),
+            None if has_finalize && !self.decision.choice.moves.is_empty() => {
+                say(&format!("next: `rollcall finalize {}`, once you trust this version", self.view.roll.group), app)
+            }
+            None => Ok(Exit::Done),
+        }
     }
 
     /// The rollout has succeeded, so a failure here is only a warning.

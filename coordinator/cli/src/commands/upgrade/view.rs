@@ -26,6 +26,12 @@ pub(super) struct UpgradeView {
     pub pins: Vec<PinView>,
     pub setting_changes: Vec<SettingChangeView>,
     pub package_plans: Vec<PackagePlanView>,
+    /// The command swaps the group's hooks first, or would.
+    pub swaps_hooks: bool,
+    /// The hop to this version has no way back.
+    pub one_way: bool,
+    /// What follows, if the members are offered a later series.
+    pub next: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -137,6 +143,9 @@ impl UpgradeView {
             pins: all.collect(),
             setting_changes: Vec::new(),
             package_plans: Vec::new(),
+            swaps_hooks: false,
+            one_way: false,
+            next: None,
         }
     }
 

@@ -47,6 +47,22 @@ impl RolloutService for Service {
         self.write(request.into_inner().options, answer)
     }
 
+    async fn reload(
+        &self,
+        request: Request<rollcall_proto::v1::GroupWorkRequest>,
+    ) -> Result<Response<StartRolloutResponse>, Status> {
+        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        self.write(request.into_inner().options, answer)
+    }
+
+    async fn finalize(
+        &self,
+        request: Request<rollcall_proto::v1::GroupWorkRequest>,
+    ) -> Result<Response<StartRolloutResponse>, Status> {
+        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        self.write(request.into_inner().options, answer)
+    }
+
     async fn get(&self, _: Request<GetRolloutRequest>) -> Result<Response<GetRolloutResponse>, Status> {
         self.answer(|script| GetRolloutResponse {
             revision: REVISION,

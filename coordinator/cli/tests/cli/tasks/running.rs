@@ -107,6 +107,7 @@ fn arguments_and_script_arrive_unchanged() {
     command.args("run --yes --no-watch --group db --restart --script ./fix.sh --".split(' ')).args(arguments);
     command.assert().success();
     let job = RunJob {
+        reload: false,
         arguments: texts(&arguments),
         script: script.to_vec(),
         script_name: "fix.sh".to_owned(),

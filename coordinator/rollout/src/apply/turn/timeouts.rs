@@ -45,6 +45,15 @@ impl Transition<'_> {
         self.set_hook_deadline_in(id, self.hook_limit(id).0);
     }
 
+    /// Begins the time limit of the node's `ready-to-update` or `drain` again, if one runs.
+    pub(in crate::apply) fn renew_hook_deadline(&mut self, id: NodeId) {
+        let Some(owner) = self.owner_of(id) else { return };
+        let stage = self.state.disruptions[&id].stage;
+        if stage <= Stage::Drain && self.state.deadlines.get(&owner.deadline_of(id, stage)).is_some() {
+            self.set_hook_deadline(id);
+        }
+    }
+
     /// Limits the wait for an agent that was ordered to skip a hook.
     pub(super) fn set_deadline_after_skip(&mut self, id: NodeId) {
         let leaves_time = self.state.all_turns_follow(TurnRule::LeavesTimeAfterSkip);

@@ -72,7 +72,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 70] = [
+const CHECKS: [(&str, Check); 71] = [
     ("state_unsound", state_unsound),
     ("group_down", concerns::group_down),
     ("group_drained", concerns::group_drained),
@@ -106,6 +106,7 @@ const CHECKS: [(&str, Check); 70] = [
     ("member_kept", kept::member_kept),
     ("drift", releases::drift),
     ("pack_outdated", releases::pack_outdated),
+    ("awaits_finalize", releases::awaits_finalize),
     ("group_without_members", groups::group_without_members),
     ("unknown_group", groups::unknown_group),
     ("assignment_not_taken_up", assignments::not_taken_up),

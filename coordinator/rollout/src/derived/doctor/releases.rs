@@ -1,12 +1,13 @@
 //! Checks of what the members really run.
 
-use rollcall_ident::PACK_REVISION;
+use rollcall_ident::pack_revision;
 
 use super::{Context, Findings, Severity, of_group};
 use crate::derived::advice::Advice;
 use crate::derived::explain::drift_advice;
 use crate::derived::plan::notes_of_kind;
 use crate::model::state::Service;
+use crate::rules::finalization::members_behind;
 
 pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
@@ -19,15 +20,33 @@ pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
 
 pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     let outdated_release = |service: &Service| {
-        let is_outdated = service.facts.pack_revision.is_some_and(|revision| revision < PACK_REVISION);
+        let latest = pack_revision(&service.facts.pack);
+        let is_outdated = service.facts.pack_revision.is_some_and(|revision| revision < latest);
         service.release.as_ref().filter(|_| is_outdated).map(|it| it.bare().to_string()).unwrap_or_default()
     };
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "pack", outdated_release) {
-            let text = format!("{} on {} was made from an older pack, which lacks checks", note.text, note.nodes);
-            let advice = Advice::run_line(format!("rollcall pack --renew {} --depot DEPOT", note.text))
-                .remark(", and roll out the ident that it prints");
+            let text = format!("{} on {} was made from an older pack, which lacks fixes", note.text, note.nodes);
+            let advice = if group.adopted_releases().next().is_some() {
+                Advice::run_line(format!("rollcall upgrade {}", group.name)).remark(", which first swaps the hooks")
+            } else {
+                Advice::run_line(format!("rollcall pack --renew {} --depot DEPOT", note.text))
+                    .remark(", and roll out the ident that it prints")
+            };
             found.add(Severity::Warning, of_group(group), text, advice);
         }
+    }
+}
+
+pub(super) fn awaits_finalize(context: &Context<'_>, found: &mut Findings) {
+    for (group, _) in context.groups() {
+        let is_idle = group.settled && group.active_rollout.is_none() && group.target.is_some();
+        let Some(release) = is_idle.then(|| context.state.unfinalized_release(group)).flatten() else { continue };
+        let mut text = format!("it runs {}, which is not finalized", release.version());
+        if let Some(nodes) = members_behind(context.state, group, release, None) {
+            text += &format!("; that must wait until {nodes} are healthy on it");
+        }
+        let advice = Advice::run_line(format!("rollcall finalize {}", group.name)).remark(", which ends the way back");
+        found.add(Severity::Warning, of_group(group), text, advice);
     }
 }

@@ -180,6 +180,14 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
+        WaitingOn::HookSwap { node } => {
+            AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))
+                .or(skip(node))
+        }
+        WaitingOn::MembersBehind { .. } => {
+            let stop = format!("rollcall rollout stop {id}");
+            AdviceList::from(Advice::manual("repair these members, or bring them back")).or(Advice::run_line(stop))
+        }
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
             make_drainable(state, on).or(skip(node)).or(Advice::run(skip_drain))

@@ -44,6 +44,11 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     if before.feature_level != after.feature_level {
         nodes.extend(after.nodes.keys());
     }
+    if before.quarantine.changes(&after.quarantine).next().is_some() {
+        // A quarantine holds up the swap of hooks.
+        let active = after.groups.keys().filter_map(|group| after.active_update(group));
+        nodes.extend(active.flat_map(|rollout| rollout.steps.keys()));
+    }
     if before.channels.changes(&after.channels).next().is_some() {
         // Rollback steps may take their digests from the channels.
         let ordered = after.disruptions.values().filter_map(|open| Some(open.step()?.1));
@@ -71,6 +76,7 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
         && was.active_rollout == is.active_rollout
         && was.latest_rollout == is.latest_rollout
         && was.configs == is.configs
+        && super::is_frozen(was) == super::is_frozen(is)
         && was.digests == is.digests
         && was.channel == is.channel
 }
@@ -82,4 +88,5 @@ fn rollout_orders_are_equal(was: &Rollout, is: &Rollout) -> bool {
         && was.kind == is.kind
         && was.group == is.group
         && was.awaits_own_approval() == is.awaits_own_approval()
+        && was.status.is_moving() == is.status.is_moving()
 }

@@ -13,8 +13,9 @@ use rollcall_ident::{
 
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
-use crate::model::policy::WarningPolicy;
-use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::model::policy::{Closed, WarningPolicy};
+use crate::model::state::{Group, Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::rules::gate::rollout_moves;
 use crate::rules::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
@@ -88,6 +89,8 @@ pub struct PrefetchOrder {
     pub report_to: Option<(RolloutId, Millis)>,
     /// The rollout is not approved yet, so no hook of the release may run.
     pub awaits_approval: bool,
+    /// With [`Feature::HookSwaps`]: whether the agent may take the release now, if that changes only the hooks.
+    pub may_swap: Option<bool>,
 }
 
 /// The step that it holds the token for.
@@ -197,14 +200,26 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         let (digest, config) = (digest_of(state, rollout, step), config_of(state, name, &release));
         let report_to =
             state.has(Feature::Facts).then(|| (rollout.id, Millis((policy.progress_deadline.0 / 4).max(1))));
-        Some(PrefetchOrder { release, digest, config, report_to, awaits_approval })
+        let may_swap = state.has(Feature::HookSwaps).then(|| {
+            let member = &state.nodes[&node];
+            let is_allowed = rollout_moves(state, rollout).is_ok() && !group.is_some_and(is_frozen);
+            is_allowed && member.hold.is_none() && member.drain.is_none()
+        });
+        Some(PrefetchOrder { release, digest, config, report_to, awaits_approval, may_swap })
     });
     let (member, service) = (&state.nodes[&node], &state.nodes[&node].services[name]);
     let hooks_from =
         group.filter(|_| member.knows(Feature::DrainFacts) && lacks_hooks(member, service)).and_then(|group| {
             let release = release_with_hooks(state, group)?.clone();
             let (digest, config) = (state.digest_to_return(group, &release), config_of(state, name, &release));
-            Some(Box::new(PrefetchOrder { release, digest, config, report_to: None, awaits_approval: false }))
+            Some(Box::new(PrefetchOrder {
+                release,
+                digest,
+                config,
+                report_to: None,
+                awaits_approval: false,
+                may_swap: None,
+            }))
         });
     GroupOrders {
         recheck_request: service.recheck_request(),
@@ -219,6 +234,11 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         success_threshold: policy.success_threshold,
         failure_threshold: policy.failure_threshold,
     }
+}
+
+/// A swap disturbs nothing, so it needs no window.
+fn is_frozen(group: &Group) -> bool {
+    matches!(group.closed, Some(Closed::Frozen { .. }))
 }
 
 /// The expected digest of the step's release: the rollout's, or for a rollback the group's.
@@ -244,7 +264,7 @@ fn kind_of(rollout: &Rollout, step: &Step) -> RolloutKind {
     match (&step.from, rollout.kind) {
         _ if step.way == Way::Back => RolloutKind::Rollback,
         (Some(from), RolloutKind::Update | RolloutKind::Rollback) if is_downgrade(from) => RolloutKind::Rollback,
-        (_, kind @ (RolloutKind::CatchUp | RolloutKind::Restart | RolloutKind::Reboot)) => kind,
+        (_, kind) if kind == RolloutKind::CatchUp || kind.is_restart() => kind,
         _ => RolloutKind::Update,
     }
 }

@@ -5,6 +5,7 @@ mod ahead;
 mod alerts;
 mod changes;
 mod notes;
+mod outages;
 mod packages;
 mod preview;
 mod rollback;
@@ -21,6 +22,7 @@ pub use alerts::{AlertsAhead, alerts_ahead, hidden_alerts_warning};
 pub use changes::changes;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
+pub use outages::{Stop, loss_of_clients};
 pub use packages::package_notes;
 pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
 pub use rollback::{Move, RollbackPreview, preview_rollback};
@@ -33,6 +35,7 @@ use crate::model::log::Command;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::candidate::Candidate;
 use crate::rules::drains::catch_up_target;
+use crate::rules::finalization::is_due;
 use crate::rules::gate::Point;
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
@@ -58,7 +61,9 @@ pub fn plan(state: &State) -> Vec<Command> {
         }
         _ => true,
     };
-    let wanted = state.groups.values().filter_map(|group| next_grant(state, group).or_else(|| catch_up(state, group)));
+    let wanted = state.groups.values().filter_map(|group| {
+        next_grant(state, group).or_else(|| catch_up(state, group)).or_else(|| finalization(state, group))
+    });
     let mut commands: Vec<Command> = wanted.collect();
     // A repair goes first, because another group's reboot of that machine would wait for the broken service.
     commands.sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
@@ -110,6 +115,11 @@ fn next_grant(state: &State, group: &Group) -> Option<Command> {
     let first = Candidate::first(state, rollout)?;
     first.admit(Point::Grant).ok()?;
     Some(Command::GrantToken { rollout: rollout.id, node: first.node.id, based_on: state.revision })
+}
+
+/// The finalization of an idle group whose `finalize_after` has passed.
+fn finalization(state: &State, group: &Group) -> Option<Command> {
+    is_due(state, group).then(|| Command::StartFinalize { group: group.name.clone(), is_due: true })
 }
 
 /// The catch-up for an idle group that has members off target.

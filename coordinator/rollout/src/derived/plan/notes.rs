@@ -2,6 +2,7 @@
 
 use rollcall_ident::ReleaseIdent;
 
+use super::outages::{Stop, loss_of_clients};
 use crate::derived::downgrades::{downgraded_by, kept_by};
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
@@ -11,7 +12,7 @@ use crate::model::state::{Group, Node, Rollout, Service, SkipCause, State};
 /// One remark, and the members that it is true of.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlanNote {
-    /// `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown`, `out` or `offline`. From package
+    /// `outage`, `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown`, `out` or `offline`. From package
     /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`. From a rollout's releases:
     /// `version`, `settings` or `config`. From a task also `command`, `reboot` or `restarted_groups`. From the policy:
     /// `alerts_hidden`.
@@ -37,6 +38,7 @@ impl PlanNote {
             "command" => "runs",
             "reboot" => "reboots for",
             "restarted_groups" => "restarts",
+            "reloaded_groups" => "reloads",
             "stale_units" => "leaves on old files",
             _ => "installs",
         };
@@ -63,6 +65,7 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
         if state.is_set_aside(group, node) { text() } else { String::new() }
     };
     [
+        of_kind(state, group, "outage", |service| loss_of_clients(group, service, Stop::IfNeeded).unwrap_or_default()),
         on_members(state, group, "sets_unknown", sets_unknown),
         on_members(state, group, "out", out),
         of_kind(state, group, "drift", |service| service.facts.drift.clone()),

@@ -16,8 +16,9 @@ pub fn task_notes(state: &State, task: &Task) -> Vec<PlanNote> {
     let patch = match &*task.target {
         Job::Patch(patch) => patch,
         Job::Run(run) | Job::RunNow(run) => {
+            let kind = if run.reloads { "reloaded_groups" } else { "restarted_groups" };
             let restart =
-                run.group.iter().filter(|_| run.restarts).map(|it| on_all("restarted_groups", it.to_string()));
+                run.group.iter().filter(|_| run.restarts || run.reloads).map(|it| on_all(kind, it.to_string()));
             return [on_all("command", task.target.description())].into_iter().chain(restart).collect();
         }
         Job::Drain(_) => return Vec::new(),

@@ -333,6 +333,18 @@ pub enum Command {
     },
     /// Records the start and the end of lasting errors of `doctor`. Since feature level 8.
     NoteProblems(Box<crate::model::problem::ProblemChanges>),
+    /// Starts a rollout in which each member reloads its unit. Since feature level 8.
+    StartReload {
+        /// The group.
+        group: GroupName,
+    },
+    /// Starts a rollout in which one member runs the hook `finalize`. Since feature level 8.
+    StartFinalize {
+        /// The group.
+        group: GroupName,
+        /// The planner proposes it, because `finalize_after` has passed.
+        is_due: bool,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

@@ -100,6 +100,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             is_one_way: Default::default(),
             unchanged: Default::default(),
             begun: Default::default(),
+            has_only_swaps: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),
             decisions: Default::default(),

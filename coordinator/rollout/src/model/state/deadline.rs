@@ -44,6 +44,8 @@ pub enum DeadlineKey {
     UnitChecks(RolloutId),
     /// The rollout or the task has stood still for `progress_deadline`. Since feature level 8.
     Standstill(RolloutId),
+    /// The group's last rollout has ended `finalize_after` ago. Since feature level 8.
+    FinalizeAfter(RolloutId),
 }
 
 impl DeadlineKey {

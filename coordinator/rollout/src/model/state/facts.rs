@@ -41,6 +41,16 @@ pub struct ServiceFacts {
     pub has_failed_recheck: bool,
     /// It has no release of its own, and runs the hooks of one of its group. Since feature level 8.
     pub has_borrowed_hooks: bool,
+    /// The pack from which its release was made, or empty. Since feature level 8, as are the fields below.
+    pub pack: String,
+    /// How far its recovery is, while its check fails.
+    pub progress: String,
+    /// What the group's clients lose while it is down, or empty.
+    pub outage: String,
+    /// Its release has the hook `finalize`.
+    pub can_finalize: bool,
+    /// An update or a patch replaces its processes without a stop.
+    pub switches_in_place: bool,
 }
 
 impl ServiceFacts {
@@ -56,6 +66,8 @@ impl ServiceFacts {
             sole_primary_of: String::new(),
             cannot_drain: String::new(),
             has_failed_recheck: false,
+            progress: String::new(),
+            outage: String::new(),
             ..self.clone()
         }
     }
@@ -65,6 +77,8 @@ impl ServiceFacts {
         Self {
             voters: self.voters.or(last.voters),
             pack_revision: self.pack_revision.or(last.pack_revision),
+            pack: if self.pack.is_empty() { &last.pack } else { &self.pack }.clone(),
+            can_finalize: self.can_finalize || last.can_finalize,
             ..self.clone()
         }
     }
@@ -85,6 +99,8 @@ pub struct FetchFacts {
     pub is_before_approval: bool,
     /// What installing its system packages would do, if it would change any. Since feature level 7.
     pub plan: Option<Arc<PackagePlan>>,
+    /// The release changes only the hooks, so the agent takes it without a turn. Since feature level 8.
+    pub is_swap: bool,
 }
 
 /// What the nodes of a rollout's queued steps have fetched.

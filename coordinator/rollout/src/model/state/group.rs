@@ -80,6 +80,10 @@ pub struct Group {
     pub(crate) absences: Absences,
     /// When its last outage ended. Since feature level 8.
     pub outage_ended_at: Option<Stamp>,
+    /// The release on which `finalize` has last succeeded. Since feature level 8.
+    pub finalized: Option<ReleaseIdent>,
+    /// The release for which a finalization has last begun. `finalize_after` starts no second one for its version.
+    pub(crate) finalize_tried_for: Option<ReleaseIdent>,
     /// Provisioned members of which a majority must stay up.
     pub(crate) voters: Map<NodeId, ()>,
     /// A release, and the contents of the first copy of it that a member was told to install.

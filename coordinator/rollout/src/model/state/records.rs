@@ -42,6 +42,7 @@ record! { Group {
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
+        42 finalized, 43 finalize_tried_for,
     ],
 }}
 
@@ -125,12 +126,13 @@ record! { ServiceFacts {
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
+        15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place,
     ],
 }}
 
 record! { FetchFacts {
     required: [],
-    optional: [1 rollout, 2 contents, 3 no_way_back, 4 download, 5 is_before_approval, 6 plan],
+    optional: [1 rollout, 2 contents, 3 no_way_back, 4 download, 5 is_before_approval, 6 plan, 7 is_swap],
 }}
 
 record! { PackagePlan {
@@ -150,7 +152,7 @@ macro_rules! rollout_record {
                 8 pause_causes, 9 paused_by, 10 steps, 11 queue, 12 in_flight, 13 failed, 14 unfetched, 15 step_index,
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
-                31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts,
+                31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
             ],
         }}
     };
@@ -166,6 +168,7 @@ record! { Step {
         10 skips_hooks, 11 hook_says, 12 kill_asked, 13 was_killed, 14 replaced, 15 instance, 16 healthy_since,
         17 confirms_health, 18 legacy_soak, 20 is_soaked, 21 is_finishing, 22 reboot,
         23 reboots, 24 failure, 25 history, 26 timings, 27 rank, 28 neighbours, 29 machine, 30 is_down_by_other_work,
+        31 is_swap,
     ],
 }}
 

@@ -100,8 +100,10 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub is_one_way: bool,
     /// Members that ran the target when it started.
     pub unchanged: Map<NodeId, ()>,
-    /// Whether any step was ever granted.
+    /// Whether any step was ever granted, or any member has swapped its hooks.
     pub begun: bool,
+    /// Members have swapped their hooks, and no step was granted. Since feature level 8.
+    pub(crate) has_only_swaps: bool,
     /// When it started.
     pub started_at: Stamp,
     /// When it ended.
@@ -187,6 +189,7 @@ impl Rollout {
             RolloutKind::Restart => replaced.is_some_and(|old| old.instance.as_ref() != Some(instance)),
             RolloutKind::Reboot => replaced.is_some_and(|old| old.boot_id != instance.boot_id),
             RolloutKind::Update | RolloutKind::Rollback | RolloutKind::CatchUp => true,
+            RolloutKind::Reload | RolloutKind::Finalize => true,
         }
     }
 
@@ -248,13 +251,21 @@ pub enum RolloutKind {
     Restart,
     /// Like a restart, and reboots each machine. Since feature level 5.
     Reboot,
+    /// Like a restart, but each member only reloads its unit. Since feature level 8.
+    Reload,
+    /// One member runs the hook `finalize`. Since feature level 8.
+    Finalize,
 }
 
 impl RolloutKind {
-    /// Whether it is a restart or a reboot, which changes no release.
+    pub(crate) fn of_restart(reboots: bool) -> Self {
+        if reboots { Self::Reboot } else { Self::Restart }
+    }
+
+    /// Whether it changes no release, like a restart.
     #[must_use]
     pub fn is_restart(self) -> bool {
-        matches!(self, Self::Restart | Self::Reboot)
+        matches!(self, Self::Restart | Self::Reboot | Self::Reload | Self::Finalize)
     }
 
     /// Whether it installs its target again on a member that has drifted from it. A catch-up must not undo what a person
@@ -273,6 +284,8 @@ pub enum Source {
     Channel(ChannelName),
     /// The coordinator, for members that are off target.
     CatchUp,
+    /// The coordinator, after `finalize_after`. Since feature level 8.
+    Delay,
 }
 
 /// The status of a rollout.

@@ -91,6 +91,8 @@ pub struct Step {
     pub(crate) machine: Option<Box<MachineStep>>,
     /// It has succeeded, and its member has not been well since a turn of other work. Since feature level 8.
     pub(crate) is_down_by_other_work: bool,
+    /// It has succeeded without a turn, because its member has only swapped its hooks. Since feature level 8.
+    pub is_swap: bool,
 }
 
 impl Step {
@@ -130,7 +132,13 @@ impl Step {
             rank: None,
             machine: None,
             is_down_by_other_work: false,
+            is_swap: false,
         }
+    }
+
+    /// Whether it has had its turn and has succeeded. Its rollout then answers for the member's health.
+    pub(crate) fn is_verified(&self) -> bool {
+        self.phase == Phase::Succeeded && !self.is_swap
     }
 
     /// Moves to `phase`, and records when.

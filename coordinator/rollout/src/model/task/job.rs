@@ -57,6 +57,8 @@ pub struct RunJob {
     pub group: Option<GroupName>,
     /// Restarts that service after the command.
     pub restarts: bool,
+    /// Reloads its unit after the command. Since feature level 8.
+    pub reloads: bool,
     /// The limit for one command. `None` leaves it to the agent.
     pub timeout: Option<Millis>,
 }
@@ -77,7 +79,7 @@ record! { PatchJob {
 
 record! { RunJob {
     required: [],
-    optional: [1 arguments, 2 script, 3 script_name, 4 group, 5 restarts, 6 timeout],
+    optional: [1 arguments, 2 script, 3 script_name, 4 group, 5 restarts, 6 timeout, 7 reloads],
 }}
 
 record! { DrainJob {
@@ -104,6 +106,12 @@ impl Job {
     #[must_use]
     pub fn removes_old_kernels(&self) -> bool {
         matches!(self, Self::Patch(patch) if patch.rules.removes_old_kernels)
+    }
+
+    /// Whether it is a run that reloads a unit.
+    #[must_use]
+    pub fn reloads(&self) -> bool {
+        matches!(self, Self::Run(run) if run.reloads)
     }
 
     /// Its kind.

@@ -123,6 +123,7 @@ impl Rules<'_> {
             Command::TakeBack { group, .. } => self.may_start(group),
             Command::StartUpgrade(upgrade) => self.may_start(&upgrade.group),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
+            Command::StartReload { group } | Command::StartFinalize { group, .. } => self.may_restart(group, false),
             Command::StartTask(request) => self.may_start_task(request.job.kind(), &request.nodes),
             Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),

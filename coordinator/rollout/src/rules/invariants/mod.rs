@@ -158,8 +158,11 @@ fn check_rollouts(state: &State, found: &mut Findings) {
             format!("{id} has a status that contradicts its end record")
         });
         for step in rollout.steps.values() {
-            let is_proved = step.phase != Phase::Succeeded || step.is_soaked;
+            let is_proved = !step.is_verified() || step.is_soaked;
             found.require("I-05", is_proved, || format!("{id} {} succeeded without its soak", step.node));
+            found.require("I-68", !step.is_swap || (step.phase == Phase::Succeeded && step.instance.is_none()), || {
+                format!("{id} {} has swapped its hooks in a turn", step.node)
+            });
             let is_new = step.instance.as_ref().is_none_or(|it| rollout.proves_restart(step, it));
             found.require("I-29", is_new || !step.is_soaked, || {
                 format!("{id} {} verified its old process or boot", step.node)
@@ -346,6 +349,8 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::UnitChecks(id) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
             DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),
+            // It only wakes the planner.
+            DeadlineKey::FinalizeAfter(_) => true,
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }

@@ -31,6 +31,9 @@ impl Fleet {
             "cannot_drain" => facts.cannot_drain = value,
             "stale" => facts.stale_units = value.split_whitespace().map(str::to_owned).collect(),
             "borrowed_hooks" => facts.has_borrowed_hooks = true,
+            "can_finalize" => facts.can_finalize = true,
+            "progress" => facts.progress = value,
+            "outage" => facts.outage = value,
             "hook" => *hook_says = value,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,
@@ -50,6 +53,7 @@ impl Fleet {
         match key {
             "contents" => service.fetches.contents = Some(Digest([value.parse().unwrap(); 32])),
             "no_way_back" => service.fetches.no_way_back = value,
+            "swap" => service.fetches.is_swap = true,
             "well" => {}
             failure => service.prefetch_failure = Some((failure.to_owned(), value)),
         }

@@ -24,12 +24,14 @@ struct Kind {
     begin: &'static str,
 }
 
-const KINDS: [Kind; 11] = [
+const KINDS: [Kind; 13] = [
     Kind { name: "update", preparation: "", begin: "start 3" },
     Kind { name: "rollback", preparation: "start 3; settle", begin: "undo" },
     Kind { name: "catch-up", preparation: "", begin: "runs a 0; act a; runs b 0; act b" },
     Kind { name: "restart", preparation: "", begin: "rollout restart" },
     Kind { name: "reboot", preparation: "", begin: "rollout reboot" },
+    Kind { name: "reload", preparation: "", begin: "rollout reload" },
+    Kind { name: "finalize", preparation: "says abcd can_finalize", begin: "rollout finalize" },
     Kind { name: "lock", preparation: "", begin: "lock a; lock b" },
     Kind { name: "patch", preparation: "needs abcd redis.default", begin: "task patch abcd" },
     Kind { name: "run", preparation: "", begin: "task run abcd" },
@@ -63,6 +65,8 @@ fn column_of_rollout(kind: RolloutKind) -> &'static str {
         RolloutKind::CatchUp => "catch-up",
         RolloutKind::Restart => "restart",
         RolloutKind::Reboot => "reboot",
+        RolloutKind::Reload => "reload",
+        RolloutKind::Finalize => "finalize",
     }
 }
 
@@ -125,7 +129,7 @@ fn read_matrix() -> (Vec<Guard>, Vec<String>) {
 /// These lists are fixed, so that a new kind is in no cell.
 fn expanded(name: &str) -> Vec<String> {
     let names = match name {
-        "rollouts" => "update rollback catch-up restart reboot",
+        "rollouts" => "update rollback catch-up restart reboot reload",
         "jobs" => "patch run run-restart",
         single => single,
     };
@@ -201,7 +205,10 @@ impl Trial<'_> {
     fn has_begun(&self, name: &str) -> bool {
         let passed = self.fleet.world.machines[name].services[&group()].passed;
         let mut starts = self.fleet.hosts.get(name).into_iter().flat_map(|host| &host.starts);
+        // A finalization drains nothing.
+        let has_finalized = self.kind.name == "finalize" && self.fleet.world.machines[name].finished > Some(self.mark);
         passed.is_some_and(|(fence, stage)| fence > self.mark && stage == Stage::Drain)
+            || has_finalized
             || starts.any(|(task, count)| task.0 > self.mark.0 && *count > 0)
     }
 
@@ -267,6 +274,8 @@ columns! {
     catch_up_meets_every_guard: "catch-up",
     restart_meets_every_guard: "restart",
     reboot_meets_every_guard: "reboot",
+    reload_meets_every_guard: "reload",
+    finalize_meets_every_guard: "finalize",
     lock_meets_every_guard: "lock",
     patch_meets_every_guard: "patch",
     run_meets_every_guard: "run",

@@ -45,6 +45,8 @@ const WAY_BACK: &str = include_str!("../../maintenance/way_back.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
+const KEPT_PROCESSES: &str = include_str!("../../maintenance/kept_processes.txt");
+const PROGRESS: &str = include_str!("../../maintenance/progress.txt");
 
 /// Replaces every agent with one that runs sequences.
 const UPGRADE: &str = "upgrade a b c d";
@@ -82,7 +84,23 @@ pub fn logs() -> Vec<Log> {
     let concerns = [run(SUBSCRIBED, CONCERN_MESSAGES), vec![concerns_at_the_raise()]].concat();
     let later =
         [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
-    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later].concat()
+    let packs = [run(UPGRADE, KEPT_PROCESSES), run(UPGRADE, PROGRESS)].concat();
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs].concat()
+}
+
+#[test]
+fn scenarios_with_swaps_reloads_and_finalizations_hold() {
+    run(UPGRADE, KEPT_PROCESSES);
+}
+
+#[test]
+fn scenarios_with_long_recoveries_hold() {
+    run(UPGRADE, PROGRESS);
+}
+
+#[test]
+fn level_7_refuses_reloads_and_finalizations() {
+    Fleet::at_level(7).expect("upgrade a b c d; rollout reload => level_too_low; rollout finalize => level_too_low");
 }
 
 #[test]

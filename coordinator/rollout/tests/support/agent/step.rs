@@ -49,7 +49,7 @@ pub(super) fn act(world: &mut World, name: &str) -> bool {
     if groups_of(world, name).iter().any(|group| world.within(group, |world| world.prefetch(name))) {
         return true;
     }
-    let Some((group, order)) = order(world, name) else { return false };
+    let Some((group, order)) = order(world, name) else { return swap_hooks(world, name) };
     world.within(&group, |world| {
         if let Some((_, stage)) = next_hook(world, name) {
             let was_waiting = world.service(name).setback_in(order.fence, stage).is_some();
@@ -63,9 +63,21 @@ pub(super) fn act(world: &mut World, name: &str) -> bool {
     })
 }
 
+/// Takes a fetched release that changes only the hooks, and keeps the process.
+fn swap_hooks(world: &mut World, name: &str) -> bool {
+    let order = world.orders(name).and_then(|orders| orders.prefetch).filter(|order| order.may_swap == Some(true));
+    let Some(order) = order else { return false };
+    let service = world.service(name);
+    let is_due = service.fetches.is_swap && service.release.as_ref() != Some(&order.release);
+    let Some(instance) = service.instance.as_mut().filter(|_| is_due) else { return false };
+    instance.release = order.release.clone();
+    service.release = Some(order.release);
+    world.report_status(name).is_ok()
+}
+
 fn advance(world: &mut World, name: &str, order: &StepOrder) -> bool {
-    let reboots =
-        order.kind == RolloutKind::Reboot || (order.kind != RolloutKind::Restart && order.to == release(REBOOTS));
+    let reboots = order.kind == RolloutKind::Reboot || (!order.kind.is_restart() && order.to == release(REBOOTS));
+    let keeps_process = matches!(order.kind, RolloutKind::Reload | RolloutKind::Finalize);
     let is_down = world.service(name).instance.is_none();
     match (order.go, order.phase) {
         (Go::Prepare | Go::Drain, _) if awaits_passive_hook(world, name) => false,
@@ -76,6 +88,13 @@ fn advance(world: &mut World, name: &str, order: &StepOrder) -> bool {
             world.report_step(name, StepEvent::Started { instance }).is_ok()
         }
         (Go::Replace, Phase::Verifying) => false,
+        (Go::Replace, Phase::Stopping) if keeps_process && !is_down => {
+            world.report_step(name, StepEvent::Stopped { killed: false }).is_ok()
+        }
+        (Go::Replace, Phase::Starting) if keeps_process && !is_down => {
+            let instance = world.service(name).instance.clone().unwrap();
+            world.report_step(name, StepEvent::Started { instance }).is_ok()
+        }
         (Go::Finish, _) if !is_down && world.machines[name].finished == Some(order.fence) => false,
         (_, phase) => {
             let service = world.service(name);

@@ -120,6 +120,22 @@ impl Service {
         started
     }
 
+    /// Whether a patch replaces its processes without a stop.
+    #[must_use]
+    pub fn switches_in_place(&self) -> bool {
+        self.context().process.borrow().instance.is_some()
+            && self.current_release().is_ok_and(|it| it.switches_in_place())
+    }
+
+    /// Runs `switch-over`, and waits until no process that accepts requests runs the old files.
+    ///
+    /// # Errors
+    /// Why one may still do so.
+    pub async fn switch_for_task(&self, reason: Reason, fence: Fence) -> Result<(), String> {
+        self.run_hook(&self.current_release()?, Hook::SwitchOver, reason, fence).await?;
+        self.context().await_switch().await
+    }
+
     async fn run_hook(&self, release: &Release, hook: Hook, reason: Reason, fence: Fence) -> Result<(), String> {
         let facts = Some(facts(release, fence));
         let Some(run) = self.context().hook_run(release, hook, HookReason::Step(reason), facts, new_token()) else {

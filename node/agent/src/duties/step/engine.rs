@@ -120,9 +120,13 @@ impl Engine {
             let orders = self.orders.borrow_and_update().clone();
             self.report_milestones();
             let Some(step) = self.open_step() else {
-                if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await? && !self.undrain_if_due().await?
-                {
-                    self.rest().await;
+                let mut checked_swap = self.context.packages.checked_swap.subscribe();
+                let has_opened = self.open_if_ordered(orders.and_then(|orders| orders.step)).await?;
+                if !has_opened && !self.undrain_if_due().await? && !self.swap_if_due().await? {
+                    tokio::select! {
+                        () = self.rest() => {}
+                        _ = checked_swap.changed() => {}
+                    }
                 }
                 continue;
             };

@@ -22,9 +22,9 @@ enum Installed {
     Interrupted,
 }
 
-/// Whether the step promises that its target is installed. A restart and a reboot keep whatever is.
+/// Whether the step promises that its target is installed. The other kinds keep whatever is.
 pub(super) fn installs(step: &StepState) -> bool {
-    !matches!(step.opened.reason, Reason::Restart | Reason::Reboot)
+    !matches!(step.opened.reason, Reason::Restart | Reason::Reboot | Reason::Reload | Reason::Finalize)
 }
 
 impl Engine {

@@ -20,6 +20,11 @@ impl Engine {
             return self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await;
         }
         let reason = opened.reason;
+        if reason == Reason::Reload
+            && let Err(problem) = self.context.check_reload().await
+        {
+            return self.fail(Phase::Preparing, failure(FailureReason::UnitFailed, problem)).await;
+        }
         let target = self.ordered_target(opened);
         let fetched = match fetch(&self.context, &target).await {
             Ok(fetched) => fetched,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{
-    Action, Event, Facts, Failure, FailureReason, Hook, Instance, Milestone, Phase, StepState, decide,
+    Action, Event, Facts, Failure, FailureReason, Hook, Instance, Milestone, Phase, Reason, StepState, decide,
 };
 
 use super::engine::{Engine, failure};
@@ -25,6 +25,9 @@ impl Engine {
         let step = self.step();
         let has_installed = step.milestones.contains(&Milestone::Installed { hook_ran: true });
         self.end_installation(has_installed.then_some(&step.opened.to));
+        if step.is_in_place && (step.opened.reason == Reason::Finalize || self.process.borrow().instance.is_some()) {
+            return self.go_on_in_place(&step).await;
+        }
         if let Some(instance) = self.instance_of(&step.opened.to).filter(|_| !self.is_unit_blocked()) {
             // The agent started this process and crashed before journalling it.
             return self.record_instance(instance).await;
@@ -73,7 +76,7 @@ impl Engine {
         self.process.borrow().instance.clone().filter(|instance| instance.release == *release)
     }
 
-    async fn record_instance(&mut self, instance: Instance) -> Result<(), JournalError> {
+    pub(super) async fn record_instance(&mut self, instance: Instance) -> Result<(), JournalError> {
         self.clock.note_started();
         self.append(&[Event::NewInstance(instance)]).await?;
         self.resend_status();

@@ -25,6 +25,9 @@ impl Engine {
         if let Some(failure) = self.target_left_unused().await.or(self.obstacle_to_stop().await) {
             return self.fail(Phase::Stopping, failure).await;
         }
+        if self.keeps_process() {
+            return self.keep_process().await;
+        }
         let supervisor = Arc::clone(&self.supervisor);
         let kill_order = until_kill_ordered(self.orders.clone(), self.step());
         let old = self.current_release();

@@ -1,6 +1,7 @@
 //! Plans a patch with the package worker, and works out what it means for the node's services.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use super::TaskFolder;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::systemd::{self, Bus};
+use crate::service::discovery::{Discovered, discover, may_hold_data};
 use crate::tools::package_worker::{Question, ask, pins_of};
 
 /// BOUND: the time for a plan with a refresh, and for a look at the machine. The peer waits a little longer.
@@ -28,11 +30,13 @@ pub(crate) struct Planner {
     node: Arc<NodeContext>,
     services: Services,
     pub(super) folders: Folders,
+    /// Where a pack's `detect` can run.
+    scratch: PathBuf,
 }
 
 impl Planner {
     pub fn new(node: Arc<NodeContext>, services: Services, folder: &TaskFolder) -> Self {
-        Self { node, services, folders: folder.packages() }
+        Self { node, services, folders: folder.packages(), scratch: folder.of_releases() }
     }
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
@@ -143,6 +147,31 @@ impl Planner {
         running.chain(groups.iter().cloned()).collect()
     }
 
+    /// Names the databases of no group that a patch would restart.
+    async fn warnings_about_databases(&self, restarted: &[String], reboots: bool) -> Vec<String> {
+        let of_groups = self.units();
+        let is_at_risk = |unit: &str| {
+            may_hold_data(unit)
+                && !of_groups.iter().any(|it| it == unit)
+                && (reboots || restarted.iter().any(|it| it == unit))
+        };
+        if !reboots && !restarted.iter().any(|unit| is_at_risk(unit)) {
+            return Vec::new();
+        }
+        let warning = |found: Discovered| {
+            let known = if found.pack.is_empty() { String::new() } else { format!(" (pack {})", found.pack) };
+            format!(
+                "{}{known} is a database that no group has adopted, so it restarts without a handover or a health check; \
+                 run `rollcall discover` first",
+                found.unit
+            )
+        };
+        match discover(&self.node, &self.scratch, is_at_risk).await {
+            Ok(found) => found.into_iter().filter(|it| it.group.is_empty()).map(warning).collect(),
+            Err(why) => vec![format!("it is unknown whether a database without a group restarts: {why}")],
+        }
+    }
+
     /// The plan as the cluster is told. The services of `groups` restart in any case.
     pub(super) async fn describe(
         &self,
@@ -171,8 +200,11 @@ impl Planner {
                 true
             }
         };
+        let reboots = may_reboot && (patch.reboot.is_some() || rules.reboot == RebootRule::Always);
+        let mut warnings = self.warnings_about_databases(&patch.restarted_units, reboots).await;
+        warnings.extend(patch.warnings.iter().filter(applies).map(ToString::to_string));
         let plan = PatchPlan {
-            warnings: Warnings(patch.warnings.iter().filter(applies).map(ToString::to_string).collect()),
+            warnings: Warnings(warnings),
             platform: platform(),
             changes: patch.plan.changes.iter().map(change).collect(),
             left_out: patch.left_out.iter().map(left_out).collect(),

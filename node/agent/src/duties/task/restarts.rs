@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rollcall_ident::GroupName;
-use rollcall_steps::{OwedRestart, Progress, TaskFailure, TaskFault, TaskId, TaskOrder};
+use rollcall_steps::{OwedRestart, Progress, Reason, TaskFailure, TaskFault, TaskId, TaskOrder};
 
 use super::TaskRunner;
 use super::kill::Kill;
@@ -42,6 +42,8 @@ impl TaskRunner {
         }
         let reason = order.job.kind().reason();
         let fence = self.record_of(order.id).fence;
+        let (in_place, due): (Vec<Service>, Vec<Service>) =
+            due.into_iter().partition(|service| reason == Reason::Patch && service.switches_in_place());
         let mut problems = Vec::new();
         let mut stopped = Vec::new();
         for service in &due {
@@ -61,7 +63,38 @@ impl TaskRunner {
             let problem = service.start_for_task(reason, fence).await.err();
             problems.extend(problem.map(|problem| format!("{} did not start: {problem}", service.group())));
         }
+        for service in &in_place {
+            if problems.is_empty() {
+                problems.extend(self.switch_over(order.id, service).await.err());
+            }
+        }
         if problems.is_empty() { Ok(()) } else { Err(failure(problems.join("; "))) }
+    }
+
+    async fn switch_over(&self, id: TaskId, service: &Service) -> Result<(), String> {
+        self.say(id, &format!("switching {} over", service.group()));
+        let switch = async {
+            // It may have gone down and come back with a service that it depends on.
+            service.settled_instance().await;
+            service.switch_for_task(Reason::Patch, self.record_of(id).fence).await?;
+            let unit = service.context().real_unit_name().await?;
+            self.folder.packages().note_switched(&unit).map_err(|error| error.to_string())
+        };
+        switch.await.map_err(|problem| format!("{} did not switch over: {problem}", service.group()))
+    }
+
+    /// Reloads the group's unit, once it has passed `preflight`. CRASH: the next agent reloads it again.
+    pub(super) async fn reload_service(&self, id: TaskId, group: &GroupName) -> Result<(), TaskFailure> {
+        let reload = async {
+            let service = self.services.borrow().managed.get(group).cloned().ok_or("the agent does not manage it")?;
+            service.context().check_reload().await?;
+            service.check_before_restart().await?;
+            self.say(id, &format!("reloading {group}"));
+            service.context().reload_unit().await
+        };
+        let failure =
+            |why: String| TaskFailure::new(TaskFault::RestartFailed, format!("{group} was not reloaded: {why}"));
+        reload.await.map_err(failure)
     }
 
     /// In the order of their stops: a service comes before those that it depends on.

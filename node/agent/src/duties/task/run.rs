@@ -106,6 +106,9 @@ impl TaskRunner {
     pub(super) async fn finish_run(&self, order: &TaskOrder) -> Result<TaskEvent, TaskFailure> {
         let succeeded = |failure| TaskFailure { exit_code: Some(0), ..failure };
         self.restart_services(order, &[], async { Ok(()) }).await.map_err(succeeded)?;
+        if let Job::Run(RunJob { group: Some(group), reloads: true, .. }) = &order.job {
+            self.reload_service(order.id, group).await.map_err(succeeded)?;
+        }
         Ok(TaskEvent::Ended(TaskOutcome::Done(None)))
     }
 }

@@ -24,7 +24,17 @@ const LISTEN: &str = "0A";
 /// The listening addresses, with IPv4 before IPv6. Empty if the process is gone or hidden.
 #[must_use]
 pub fn listening_addresses(main: u32) -> BTreeSet<SocketAddr> {
-    let sockets: BTreeMap<u64, PathBuf> = process_tree(main).into_iter().flat_map(sockets_of).collect();
+    listeners_among(main, &process_tree(main).into_iter().flat_map(sockets_of).collect())
+}
+
+/// Whether the process itself has a listening TCP socket.
+#[must_use]
+pub fn listens(pid: u32) -> bool {
+    !listeners_among(pid, &sockets_of(pid).collect()).is_empty()
+}
+
+/// `sockets` are in the network namespace of process `main`.
+fn listeners_among(main: u32, sockets: &BTreeMap<u64, PathBuf>) -> BTreeSet<SocketAddr> {
     let tables = TABLES.into_iter().filter(|(_, protocol)| sockets.values().any(|link| may_speak(link, protocol)));
     let tables = tables.filter_map(|(table, _)| File::open(format!("/proc/{main}/net/{table}")).ok());
     // The kernel lists all listeners before the connections, which may be many.

@@ -1,4 +1,4 @@
-//! Answers a peer's query about the node's packages and units. It runs no hook.
+//! Answers a peer's query about the node's packages and units. It runs no hook of a release.
 
 mod deploy_check;
 mod packages;
@@ -6,7 +6,7 @@ mod packages;
 use std::sync::Arc;
 
 use rollcall_proto::v1::agent_message::Kind;
-use rollcall_proto::v1::{AgentMessage, Inventory, InventoryQuery};
+use rollcall_proto::v1::{AgentMessage, DiscoveredService, Discovery, Inventory, InventoryQuery};
 use tokio::sync::{Mutex, mpsc};
 
 use crate::context::assignments::Assignments;
@@ -15,6 +15,7 @@ use crate::duties::roster::Services;
 use crate::duties::task::{Planner, TaskFolder};
 use crate::host::disk::Layout;
 use crate::program::pending::Looks;
+use crate::service::discovery::{Discovered, discover};
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
 #[derive(Debug, Clone)]
@@ -62,7 +63,16 @@ impl Inspector {
             .is_some()
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
         let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
+        let node = Arc::clone(&self.node);
         tokio::spawn(async move {
+            if query.discover && inventory.managed {
+                match discover(&node, &layout.packages(), |_| true).await {
+                    Ok(found) => {
+                        inventory.discovery = Some(Discovery { services: found.into_iter().map(to_wire).collect() })
+                    }
+                    Err(problem) => inventory.problem = problem,
+                }
+            }
             if let Some((asked, (looks, services))) = query.updates.as_ref().zip(lister) {
                 let refusal = "the node is not managed, so it reports no updates";
                 let list = if inventory.managed { looks.list(asked, &services).await } else { Err(refusal.to_owned()) };
@@ -94,5 +104,18 @@ impl Inspector {
             // The session may have ended.
             let _ = outgoing.send(AgentMessage { kind: Some(Kind::Inventory(inventory)) }).await;
         });
+    }
+}
+
+fn to_wire(found: Discovered) -> DiscoveredService {
+    let Discovered { unit, group, package, pack, cluster, problem, ports } = found;
+    DiscoveredService {
+        unit,
+        group,
+        package,
+        pack,
+        cluster,
+        problem,
+        ports: ports.into_iter().map(u32::from).collect(),
     }
 }

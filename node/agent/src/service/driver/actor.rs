@@ -4,7 +4,7 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_steps::{Hook, Instance, RunToken};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -53,6 +53,11 @@ pub(super) enum Request {
         step: Box<StepFacts>,
         reason: HookReason,
         reply: oneshot::Sender<Result<Instance, StartFailed>>,
+    },
+    /// The running process is now that of this release.
+    Relabel {
+        release: ReleaseIdent,
+        reply: oneshot::Sender<Result<Option<Instance>, String>>,
     },
     Stop {
         /// A change on this channel kills the process at once.
@@ -170,6 +175,10 @@ impl Actor {
                     self.state = State::Down;
                 }
                 let _ = reply.send(started.map_err(StartFailed::Spawn));
+            }
+            // A supervised process runs from its release's folder, so no other release can take it over.
+            Request::Relabel { release, reply } => {
+                let _ = reply.send(Ok(self.view.borrow().instance.clone().filter(|it| it.release == release)));
             }
             Request::Stop { kill, before_kill, reply } => {
                 self.wanted = None;

@@ -117,6 +117,16 @@ impl Supervisor {
         wait_for_reply(answer).await
     }
 
+    /// Makes the running process that of `release`, and returns it. `None` if there is no such process.
+    ///
+    /// # Errors
+    /// The unit can't be read, or its starts can't be allowed again.
+    pub async fn relabel(&self, release: ReleaseIdent) -> Result<Option<Instance>, String> {
+        let (reply, answer) = oneshot::channel();
+        self.send(Request::Relabel { release, reply }).await;
+        wait_for_reply(answer).await
+    }
+
     /// Stops the process, if any, and disables restarts.
     async fn stop(&self, before_kill: BeforeKill) -> Result<Stopped, StopFailed> {
         // Subscribe first, so that any later `kill_now` applies to this stop, even before the stop signal is sent.

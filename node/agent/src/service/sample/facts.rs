@@ -3,8 +3,9 @@
 use std::fs;
 
 use rollcall_ident::mask_secrets;
-use rollcall_steps::ServiceFacts;
+use rollcall_steps::{Hook, ServiceFacts};
 
+use crate::host::process::Exit;
 use crate::tools::hooks::HookEnd;
 use crate::tools::releases::Release;
 
@@ -27,6 +28,12 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         is_one_way: is_own && !release.manifest.rollback,
         cannot_drain: message("cannot_drain"),
         has_borrowed_hooks: release.has_borrowed_hooks(),
+        pack: release.pack().filter(|_| is_own).map(|origin| origin.pack).unwrap_or_default(),
+        // A check that passes has nothing left to wait for.
+        progress: if check.is_some_and(|end| end.exit == Exit::Code(0)) { String::new() } else { message("progress") },
+        outage: message("outage"),
+        can_finalize: is_own && release.hook(Hook::Finalize).is_some(),
+        switches_in_place: release.switches_in_place(),
         ..ServiceFacts::default()
     }
 }

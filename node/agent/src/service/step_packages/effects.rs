@@ -115,6 +115,11 @@ impl ServiceContext {
         held_down.extend(self.unit.iter().map(ToString::to_string));
         let others = self.units_of_neighbours().into_iter().filter(|(_, group)| !restarts.groups.contains(group));
         GuardedUnits {
+            switched_later: self
+                .unit
+                .iter()
+                .map(ToString::to_string)
+                .find(|_| self.process.borrow().instance.is_some()),
             kept_running: others.map(|(unit, _)| unit).filter(|unit| !held_down.contains(unit)).collect(),
             restarted: restarts.of_groups.into_iter().filter(|unit| !held_down.contains(unit)).collect(),
             held_down,

@@ -21,17 +21,25 @@ const LEAST_INTERVAL: Duration = Duration::from_secs(2);
 impl ServiceContext {
     /// Looks again, if the service runs a release that pins packages.
     pub async fn look_for_stale_units(&self) -> StaleView {
+        if let Err(error) = self.find_stale_units().await {
+            tracing::warn!(group = %self.group, %error, "can't look for replaced files");
+        }
+        self.packages.stale.borrow().clone()
+    }
+
+    /// The same, with its error. Without such a release it finds nothing.
+    pub(in crate::service) async fn find_stale_units(&self) -> Result<StaleView, String> {
         let instance =
             self.process.borrow().instance.clone().filter(|it| self.unit.is_some() && !it.release.is_placeholder());
         let release = instance.as_ref().and_then(|instance| self.store.load(&instance.release).ok());
         let packages: Vec<String> = release.iter().flat_map(pins_of).flat_map(|pin| pin.names).collect();
-        if !packages.is_empty() {
-            match ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await {
-                Ok(found) => drop(self.packages.stale.send_replace(StaleView { instance, found })),
-                Err(error) => tracing::warn!(group = %self.group, %error, "can't look for replaced files"),
-            }
+        if packages.is_empty() {
+            return Ok(StaleView::default());
         }
-        self.packages.stale.borrow().clone()
+        let found = ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await?;
+        let view = StaleView { instance, found };
+        self.packages.stale.send_replace(view.clone());
+        Ok(view)
     }
 }
 

@@ -102,6 +102,7 @@ impl HookRun {
         if self.environment.unit.is_some() {
             command.envs(UNATTENDED);
         }
+        command.env("ROLLCALL_TIME_LIMIT", self.timeout.as_secs().to_string());
         self.environment.hand_over_config(account);
         command.env(HOOK_TOKEN, self.token.to_string()).env(HOOK_LOG, &self.log);
         let process = Process::spawn_as(&mut command, account).await.map_err(|error| error.to_string())?;

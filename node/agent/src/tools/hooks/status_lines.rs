@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 13] = [
     "primary",
     "version",
     "drift",
@@ -17,6 +17,9 @@ const KEYS: [&str; 10] = [
     "set",
     "cannot_drain",
     "log_file",
+    "progress",
+    "outage",
+    "cluster",
 ];
 
 /// The keys whose lines add up. If only the last one counted, a member would lose sets.

@@ -47,6 +47,10 @@ pub enum Question {
     Plan(Folders, Wish),
     /// Gives a [`rollcall_packages::Staleness`], for a service with these packages and this main process.
     Stale(Vec<String>, Option<u32>),
+    /// Gives the [`rollcall_packages::RunningService`]s.
+    RunningServices,
+    /// Gives the package that has this file, if any.
+    OwnerOf(String),
     /// Gives a [`rollcall_packages::PatchPlan`].
     PlanPatch(Folders, PatchWish),
     /// Gives the same, downloaded. It refreshes the lists only if they do not lead to the wanted versions.

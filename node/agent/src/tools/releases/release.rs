@@ -18,6 +18,16 @@ pub struct HookConfig {
     pub table: toml::Table,
 }
 
+/// What a release's `rollcall-pack.toml` says about its pack.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
+pub struct PackOrigin {
+    /// The pack's name.
+    pub pack: String,
+    /// Differs between two states of the pack's code. Releases from before version 0.5 have none.
+    #[serde(default)]
+    pub revision: String,
+}
+
 /// A checked release.
 #[derive(Debug, Clone)]
 pub struct Release {
@@ -64,7 +74,23 @@ impl Release {
     /// The path of a hook, if the release has it.
     #[must_use]
     pub fn hook(&self, hook: Hook) -> Option<PathBuf> {
-        Some(self.hook_path(hook)).filter(|path| path.exists())
+        let counts = |metadata: fs::Metadata| {
+            !hook.needs_run_bit_to_count() || (metadata.is_file() && metadata.permissions().mode() & 0o111 != 0)
+        };
+        Some(self.hook_path(hook)).filter(|path| path.metadata().is_ok_and(counts))
+    }
+
+    /// Whether its packages are installed beside the running server, which the hook `switch-over` then replaces.
+    #[must_use]
+    pub fn switches_in_place(&self) -> bool {
+        let Manifest { packages, reboots, .. } = &self.manifest;
+        !packages.is_empty() && !reboots && !self.ident.is_placeholder() && self.hook(Hook::SwitchOver).is_some()
+    }
+
+    /// The pack from which it was made, if it names one.
+    #[must_use]
+    pub fn pack(&self) -> Option<PackOrigin> {
+        toml::from_str(&fs::read_to_string(self.path.join("rollcall-pack.toml")).ok()?).ok()
     }
 
     /// Where the hook is, or would be.

@@ -261,6 +261,12 @@ causes! {
     // Followed groups
     141 NotAGroupName { text: String } => "{text:?} is not the name of a group; write it like web.staging";
     142 FollowsItself { groups: String } => "the group would follow itself: {groups}";
+
+    // Work that keeps the process
+    144 AllReloaded { skipped: u64 } => "every member has reloaded{}", except(*skipped);
+    145 Finalized => "the hook finalize has succeeded";
+    146 NotFinalized => "its only step was skipped, so the hook finalize has not succeeded";
+    147 AllSwapped { skipped: u64 } => "every member has the new hooks{}; nothing was restarted", except(*skipped);
 }
 
 fn except(skipped: u64) -> String {

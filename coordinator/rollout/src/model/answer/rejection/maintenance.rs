@@ -61,4 +61,15 @@ pub enum MaintenanceRejection {
         /// The nodes.
         nodes: NameList,
     },
+    /// The group's release has no hook `finalize`.
+    #[error("{0} has nothing to finalize: no member reports a hook `finalize`")]
+    NothingToFinalize(GroupName),
+    /// A finalization would leave these members behind.
+    #[error("{group} can't be finalized until {nodes} are healthy on its target, and neither held nor out")]
+    MembersBehind {
+        /// The group.
+        group: GroupName,
+        /// The members.
+        nodes: NameList,
+    },
 }

@@ -162,7 +162,7 @@ pub enum Rejection {
     },
     /// The release forbids a rollback.
     #[error(
-        "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); \
+        "nodes that run {release} can't go back (it is finalized, or has `rollback = false` in its rollcall.toml); \
          `rollcall rollout stop {rollout}`, or go on to a good release"
     )]
     RollbackForbidden {
@@ -467,7 +467,7 @@ pub enum Rejection {
     Notify(#[from] NotifyRejection),
     /// A release forbids an undo, or a return to a channel's head. Since feature level 7.
     #[error(
-        "nodes that run {release} can't go back (`rollback = false` in its rollcall.toml); go on to a good release, \
+        "nodes that run {release} can't go back (it is finalized, or has `rollback = false` in its rollcall.toml); go on to a good release, \
          or restore their data and downgrade them with `rollcall rollout start {group} --to {target}`"
     )]
     #[strum(serialize = "rollback_forbidden")]

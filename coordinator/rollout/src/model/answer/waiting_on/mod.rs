@@ -389,6 +389,16 @@ pub enum WaitingOn {
         /// Those that have not answered.
         nodes: NameList,
     },
+    /// The member needs no turn, because its agent swaps its hooks. Since feature level 8.
+    HookSwap {
+        /// The node.
+        node: NodeName,
+    },
+    /// A finalization needs these members healthy on the target. Since feature level 8.
+    MembersBehind {
+        /// The members.
+        nodes: NameList,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.

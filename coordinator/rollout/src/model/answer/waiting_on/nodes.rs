@@ -12,6 +12,7 @@ impl WaitingOn {
             Self::Prefetching { nodes }
             | Self::Planning { nodes }
             | Self::UnitChecks { nodes }
+            | Self::MembersBehind { nodes }
             | Self::PrefetchFailed { nodes, .. }
             | Self::Downloading { nodes, .. }
             | Self::ContentsDiffer { nodes, .. }
@@ -44,6 +45,7 @@ impl WaitingOn {
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
             | Self::MemberNotBack { node }
+            | Self::HookSwap { node }
             | Self::Rechecks { node, .. }
             | Self::HooksMissing { node, .. }
             | Self::CannotDrain { node, .. }

@@ -148,6 +148,10 @@ impl fmt::Display for WaitingOn {
             Self::HooksMissing { node, group, release } => {
                 write!(f, "{group} on {node}, which can't be drained without the hooks of {release}")
             }
+            Self::HookSwap { node } => write!(f, "{node}, which swaps its hooks once no other work has it"),
+            Self::MembersBehind { nodes } => {
+                write!(f, "{nodes}, which must be healthy on the target, and neither held nor out")
+            }
             Self::Alerts(wait) => wait.fmt(f),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {

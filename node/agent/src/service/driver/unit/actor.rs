@@ -117,8 +117,13 @@ impl UnitActor {
     }
 
     async fn handle(&mut self, request: Request) {
-        self.due = None;
+        if !matches!(request, Request::Relabel { .. }) {
+            self.due = None;
+        }
         match request {
+            Request::Relabel { release, reply } => {
+                let _ = reply.send(self.relabel(release).await.map_err(|error| error.to_string()));
+            }
             Request::KeepUp { release, reason, reply } => {
                 self.release = release.ident.clone();
                 // A unit that an operator stopped in this boot stays down, also when the agent restarts.
@@ -138,6 +143,21 @@ impl UnitActor {
                 let _ = reply.send(self.unless_shutting_down(stopped).await.map_err(StopFailed::Unit));
             }
         }
+    }
+
+    async fn relabel(&mut self, release: ReleaseIdent) -> Result<Option<Instance>, UnitError> {
+        self.release = release;
+        self.read().await?;
+        if self.main.is_none() {
+            return Ok(None);
+        }
+        self.block.lift()?;
+        self.view.send_modify(|view| {
+            view.instance.iter_mut().for_each(|instance| instance.release = self.release.clone());
+            // The last sample stays true of this process until the next one.
+            view.is_adopted = true;
+        });
+        Ok(self.view.borrow().instance.clone())
     }
 
     /// Withholds a failure during a shutdown. The step continues after the boot.

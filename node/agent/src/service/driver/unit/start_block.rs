@@ -56,7 +56,7 @@ impl StartBlock {
         self.file().exists()
     }
 
-    pub(super) fn set(&self) -> Result<(), DiskError> {
+    pub(crate) fn set(&self) -> Result<(), DiskError> {
         self.install()?;
         write_atomic(&self.file(), EXPLANATION.as_bytes())
     }

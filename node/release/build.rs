@@ -1,10 +1,10 @@
-//! Embeds the files of `node/packs`, so that `rollcall pack` needs nothing but the program.
+//! Embeds the files of `node/packs`, so that the CLI and the agent need nothing but their programs.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
-    let packs = Path::new("../../node/packs");
+    let packs = Path::new("../packs");
     println!("cargo::rerun-if-changed={}", packs.display());
     let mut files = Vec::new();
     collect(packs, &mut files)?;
@@ -18,11 +18,15 @@ fn main() -> io::Result<()> {
     fs::write(out.join("packs.rs"), format!("&[{table}]"))
 }
 
-/// Skips hidden files and editors' backups.
+/// Skips hidden files, editors' backups, and the trials, which `scripts/trial` reads from the checkout.
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        if entry.file_name().to_str().is_none_or(|name| name.starts_with(['.', '_']) || name.ends_with('~')) {
+        if entry
+            .file_name()
+            .to_str()
+            .is_none_or(|name| name.starts_with(['.', '_']) || name.ends_with('~') || name.ends_with(".bash"))
+        {
             continue;
         }
         if entry.file_type()?.is_dir() {

@@ -1,0 +1,127 @@
+//! The first part of an upgrade: gives a group the fixes of its pack, so that the next drain already has them.
+//!
+//! It is a rollout to a release with the present packages. The agents take that without a turn.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_proto::v1;
+use rollcall_upgrades::Form;
+
+use super::UpgradeArgs;
+use super::decision::read_group;
+use crate::app::App;
+use crate::args::{ReadArgs, WriteArgs};
+use crate::client::rollouts;
+use crate::commands::pack::{Draft, PackRelease, VERSION, bare_release};
+use crate::commands::{group, rollout};
+use crate::failure::{Exit, Failure};
+use crate::guided::{announce, changes_text, say};
+use crate::live::{self, Patience};
+use crate::store::upload;
+use crate::view::{GroupView, MemberView};
+
+/// What has become of the swap.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Swap {
+    /// The hooks are current, or only a step can replace them.
+    None,
+    /// A dry run has shown it.
+    Planned,
+    Done,
+    /// This rollout waits for an approval or for the end of a freeze, and the command does not.
+    Waits(String),
+}
+
+/// Swaps the hooks, if the group's pack has changed.
+pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<Swap, Failure> {
+    let (found, _, base) = read_group(name, args, app).await?;
+    let mut recipe = base.recipe.with_pack(args.pack.unwrap_or(base.recipe.pack()))?;
+    let is_changed = base.recipe.has_older_hooks() || recipe.pack().label() != base.recipe.pack().label();
+    // The caller has decided about the group as it is now, and a swap would change it.
+    if !is_changed || recipe.pack().name != base.recipe.pack().name || args.roll.write.expected_revision.is_some() {
+        return Ok(Swap::None);
+    }
+    let without_swap = |why: String| {
+        app.output.note(&format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}"));
+        Ok(Swap::None)
+    };
+    let form = recipe.form(Form::New);
+    if recipe.settings.get(VERSION).is_empty() {
+        return without_swap("its release names no package version".to_owned());
+    } else if let Some(why) = obstacle(&found.item, &base, app).await? {
+        return without_swap(why);
+    }
+    recipe.set_one_way(false);
+    let (draft, write) = (Draft::of_same_packages(&recipe, &base.ident, &form)?, args.roll.write.for_follow_up());
+    let planned = upload(app, &draft.release, true, &write).await?.ident;
+    // The version stays, so the peers' guard against downgrades has nothing to judge.
+    let upgrade = Some(v1::PackageUpgrade { version: None, named: true });
+    let plan = rollout::fetch_plan(name, planned.to_string(), upgrade.clone(), &ReadArgs::default(), app).await?;
+    let config_of = |release: &str| release.parse::<ReleaseIdent>().ok().and_then(|release| release.config());
+    let mut releases = found.item.members.iter().filter_map(|member| member.release.as_deref());
+    if releases.any(|release| config_of(release) != config_of(&plan.item.target)) {
+        return without_swap("some members lack its configuration".to_owned());
+    }
+    let heading = format!("The pack {} has newer hooks than {name}.", recipe.pack().name);
+    args.roll.consent.show(&changes_text(&heading, &base.recipe.changes_in(&draft.recipe)), app)?;
+    if !args.roll.consent.ask(&format!("Swap the hooks of {name}? Nothing is restarted."))? {
+        say(&format!("dry run: {name} would first swap its hooks, without a restart"), app)?;
+        return Ok(Swap::Planned);
+    }
+    let stored = upload(app, &draft.release, false, &write).await?;
+    let options = Some(WriteArgs { expected_revision: Some(plan.revision), ..write }.into_wire());
+    let (group, target) = (name.to_string(), stored.ident.to_string());
+    let request = v1::StartRolloutRequest { group, target, digest: stored.digest, options, upgrade };
+    let started = app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;
+    let started = announce(started, app)?;
+    let waits_on = |reason: &str| started.waiting_on.as_ref().is_some_and(|it| it.reason == reason);
+    if (waits_on("frozen") && args.all) || ((waits_on("frozen") || waits_on("approval")) && !args.roll.is_watched()) {
+        return Ok(Swap::Waits(started.rollout_id));
+    }
+    watch(name, &started.rollout_id, &stored.ident, app).await.map(|()| Swap::Done)
+}
+
+async fn watch(name: &GroupName, id: &str, target: &ReleaseIdent, app: &App) -> Result<(), Failure> {
+    let subject = id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
+    if live::watch_within_command(&subject, Patience::default(), app).await? != Exit::Done {
+        return Err(Failure::Failed(format!(
+            "{id} still swaps the hooks; run `rollcall upgrade {name}` again afterwards"
+        )));
+    }
+    let members = group::fetch(name.as_str(), &ReadArgs::default(), app).await?.item.members;
+    let lacks = |member: &&MemberView| member.release.as_deref().and_then(bare_release).as_ref() != Some(target);
+    let later: Vec<&str> = members.iter().filter(lacks).map(|member| member.node_name.as_str()).collect();
+    let except = if later.is_empty() {
+        String::new()
+    } else {
+        format!(", except on {}, which can follow when back", later.join(", "))
+    };
+    say(&format!("{name} has the new hooks{except}; nothing was restarted\n"), app).map(drop)
+}
+
+/// Why a rollout to new hooks would give a member a turn, or replace other work.
+async fn obstacle(group: &GroupView, base: &PackRelease, app: &App) -> Result<Option<String>, Failure> {
+    let named = |is_it: &dyn Fn(&MemberView) -> bool| {
+        group.members.iter().find(|member| is_it(member)).map(|member| member.node_name.clone())
+    };
+    if let Some(node) = named(&|member| member.pack.is_none()) {
+        return Ok(Some(format!("the peers or the agent of {node} are older than 0.5")));
+    } else if let Some(node) = named(&|member| member.drift.is_some()) {
+        return Ok(Some(format!("{node} has drifted from its release")));
+    }
+    let mut others: BTreeSet<_> = group.members.iter().filter_map(|it| bare_release(it.release.as_deref()?)).collect();
+    others.remove(&base.ident);
+    // A swap that some member has refused is replaced by the next.
+    if let Some(id) = group.active_rollout_id.as_ref().filter(|_| others.is_empty()) {
+        return Ok(Some(format!("{id} is active")));
+    }
+    for release in others {
+        let pins =
+            PackRelease::download(&release, app).await.ok().and_then(|it| it.recipe.settings.manifest_pins().ok());
+        if pins.is_none() || pins != base.recipe.settings.manifest_pins().ok() {
+            return Ok(Some("its members run different versions".to_owned()));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,54 @@
+//! Finalizations: rollouts with one step, in which a member runs the hook `finalize` and keeps its process.
+
+use rollcall_ident::{GroupName, RolloutId};
+
+use super::Transition;
+use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
+use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutKind, Source, Step};
+use crate::rules::finalization;
+
+impl Transition<'_> {
+    /// `is_due`: the planner has proposed it.
+    pub(super) fn start_finalization(&mut self, name: &GroupName, is_due: bool) -> Result<Reply, Rejection> {
+        let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
+        self.expect_group_unchanged(group)?;
+        if let Some(rollout) = group.active_rollout {
+            return Err(MaintenanceRejection::RolloutActive { group: name.clone(), rollout }.into());
+        }
+        let (node, release) = finalization::runner(self.state, group)?;
+        if is_due && !finalization::is_due(self.state, group) {
+            return Err(MaintenanceRejection::NothingToFinalize(name.clone()).into());
+        }
+        let source = if is_due { Source::Delay } else { Source::Operator };
+        let rollout = self.new_rollout(group, release, RolloutKind::Finalize, source);
+        let limit = if is_due { group.target_limit.clone() } else { rollout.limit.clone() };
+        // The member keeps serving, so it is not drained.
+        let step = Step { skips_hooks: true, ..Step::queued(node, Some(release.clone()), self.now) };
+        let tried = Some(release.bare());
+        self.state.groups.get_mut(name).expect("looked up above").finalize_tried_for = tried;
+        Ok(self.begin_restart(Rollout { limit, ..rollout }, vec![step]))
+    }
+
+    /// Follows a step into `phase`. From commit point B on the hook may have run, whatever becomes of the step.
+    pub(super) fn follow_finalization(&mut self, id: RolloutId, phase: Phase) {
+        let Some(rollout) = self.state.rollouts.get(&id).filter(|it| it.kind == RolloutKind::Finalize) else { return };
+        let (name, release) = (rollout.group.clone(), rollout.target.bare());
+        if phase == Phase::Stopping {
+            self.note_release(&name, &release, |known| (known.is_one_way, known.was_target) = (true, true));
+        } else if phase == Phase::Succeeded
+            && let Some(group) = self.state.groups.get_mut(&name)
+        {
+            group.finalized = Some(release);
+        }
+    }
+
+    /// Has an entry written when `finalize_after` passes.
+    pub(super) fn time_finalization(&mut self, name: &GroupName) {
+        let delay = self.state.groups.get(name).and_then(|group| finalization::end_of_delay(self.state, group));
+        if let Some((id, end)) = delay {
+            self.state
+                .deadlines
+                .put(DeadlineKey::FinalizeAfter(id), Some(end).filter(|end| *end > self.now.cluster_time));
+        }
+    }
+}

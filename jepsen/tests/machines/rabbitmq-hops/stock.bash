@@ -1,0 +1,1 @@
+../../../../node/packs/rabbitmq/trial.bash

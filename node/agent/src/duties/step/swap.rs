@@ -1,0 +1,38 @@
+//! Makes a release that changes only the hooks the current one, between steps. The service keeps running.
+
+use rollcall_ident::ReleaseIdent;
+use rollcall_steps::Event;
+
+use super::engine::{Engine, lock};
+use crate::context::unit_record::{Installation, UnitRecord};
+use crate::host::disk::JournalError;
+
+impl Engine {
+    /// Returns whether a swap was due.
+    pub(super) async fn swap_if_due(&mut self) -> Result<bool, JournalError> {
+        let Some((from, to)) = self.due_swap() else { return Ok(false) };
+        self.append(&[Event::HooksSwapped(to.clone())]).await?;
+        // CRASH: without this record, a later step to this release runs `install` again.
+        let kept = UnitRecord::update(&self.context.layout, |record| {
+            if record.installation == Some(Installation::complete(&from)) {
+                record.installation = Some(Installation::complete(&to));
+            }
+        });
+        let relabelled = self.supervisor.relabel(to.clone()).await;
+        for problem in kept.err().map(|error| error.to_string()).into_iter().chain(relabelled.err()) {
+            tracing::warn!(group = %self.context.group, problem, "the swap of hooks is not recorded everywhere");
+        }
+        tracing::info!(group = %self.context.group, %from, %to, "swapped the hooks");
+        Ok(true)
+    }
+
+    /// A service that was drained with one release's hooks is undrained with the same.
+    fn due_swap(&self) -> Option<(ReleaseIdent, ReleaseIdent)> {
+        let checked = self.context.packages.checked_swap.borrow().clone()?;
+        let orders = self.orders.borrow().clone().filter(|orders| orders.may_swap && orders.step.is_none())?;
+        let state = lock(&self.journal).state().clone();
+        let is_free = state.drained.is_none() && !self.context.node.sequencer.is_in_turn(&self.context.group);
+        let from = state.current.filter(|current| is_free && *current != checked)?;
+        (orders.prefetch?.release == checked).then_some((from, checked))
+    }
+}

@@ -1,0 +1,169 @@
+//! Finds the services of the machine, and asks the hook `detect` of the built-in packs which one each is.
+//!
+//! Only code that is built into the agent runs, so a question needs no approval.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::chown;
+use std::path::Path;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use rollcall_ident::mask_secrets;
+use rollcall_packages::{RunningService, is_unit_among};
+use rollcall_release::{UnpackedPack, built_in_packs, built_in_text};
+use rollcall_steps::Hook;
+use serde::Deserialize;
+
+use crate::context::node::NodeContext;
+use crate::context::service::new_token;
+use crate::host::process::{Account, Exit, listening_addresses};
+use crate::host::systemd::{Bus, UnitState};
+use crate::tools::hooks::{HookEnvironment, HookReason, HookRun};
+use crate::tools::package_worker::{Question, ask};
+use crate::tools::releases::HookConfig;
+
+/// BOUND: one question to the package worker, and one run of `detect`.
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// The units that every machine has. A patch checks them like all units of no group.
+const OF_THE_SYSTEM: [&str; 7] =
+    ["ssh.service", "ssh@*", "sshd.service", "sshd@*", "rollcall-*", "systemd-*", "rpc*.service"];
+
+/// The exit code with which `detect` says that the unit is not the service of its pack.
+const OTHER_SERVICE: i32 = 1;
+
+/// The part of a pack's `adopt.toml` that discovery reads.
+#[derive(Deserialize)]
+struct Rules {
+    units: Vec<String>,
+    /// Units that belong to the service, and are not adopted themselves.
+    #[serde(default)]
+    helper_units: Vec<String>,
+    #[serde(default)]
+    holds_data: bool,
+}
+
+static PACKS: LazyLock<Vec<(&str, Rules)>> = LazyLock::new(|| {
+    let rules_of = |name| toml::from_str(built_in_text(&format!("{name}/adopt.toml"))).expect("a pack has valid rules");
+    built_in_packs().map(|name| (name, rules_of(name))).collect()
+});
+
+/// A running unit.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Discovered {
+    /// Its name.
+    pub unit: String,
+    /// The group that has it, or empty. Such a unit shows which cluster the group is.
+    pub group: String,
+    /// The package with its unit file, or empty.
+    pub package: String,
+    /// The pack that has recognized it or can't tell, or empty.
+    pub pack: String,
+    /// What all members of its cluster say, or empty.
+    pub cluster: String,
+    /// Why that pack can't tell.
+    pub problem: String,
+    /// The TCP ports on which it listens.
+    pub ports: BTreeSet<u16>,
+}
+
+/// Whether a pack for a database knows units of this name.
+#[must_use]
+pub fn may_hold_data(unit: &str) -> bool {
+    PACKS.iter().any(|(_, rules)| rules.holds_data && is_unit_among(unit, &rules.units))
+}
+
+/// Those of the wanted units that a pack knows by name, or that listen for other machines. The hooks run below `scratch`.
+///
+/// # Errors
+/// systemd or the package manager can't be asked.
+pub async fn discover(
+    node: &NodeContext,
+    scratch: &Path,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<Discovered>, String> {
+    let services: Vec<RunningService> = ask(Question::RunningServices, LIMIT).await?;
+    let is_helper = |unit: &str| PACKS.iter().any(|(_, rules)| is_unit_among(unit, &rules.helper_units));
+    let (mut bus, mut all) = (Bus::default(), Vec::new());
+    for service in services {
+        if !is_wanted(&service.name) || is_unit_among(&service.name, &OF_THE_SYSTEM) || is_helper(&service.name) {
+            continue;
+        }
+        let state = bus.peek(&service.name).await.map_err(|error| format!("{}: {error}", service.name))?;
+        let addresses = listening_addresses(state.main_pid);
+        let packs: Vec<&str> = PACKS
+            .iter()
+            .filter(|(_, rules)| is_unit_among(&service.name, &rules.units))
+            .map(|(name, _)| *name)
+            .collect();
+        let group = node.group_of(&state).map(|group| group.to_string()).unwrap_or_default();
+        if packs.is_empty() && (!group.is_empty() || addresses.iter().all(|it| it.ip().is_loopback())) {
+            continue;
+        }
+        let package: Option<String> = ask(Question::OwnerOf(service.unit_file.clone()), LIMIT).await?;
+        let ports = addresses.iter().map(std::net::SocketAddr::port).collect();
+        let (unit, package) = (service.name.clone(), package.unwrap_or_default());
+        let mut found = Discovered { unit, group, package, ports, ..Discovered::default() };
+        for pack in packs {
+            match detect(pack, node, scratch, &service, &state).await {
+                Ok(None) => {}
+                Ok(Some(cluster)) => {
+                    found = Discovered { pack: pack.to_owned(), cluster, problem: String::new(), ..found };
+                    break;
+                }
+                Err(problem) => (found.pack, found.problem) = (pack.to_owned(), mask_secrets(&problem)),
+            }
+        }
+        all.push(found);
+    }
+    Ok(all)
+}
+
+/// The unit's cluster, or `None` if it is not the pack's service. The hook runs as the server's user if the pack's other
+/// hooks do.
+async fn detect(
+    pack: &str,
+    node: &NodeContext,
+    scratch: &Path,
+    service: &RunningService,
+    state: &UnitState,
+) -> Result<Option<String>, String> {
+    let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
+    let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
+    let of_unit = || Account::find_by_name_or_id(&service.user).filter(|account| account.uid != 0);
+    let user = usual_user.map(|usual| of_unit().map_or_else(|| Account::find(usual), Ok)).transpose()?;
+    let unpack = || {
+        let unpacked = UnpackedPack::write(pack, scratch)?;
+        fs::create_dir(unpacked.path().join("data"))?;
+        fs::write(unpacked.path().join("config"), "")?;
+        user.iter().try_for_each(|it| chown(unpacked.path().join("data"), Some(it.uid), Some(it.gid)))?;
+        Ok::<_, std::io::Error>(unpacked)
+    };
+    let unpacked = unpack().map_err(|error| format!("can't write the pack into {}: {error}", scratch.display()))?;
+    let folder = unpacked.path();
+    let environment = HookEnvironment {
+        group: "discovered.default".parse().expect("this is a group's name"),
+        node: node.name.clone(),
+        data_dir: folder.join("data"),
+        config: HookConfig { file: folder.join("config"), table: toml::Table::new() },
+        config_types: Default::default(),
+        status_file: folder.join("data/status"),
+        package_path: folder.to_owned(),
+        release: rollcall_ident::ReleaseIdent::PLACEHOLDER.to_owned(),
+        unit: service.name.parse().ok(),
+        unit_command: state.command.clone(),
+        pid: Some(state.main_pid),
+        reason: HookReason::Start,
+        step: None,
+        is_in_turn: false,
+    };
+    let (path, log, user) = (folder.join("hooks/detect"), folder.join("log"), Ok(user));
+    let (hook, folder, token) = (Hook::Detect, folder.to_owned(), new_token());
+    let end = HookRun { hook, path, folder, environment, timeout: LIMIT, user, log, token, worker: None }.run().await;
+    match end.exit {
+        Exit::Code(0) => Ok(Some(end.output.status("cluster").unwrap_or_default().chars().take(200).collect())),
+        Exit::Code(OTHER_SERVICE) => Ok(None),
+        _ => Err(end.last_line().map_or_else(|| end.summary(hook), str::to_owned)),
+    }
+}

@@ -1,0 +1,105 @@
+//! Replaces the processes of a running unit, or reloads it. Steps and tasks share this.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::context::service::ServiceContext;
+use crate::host::backoff::Backoff;
+use crate::host::process::listens;
+use crate::host::systemd::Bus;
+use crate::service::driver::prepare_unit;
+
+/// BOUND: the time for the old processes to close their listening sockets, after `switch-over` has ended.
+const SWITCH_LIMIT: Duration = Duration::from_secs(30);
+
+/// BOUND: a reload, even if the unit's own limit is endless.
+const RELOAD_LIMIT: Duration = Duration::from_secs(600);
+
+impl ServiceContext {
+    /// The unit's processes that use replaced files and still take work: its main one, and those that listen. The others
+    /// only finish their requests.
+    ///
+    /// # Errors
+    /// Why that is unknown.
+    pub async fn old_acceptors(&self) -> Result<Vec<u32>, String> {
+        let stale = self.find_stale_units().await?;
+        let Some(main) = stale.instance.as_ref().map(|instance| instance.pid) else {
+            return Err("the service has no main process".to_owned());
+        };
+        let unit = self.real_unit_name().await?;
+        let own = stale.found.units.iter().filter(|stale| stale.unit == unit);
+        let pids = own.flat_map(|stale| [stale.pid].into_iter().chain(stale.further_pids.iter().copied()));
+        let mut old: Vec<u32> = pids.filter(|pid| *pid != main && listens(*pid)).collect();
+        let has_old_main = stale.found.units.iter().any(|it| it.pid == main || it.further_pids.contains(&main));
+        old.extend((has_old_main || stale.found.outdated_process.is_some()).then_some(main));
+        Ok(old)
+    }
+
+    /// The unit's name, with aliases resolved.
+    ///
+    /// # Errors
+    /// systemd can't be asked.
+    pub async fn real_unit_name(&self) -> Result<String, String> {
+        let unit = self.unit.as_ref().ok_or("this needs driver = \"systemd\"")?;
+        let state = Bus::default().peek(unit.as_str()).await;
+        state.map(|state| state.id).map_err(|error| format!("{unit}: {error}"))
+    }
+
+    /// INVARIANT I-70: a switch-over succeeds only if no process that accepts requests runs the old files.
+    ///
+    /// # Errors
+    /// One still does, or that is unknown.
+    pub async fn await_switch(&self) -> Result<(), String> {
+        let deadline = Instant::now() + SWITCH_LIMIT;
+        // No event tells that a process has closed a socket.
+        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
+        loop {
+            let problem = match self.old_acceptors().await {
+                Ok(old) if old.is_empty() => return Ok(()),
+                Ok(old) => format!("these processes still accept requests and run the old files: {old:?}"),
+                Err(why) => format!("the agent can't tell what runs the old files: {why}"),
+            };
+            if Instant::now() >= deadline {
+                return Err(format!("{} s after switch-over, {problem}", SWITCH_LIMIT.as_secs()));
+            }
+            sleep(backoff.next_delay()).await;
+        }
+    }
+
+    /// Whether the unit knows how to reload.
+    ///
+    /// # Errors
+    /// Why it can't be reloaded.
+    pub async fn check_reload(&self) -> Result<(), String> {
+        let unit = self.unit.as_ref().ok_or("a reload needs driver = \"systemd\"")?;
+        match systemctl(&["show", "--value", "--property=CanReload", "--", unit.as_str()]).await?.trim() {
+            "yes" => Ok(()),
+            _ => Err(format!("{unit} can't be reloaded, because it has no ExecReload=; restart it instead")),
+        }
+    }
+
+    /// Has systemd reload the unit, and waits for the result.
+    ///
+    /// # Errors
+    /// What systemd says.
+    pub async fn reload_unit(&self) -> Result<(), String> {
+        let unit = self.unit.as_ref().ok_or("a reload needs driver = \"systemd\"")?;
+        // A command may have changed the unit's files.
+        prepare_unit(unit).await?;
+        systemctl(&["reload", "--", unit.as_str()]).await.map(drop)
+    }
+}
+
+/// Returns the output, or the first line of the error.
+async fn systemctl(arguments: &[&str]) -> Result<String, String> {
+    let mut command = tokio::process::Command::new("systemctl");
+    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
+    match timeout(RELOAD_LIMIT, command.output()).await {
+        Ok(Ok(output)) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        Ok(Ok(output)) => Err(String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default().to_owned()),
+        Ok(Err(error)) => Err(format!("can't run systemctl: {error}")),
+        Err(_) => Err(format!("systemctl has not ended within {} s", RELOAD_LIMIT.as_secs())),
+    }
+}

@@ -1,0 +1,20 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034,SC2154 # scripts/trial reads some variables and sets others.
+# Three members.
+packages=etcd-server
+client_packages='etcd-client curl'
+
+set_up() {
+    local machine
+    on_each "$MEMBERS" sh -c 'systemctl stop etcd && rm -r /var/lib/etcd/default'
+    for machine in $MEMBERS; do
+        printf 'ETCD_%s\n' {LISTEN,ADVERTISE}_CLIENT_URLS="http://$(address_of "$machine"):2379" \
+            {LISTEN,INITIAL_ADVERTISE}_PEER_URLS="http://$(address_of "$machine"):2380" \
+            INITIAL_CLUSTER=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380 >>"$SITE/$machine/etc/default/etcd"
+    done
+    on_each "$MEMBERS" systemctl start etcd
+}
+
+write() { etcdctl --endpoints "$1:2379" put "trial/$2" "$2"; }
+read_all() { etcdctl --endpoints "$1:2379" get --prefix trial/ --print-value-only; }
+is_primary() { curl -fsS "http://$1:2379/metrics" | grep -x 'etcd_server_is_leader 1'; }

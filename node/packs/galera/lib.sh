@@ -1,0 +1,44 @@
+# Shared code of the Galera hooks.
+# shellcheck shell=sh
+
+. "$ROLLCALL_PKG_PATH/common/pack.sh"
+
+pins() { echo "${version:+$(package_name mariadb-server MariaDB-server)=$version} $extra_packages"; }
+
+# sql STATEMENTS: sets $reply to the rows or to the error. The socket needs no TLS.
+sql() {
+    # shellcheck disable=SC2154 # common/pack.sh sets the limit.
+    reply=$(HOME=~root timeout "$query_seconds" mariadb ${defaults_file:+"--defaults-extra-file=$defaults_file"} \
+        --protocol=socket --batch --skip-column-names --execute "$1" 2>&1) && return
+    : "${reply:=no answer within $query_seconds s}"
+    return 1
+}
+
+# option NAME: the value in the server's option files.
+option() { my_print_defaults --mysqld | sed -n "s/^--$(echo "$1" | sed 's/_/[-_]/g')=//p" | tail -n 1; }
+
+# Sets the variables below, also on a member without a quorum, where `ping` and `SELECT 1` pass too.
+# shellcheck disable=SC2034 # The hooks use them.
+read_state() {
+    sql "SET wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; SHOW GLOBAL VARIABLES WHERE Variable_name IN
+        ('version', 'wsrep_cluster_address')" || return
+    component='' state='' size=0 committed='' address='' server_version=''
+    while read -r name value; do
+        case $name in
+            wsrep_cluster_status) component=$value ;;
+            wsrep_local_state_comment) state=$value ;;
+            wsrep_cluster_size) size=$value ;;
+            wsrep_last_committed) committed=$value ;;
+            wsrep_cluster_address) address=$value ;;
+            version) server_version=$value ;;
+        esac
+    done <<ROWS
+$reply
+ROWS
+}
+
+# A silent member counts in the size for five more seconds. This read returns only once it is evicted, or answers.
+read_with_cluster() { sql "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM mysql.wsrep_cluster"; }
+
+# shellcheck disable=SC2034 # The hooks use it.
+bootstrap_advice="if no member has a quorum, run galera_new_cluster on the one whose grastate.dat has safe_to_bootstrap: 1"

@@ -1,0 +1,8 @@
+# The checks of `preflight` that read the server's files. They run as the service's user.
+# shellcheck shell=sh
+
+. "$ROLLCALL_PKG_PATH/lib.sh"
+
+pass_on_accepted_risks
+require_programs "$cli"
+require_files config_file password_file sentinel_password_file tls_ca_file tls_cert_file tls_key_file

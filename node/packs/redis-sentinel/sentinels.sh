@@ -1,0 +1,57 @@
+# Finds the sentinels that watch this server, and asks them.
+# shellcheck shell=sh
+
+announcement=${data?}/sentinel
+sentinel_password=${quoted_password?}
+for file in "/etc/${flavor?}/sentinel.conf" "/etc/$flavor-sentinel.conf"; do
+    [ ! -r "$file" ] || found=$(sed -nE 's/\r$//; s/^\s*requirepass\s+//Ip' "$file" | tail -n 1)
+    sentinel_password=${found:-$sentinel_password}
+done
+[ -z "${sentinel_password_file?}" ] || sentinel_password=$(print_quoted "$(first_line <"$sentinel_password_file")")
+
+# sentinel HOST:PORT COMMAND: prints the reply without that to AUTH, which a sentinel without a password refuses.
+sentinel() (
+    quoted_password=$sentinel_password quoted_username=
+    redis "$1" "SENTINEL $2" | tr -d '\r' | sed "${quoted_password:+1d;} /^\$/d"
+)
+
+# value_of KEY: reads a reply with each key and each value on a line.
+value_of() { sed -n "/^$1\$/{n;p}"; }
+
+# redis-cli prints a message only when it reads its next command.
+print_subscription() {
+    print_line "${quoted_password:+AUTH ${quoted_username?} $quoted_password}${newline?}SUBSCRIBE __sentinel__:hello"
+    while [ ! -s "$announcement" ] && sleep 0.1 && echo PING; do :; done
+}
+
+# Sets $first_sentinel and $name. Each sentinel announces itself on the server every two seconds. A turn asks once.
+find_sentinel() {
+    # shellcheck disable=SC2094 # The subscription ends once the file has its line.
+    [ -s "$announcement" ] ||
+        print_subscription 2>/dev/null | redis_from_input "${own?}" | sed -n '/^[^ ]*,[0-9]*,[0-9a-f]*,/{p;q}' >"$announcement"
+    IFS=, read -r sentinel_host sentinel_port _ _ name _ <"$announcement"
+    [ -n "$name" ] || state_unknown "no sentinel announces itself on this server"
+    first_sentinel=$sentinel_host:$sentinel_port name=$(print_quoted "$name")
+}
+
+primary_for() { sentinel "$1" "GET-MASTER-ADDR-BY-NAME $name" | paste -sd :; }
+is_failing_over() { sentinel "$1" "MASTER $name" | value_of flags | grep -qvx master; }
+
+# Ends the hook unless every sentinel answers, names the same primary, and runs no failover. A step may stop one of them.
+require_calm_sentinels() {
+    quorum=$(sentinel "$first_sentinel" "CKQUORUM $name")
+    case $quorum in
+        OK*) ;;
+        NOAUTH* | WRONGPASS*) state_unknown "the sentinel $first_sentinel needs another password: set sentinel_password_file" ;;
+        *) refuse no-failover "the sentinels could not fail over: $quorum" ;;
+    esac
+    primary=$(primary_for "$first_sentinel")
+    others=$(sentinel "$first_sentinel" "SENTINELS $name" | sed -n '/^\(ip\|port\)$/{n;p}' | paste -d : - -)
+    for other in $first_sentinel $others; do
+        case $(primary_for "$other") in
+            "$primary") ! is_failing_over "$other" || not_yet "the sentinel $other sees a failover or no primary" ;;
+            *[!:]:[0-9]*[0-9]) not_yet "the sentinels disagree about the primary" ;;
+            *) refuse sentinel-down "the sentinel $other does not answer" ;;
+        esac
+    done
+}

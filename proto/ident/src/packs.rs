@@ -1,0 +1,28 @@
+//! The revisions of the packs. The CLI writes them into releases, and the peers name the groups that have a lower one.
+
+use crate::PACK_REVISION;
+
+/// The name in [`PACK_REVISIONS`] of the shared functions, which are all that a user's pack gets from Rollcall.
+pub const SHARED_FUNCTIONS: &str = "common";
+
+/// Each built-in pack's revision. It rises with each change to the code that the pack's releases get.
+pub const PACK_REVISIONS: [(&str, u32); 11] = [
+    (SHARED_FUNCTIONS, 4),
+    ("etcd", 4),
+    ("galera", 4),
+    ("generic", 4),
+    ("haproxy", 4),
+    ("nginx", 4),
+    ("patroni", 4),
+    ("postgresql", 4),
+    ("rabbitmq", 4),
+    ("redis-cluster", 4),
+    ("redis-sentinel", 4),
+];
+
+/// The revision of the pack with this name. Of a pack without a name, only [`PACK_REVISION`] is known.
+#[must_use]
+pub fn pack_revision(pack: &str) -> u32 {
+    let name = if pack.starts_with("./") { SHARED_FUNCTIONS } else { pack };
+    PACK_REVISIONS.iter().find(|(known, _)| *known == name).map_or(PACK_REVISION, |(_, revision)| *revision)
+}

@@ -1,0 +1,161 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154,SC2086,SC2046 # definition.sh and site.sh set the variables, and lists are split into words.
+# The cases that every pack may choose, and the functions for its traps.
+
+# BOUND: how long a fault lasts while Rollcall wants to restart the members. It covers two steps.
+FAULT_SECONDS=15
+
+finish_rollout() {
+    rollcall rollout status $GROUP --watch --fail-on-pause
+}
+
+# A rollout pauses if a fault hits a member that it has finished. A person would resume it after the repair.
+finish_rollout_after_fault() {
+    eventually is_group_healthy
+    [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
+    rollcall rollout status $GROUP --watch
+}
+
+is_group_healthy() {
+    [ "$(rollcall node list --group $GROUP | grep -w present | grep -cw healthy)" = "$member_count" ]
+}
+
+# last_member_that true|false: the last one for which is_primary has this result, or else the last one.
+last_member_that() {
+    local machine is_one chosen=${MEMBERS##* }
+    for machine in $MEMBERS; do
+        client is_primary "$(address_of "$machine")" &>/dev/null && is_one=true || is_one=false
+        [ $is_one != "$1" ] || chosen=$machine
+    done
+    echo "$chosen"
+}
+
+# Prints the installed packages that have the source and the version of the service's package.
+packages_of_service() {
+    local format="\${source:Package} \${Version} \${Package}\n" own
+    own=$(on m1 dpkg-query -Wf "$format" "${packages%% *}")
+    on m1 dpkg-query -Wf "$format" | grep -F "${own% *} " | cut -d ' ' -f 3
+}
+
+# expect_version VERSION: every member has it, and no process runs a program that was replaced.
+expect_version() {
+    local machine
+    for machine in $MEMBERS; do
+        expect "$1" installed_version "$machine" "${packages%% *}"
+        eventually expect '' on "$machine" sh -c 'ls -l /proc/[0-9]*/exe 2>/dev/null | grep -F "(deleted)"'
+    done
+}
+
+# publish_next_version EDIT: publishes a copy of the service's packages above all others, and sets $next_version.
+publish_next_version() {
+    local old
+    old=$(installed_version m1 "${packages%% *}")
+    echo "$old" >"$SITE/version-before"
+    echo >>"$SITE/copies"
+    next_version=$old+$(wc -l <"$SITE/copies")
+    publish_copies "$next_version" "$1" $(packages_of_service)
+}
+
+case_upgrade() {
+    publish_next_version :
+    rollcall upgrade $GROUP --yes
+    expect_version "$next_version"
+}
+
+case_rollback() {
+    [ -e "$SITE/version-before" ] || case_upgrade
+    rollcall rollback $GROUP
+    finish_rollout
+    expect_version "$(<"$SITE/version-before")"
+}
+
+case_restart() {
+    rollcall rollout restart $GROUP
+    finish_rollout
+}
+
+case_reload() {
+    rollcall rollout restart $GROUP --reload
+    finish_rollout
+}
+
+case_patch() {
+    local machine
+    local -A boots
+    for machine in $MEMBERS; do boots[$machine]=$(boot_id "$machine"); done
+    publish_update 2
+    rollcall patch --reboot always --yes
+    for machine in $MEMBERS; do
+        has_rebooted "$machine" "${boots[$machine]}"
+        expect 2 installed_version "$machine" trial-update
+    done
+}
+
+# A service without failover loses its writes with its primary, so there a replica is drained.
+case_drain() {
+    local machine
+    machine=$(last_member_that "$([[ $cases = *failover* ]] && echo true || echo false)")
+    rollcall node drain "$machine" --yes
+    shut_down "$machine"
+    expect_writes
+    boot "$machine"
+    rollcall node in "$machine"
+}
+
+# Starts a restart during a fault that the service survives. It must go on taking writes.
+restart_during_fault() {
+    note_fault
+    rollcall rollout restart $GROUP
+    sleep $FAULT_SECONDS
+    expect_writes
+}
+
+# This fault and the next hit a member that is no primary, so they lose no write by themselves.
+case_dead() {
+    local machine
+    machine=$(last_member_that false)
+    cut_power "$machine"
+    restart_during_fault
+    boot "$machine"
+    finish_rollout_after_fault
+}
+
+case_silent() {
+    local machine
+    machine=$(last_member_that false)
+    cut_off "$machine"
+    restart_during_fault
+    reconnect "$machine"
+    finish_rollout_after_fault
+}
+
+# has_finished_steps COUNT
+has_finished_steps() {
+    [ "$(rollcall rollout status $GROUP | grep -cE '^m[0-9] .* succeeded')" -ge "$1" ]
+}
+
+take_step() {
+    eventually rollcall rollout next $GROUP
+    eventually has_finished_steps "$1"
+}
+
+# The order of the steps is fixed by then, and another member is the primary.
+case_failover() {
+    local machine step
+    set_policy 'mode = "manual"'
+    rollcall rollout restart $GROUP
+    take_step 1
+    note_fault
+    machine=$(last_member_that true)
+    cut_power "$machine"
+    # A sharded service takes some writes until it has noticed the loss.
+    ! declare -F has_failed_over >/dev/null || eventually client has_failed_over "$(address_of "$machine")"
+    expect_writes
+    boot "$machine"
+    eventually is_group_healthy
+    account_for_fault
+    [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
+    for step in $(seq 2 "$member_count"); do take_step "$step"; done
+    finish_rollout
+    set_policy 'mode = "auto"'
+}

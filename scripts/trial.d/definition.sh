@@ -1,0 +1,43 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034 # The other files of the trial use the variables.
+# Reads a pack's trial.bash over these defaults, and the trial's arguments.
+
+packages='' client_packages=''
+member_count=3
+cases='upgrade rollback restart patch drain dead silent failover'
+traps=''
+cases_without_failures=''
+max_gap=''
+recovery_seconds=40
+adopt_options=()
+
+is_primary() { false; }
+
+refuse_definition() {
+    echo "$1" >&2
+    exit 2
+}
+
+# read_definition FILE
+read_definition() {
+    local name
+    # shellcheck source=/dev/null
+    . <(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$1")
+    [ -n "$packages" ] || refuse_definition "$1 must set packages"
+    [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
+    for name in set_up write $traps; do
+        declare -F "$name" >/dev/null || refuse_definition "$1 must define the function $name"
+    done
+}
+
+# read_arguments [CASE…] [-- ADOPT_OPTION…]: sets $chosen_cases, and may replace adopt_options.
+read_arguments() {
+    chosen_cases=''
+    while [ $# != 0 ] && [ "$1" != -- ]; do
+        [[ " $cases $traps " = *" $1 "* ]] || refuse_definition "this pack has no case $1; it has: $cases $traps"
+        chosen_cases+=" $1"
+        shift
+    done
+    : "${chosen_cases:=$cases $traps}"
+    [ $# -lt 2 ] || adopt_options=("${@:2}")
+}

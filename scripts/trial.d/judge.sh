@@ -1,0 +1,87 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2154 # definition.sh and site.sh set the variables.
+# Judges by what the client has seen. It asks Rollcall nothing.
+
+WRITES=$SITE/shared/trial/writes
+# The numbers that are known to be lost, and were counted in an earlier verdict or for a fault.
+KNOWN_LOSSES=$SITE/known-losses
+
+start_load() {
+    touch "$WRITES" "$KNOWN_LOSSES"
+    # shellcheck disable=SC2086 # A list.
+    client load $ADDRESSES </dev/null &
+    expect_writes || { tail -n 3 "$SITE"/shared/trial/reply.* >&2; return 1; }
+}
+
+# has_writes_since TIME: five, because one may have begun before that time.
+has_writes_since() {
+    awk -v since="$1" '$1 > since && $3 == "ok" { count++ } END { exit count < 5 }' "$WRITES"
+}
+
+# Fails unless the service acknowledges writes within recovery_seconds.
+expect_writes() {
+    local since=$EPOCHREALTIME deadline=$((SECONDS + recovery_seconds))
+    until has_writes_since "$since"; do
+        [ $SECONDS -lt $deadline ] || { echo "the service has taken no writes for $recovery_seconds s" >&2; return 1; }
+        sleep 0.2
+    done
+}
+
+# Prints how many more acknowledged writes some member lacks. A replica gets 15 s to receive them.
+count_new_losses() {
+    local address deadline
+    declare -F read_all >/dev/null || { echo 0; return; }
+    awk '$3 == "ok" { print $2 }' "$WRITES" | sort | comm -23 - <(sort -u "$KNOWN_LOSSES") >"$SITE/expected"
+    : >"$SITE/lost"
+    for address in $ADDRESSES; do
+        deadline=$((SECONDS + 15))
+        until client read_all "$address" >"$SITE/read" 2>"$SITE/read-error" &&
+            tr -d '\r' <"$SITE/read" | sort -u | comm -23 "$SITE/expected" - >"$SITE/missing" &&
+            { [ ! -s "$SITE/missing" ] || [ $SECONDS -ge $deadline ]; }; do
+            [ $SECONDS -lt $((deadline + recovery_seconds)) ] || { echo "can't read from $address: $(<"$SITE/read-error")" >&2; return 1; }
+            sleep 1
+        done
+        cat "$SITE/missing" >>"$SITE/lost"
+    done
+    sort -u "$SITE/lost" | tee -a "$KNOWN_LOSSES" | wc -l
+}
+
+# Counts all losses until now for the injected fault. Call it before Rollcall's next step.
+account_for_fault() {
+    count_new_losses >>"$SITE/fault-losses"
+}
+
+# The case injects a fault, so max_gap does not apply.
+note_fault() {
+    touch "$SITE/fault-losses"
+}
+
+# summarize START END: prints the acknowledged writes, the failed ones, and the longest time without an acknowledgement.
+summarize() {
+    sort -n "$WRITES" | awk -v last="$1" -v start="$1" -v end="$2" '
+        function gap_until(time) { if (time - last > longest) longest = time - last; last = time }
+        $1 >= start && $1 <= end { count[$3]++; if ($3 == "ok") gap_until($1) }
+        END { gap_until(end); printf "%d %d %.1f\n", count["ok"], count["failed"], longest }'
+}
+
+print_row() {
+    printf '%-30s %7s %7s %7s %7s %14s %6s  %s\n' "$@"
+}
+
+# judge CASE START EXIT_CODE: prints the case's row, and fails unless it has passed.
+judge() {
+    local verdict=passed acknowledged failed gap lost=unknown fault_losses=-
+    if [ "$3" != 0 ] || ! expect_writes; then verdict="FAILED: $(tail -n 1 "$SITE/case.log")"; fi
+    read -r acknowledged failed gap < <(summarize "$2" "$EPOCHREALTIME")
+    if [ -e "$SITE/fault-losses" ]; then
+        fault_losses=$(awk '{ sum += $1 } END { print sum + 0 }' "$SITE/fault-losses")
+    elif [ -n "$max_gap" ] && awk -v gap="$gap" -v limit="$max_gap" 'BEGIN { exit gap <= limit }'; then
+        verdict="FAILED: writes paused for more than $max_gap s"
+    fi
+    [[ $failed = 0 || " $cases_without_failures " != *" $1 "* ]] || verdict="FAILED: writes have failed"
+    lost=$(count_new_losses) || { lost=unknown && [ "$verdict" != passed ]; } || verdict="FAILED: the writes can't be read"
+    [[ $lost = 0 || $lost = unknown ]] || verdict="FAILED: acknowledged writes are lost"
+    print_row "$1" "$acknowledged" "$failed" "$gap s" "$lost" "$fault_losses" "$((EPOCHSECONDS - ${2%.*})) s" "$verdict"
+    rm -f "$SITE/fault-losses"
+    [ "$verdict" = passed ]
+}

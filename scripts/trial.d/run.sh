@@ -1,0 +1,68 @@
+# shellcheck shell=bash
+# The part of scripts/trial that runs among the machines.
+cd "$REPOSITORY/jepsen/tests/machines" || exit
+# shellcheck source=/dev/null
+. common.sh && . pages.sh
+# shellcheck source=scripts/trial.d/definition.sh
+. "$REPOSITORY/scripts/trial.d/definition.sh"
+read_definition "$PACK_FOLDER/trial.bash"
+read_arguments "$@"
+# shellcheck source=scripts/trial.d/site.sh
+. "$REPOSITORY/scripts/trial.d/site.sh"
+# shellcheck source=scripts/trial.d/judge.sh
+. "$REPOSITORY/scripts/trial.d/judge.sh"
+# shellcheck source=scripts/trial.d/cases.sh
+. "$REPOSITORY/scripts/trial.d/cases.sh"
+# shellcheck source=scripts/trial.d/in-place.sh
+. "$REPOSITORY/scripts/trial.d/in-place.sh"
+cd "$PACK_FOLDER" || exit
+
+# Prints the functions that run, from the outermost on, each with the line that it has reached.
+print_calls() {
+    local depth calls=()
+    for ((depth = ${#FUNCNAME[@]} - 3; depth > 0; depth--)); do
+        calls+=("${FUNCNAME[depth]}:${BASH_LINENO[depth - 1]}")
+    done
+    echo "an error in ${calls[*]}"
+}
+
+# attempt FUNCTION: runs it until its first error, with its output in case.log. Sets $code.
+attempt() {
+    set +e
+    trap - ERR
+    (
+        set -e
+        trap '[ $BASH_SUBSHELL != 1 ] || print_calls >&2' ERR
+        "$1"
+    ) &>"$SITE/case.log"
+    code=$?
+    set -e
+}
+
+# give_up MESSAGE: prints what may explain the failure. TRIAL_KEEP=1 keeps the machines for `scripts/machines enter`.
+give_up() {
+    local machine
+    tail -n 40 "$SITE/case.log"
+    rollcall rollout status $GROUP 2>/dev/null || true
+    rollcall node list -o wide 2>/dev/null || true
+    for machine in $MEMBERS; do
+        on "$machine" journalctl --no-pager --quiet -n 4 -p err 2>/dev/null || true
+    done
+    echo "$1"
+    [ -z "${TRIAL_KEEP:-}" ] || sleep infinity
+    exit 1
+}
+
+for stage in start_service join_members adopt_members; do
+    attempt $stage
+    [ $code = 0 ] || give_up "the trial could not begin: $stage has failed"
+done
+start_load || give_up "the trial could not begin: the function write fails"
+
+print_row CASE WRITES FAILED GAP LOST 'LOST BY FAULT' TIME RESULT
+for name in $chosen_cases; do
+    start=$EPOCHREALTIME
+    if declare -F "case_$name" >/dev/null; then attempt "case_$name"; else attempt "$name"; fi
+    judge "$name" "$start" $code || give_up "${PACK##*/} has failed the case $name"
+done
+echo "${PACK##*/} has passed"
