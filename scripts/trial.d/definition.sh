@@ -21,8 +21,9 @@ refuse_definition() {
 # read_definition FILE
 read_definition() {
     local name
+    ! LC_ALL=C grep -qE $'\r|^\xef\xbb\xbf' "$1" || refuse_definition "$1 has CRLF or a byte order mark; save it with Unix line ends"
     # shellcheck source=/dev/null
-    . <(sed '1s/^\xef\xbb\xbf//; s/\r$//' "$1")
+    . "$1"
     [ -n "$packages" ] || refuse_definition "$1 must set packages"
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
     for name in set_up write $traps; do

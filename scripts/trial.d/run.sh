@@ -17,13 +17,14 @@ read_arguments "$@"
 . "$REPOSITORY/scripts/trial.d/in-place.sh"
 cd "$PACK_FOLDER" || exit
 
-# Prints the functions that run, from the outermost on, each with the line that it has reached.
-print_calls() {
-    local depth calls=()
+# Prints the innermost function that runs, apart from the general ones, with the line that it has reached.
+print_place() {
+    local depth place
     for ((depth = ${#FUNCNAME[@]} - 3; depth > 0; depth--)); do
-        calls+=("${FUNCNAME[depth]}:${BASH_LINENO[depth - 1]}")
+        [[ ${FUNCNAME[depth]} = @(on|on_each|rollcall|client|expect|eventually) ]] ||
+            place="${FUNCNAME[depth]}, line ${BASH_LINENO[depth - 1]} of ${BASH_SOURCE[depth]##*/}"
     done
-    echo "an error in ${calls[*]}"
+    echo "an error in ${place:-}"
 }
 
 # attempt FUNCTION: runs it until its first error, with its output in case.log. Sets $code.
@@ -32,7 +33,7 @@ attempt() {
     trap - ERR
     (
         set -e
-        trap '[ $BASH_SUBSHELL != 1 ] || print_calls >&2' ERR
+        trap '[ $BASH_SUBSHELL != 1 ] || print_place >&2' ERR
         "$1"
     ) &>"$SITE/case.log"
     code=$?
@@ -42,6 +43,7 @@ attempt() {
 # give_up MESSAGE: prints what may explain the failure. TRIAL_KEEP=1 keeps the machines for `scripts/machines enter`.
 give_up() {
     local machine
+    echo "the last lines of its output:"
     tail -n 40 "$SITE/case.log"
     rollcall rollout status $GROUP 2>/dev/null || true
     rollcall node list -o wide 2>/dev/null || true
@@ -53,7 +55,7 @@ give_up() {
     exit 1
 }
 
-for stage in start_service join_members adopt_members; do
+for stage in start_machines set_up join_members adopt_members; do
     attempt $stage
     [ $code = 0 ] || give_up "the trial could not begin: $stage has failed"
 done

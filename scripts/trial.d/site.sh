@@ -6,7 +6,7 @@ GROUP=trial
 MEMBERS=$(seq -s ' ' -f 'm%g' "$member_count")
 ADDRESSES=$(seq -s ' ' -f '10.0.0.%g' "$member_count")
 
-rollcall() { on m9 env ROLLCALL_TIMEOUT=10m rollcall "$@"; }
+rollcall() { on m9 env ROLLCALL_TIMEOUT=5m rollcall "$@"; }
 address_of() { echo "10.0.0.${1#m}"; }
 
 # client FUNCTION ARGUMENT…: runs a function of trial.bash on the client's machine.
@@ -34,7 +34,7 @@ publish_update() {
     publish "$SITE/trial-update_$1_all.deb"
 }
 
-start_service() {
+start_machines() {
     local machine
     install -D -t "$SITE/shared/trial" "$REPOSITORY"/scripts/trial.d/{client,definition}.sh
     mkdir "$SITE/shared/packs" && cp -RL "$PACK_FOLDER" "$SITE/shared/packs"
@@ -51,7 +51,6 @@ start_service() {
     make_certificates
     install_from_debian m9 rollcall rollcall-coordinator $client_packages
     install_from_debian "$MEMBERS" trial-update $packages
-    set_up
 }
 
 join_members() {

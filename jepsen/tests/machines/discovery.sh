@@ -13,7 +13,7 @@ start_services() {
     on m4 sh -ec 'echo cluster-enabled yes >>/etc/redis/redis.conf; systemctl restart redis-server; redis-cli cluster addslotsrange 0 16383'
     on m5 systemctl start redis-server
     install_from_debian "m1 m2" nginx memcached
-    on_each "m1 m2" systemctl start nginx memcached
+    on_each "m1 m2" sh -c "sed -i '/^-l /d' /etc/memcached.conf; systemctl restart nginx memcached"
     install_from_debian m5 postgresql-17
     on m5 systemctl start postgresql@17-main
 }
@@ -28,6 +28,7 @@ discover_and_adopt() {
     answers 0 "--nodes m5 --package redis-server" discover
     answers 0 "--nodes m1,m2 --package memcached --check 11211" discover
     rollcall --context ben login "$(rollcall invite user ben --role operator | grep -o 'rollcall-user-[^ ]*')"
+    rollcall context use default
     answers 1 admin --context ben discover
     stop_agent m3
     answers 1 "unknown what runs*m3" discover

@@ -82,8 +82,9 @@ new_hooks_need_a_check_and_an_approval_and_reach_an_absent_member() {
     on m2 systemctl stop rollcall-node
     set_policy swap 'approval_required = true'
     rollcall --context ben login "$(rollcall invite user ben --role admin | grep -o 'rollcall-user-[^ ]*')"
+    rollcall context use default
     answers 1 "waits for the approval*m2: its agent is not connected" upgrade swap --pack ./swap --yes --no-watch
-    answers 0 awaiting_approval rollout status swap
+    answers 0 "awaiting approval" rollout status swap
     rollcall --context ben rollout approve swap
     answers 0 succeeded rollout status swap --watch
     on m2 systemctl start rollcall-node

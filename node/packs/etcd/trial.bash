@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # scripts/trial reads some variables and sets others.
 # Three members.
-packages=etcd-server
+packages='etcd-server etcd-client'
 client_packages='etcd-client curl'
 
 set_up() {
@@ -12,6 +12,7 @@ set_up() {
             {LISTEN,INITIAL_ADVERTISE}_PEER_URLS="http://$(address_of "$machine"):2380" \
             INITIAL_CLUSTER=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380 >>"$SITE/$machine/etc/default/etcd"
     done
+    chmod 600 "$SITE/m2/etc/default/etcd"
     on_each "$MEMBERS" systemctl start etcd
 }
 

@@ -32,7 +32,9 @@ full_stop_waits_for_a_person() {
     local machine
     note_fault
     for machine in m3 m2 m1; do on $machine systemctl stop mariadb; done
-    eventually expect '*galera_new_cluster*' rollcall node get m1
+    eventually expect 3 eval 'rollcall node list | grep -cw critical'
+    expect '*no other member runs*galera_new_cluster*' rollcall rollout restart "$GROUP" --watch --fail-on-pause
+    rollcall rollout stop "$GROUP"
     on m1 galera_new_cluster
     for machine in m2 m3; do on $machine systemctl start mariadb; done
     eventually is_group_healthy

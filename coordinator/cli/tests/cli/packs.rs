@@ -29,7 +29,7 @@ fn every_listed_pack_is_written_with_its_listed_defaults() {
     let list: Value = serde_json::from_slice(&rollcall().args(["pack", "-o", "json"]).unwrap().stdout).unwrap();
     let packs = list["items"].as_array().unwrap();
     let names: Vec<_> = packs.iter().map(|pack| pack["name"].as_str().unwrap()).collect();
-    assert_eq!(names, ["etcd", "generic", "patroni", "postgresql", "redis-cluster"]);
+    assert_eq!(names, rollcall_ident::PACK_REVISIONS.map(|(name, _)| name)[1..]);
     for (name, listed) in names.iter().zip(packs) {
         let depot = tempfile::tempdir().unwrap();
         let ident = stdout(&pack(depot.path(), name, "acme/db/1.0", &[]));
@@ -37,7 +37,7 @@ fn every_listed_pack_is_written_with_its_listed_defaults() {
         let manifest: toml::Table = fs::read_to_string(release.join("rollcall.toml")).unwrap().parse().unwrap();
         assert_eq!(manifest["ident"].as_str(), Some(ident.trim()));
         assert!(!release.join("adopt.toml").exists());
-        for path in ["", "hooks/drain"] {
+        for path in ["", "hooks/health-check"] {
             assert_eq!(fs::metadata(release.join(path)).unwrap().permissions().mode() & 0o777, 0o755);
         }
         for setting in listed["settings"].as_array().unwrap() {
@@ -45,8 +45,10 @@ fn every_listed_pack_is_written_with_its_listed_defaults() {
             let default = format!("{key}={}", setting["default"].as_str().unwrap());
             let again = pack(depot.path(), name, ident.trim(), &[&default]);
             assert_eq!(code(&again), 0, "{name} has no type for {default}: {}", stderr(&again));
-            let install_timeout = manifest["hooks"]["install"].get("timeout").filter(|_| key == "install_timeout");
-            match manifest.get("service").and_then(|service| service.get(key)).or(install_timeout) {
+            let hook =
+                [("install_timeout", "install"), ("check_timeout", "health-check")].into_iter().find(|it| it.0 == key);
+            let timeout = hook.and_then(|(_, hook)| manifest["hooks"][hook].get("timeout"));
+            match manifest.get("service").and_then(|service| service.get(key)).or(timeout) {
                 Some(value) => assert_eq!(setting["default"].as_str(), value.as_str()),
                 None => assert_eq!(setting["default"], value_of(&release, key)),
             }
@@ -134,7 +136,7 @@ fn renewed_release_has_todays_hooks_and_keeps_what_its_author_chose() {
     let new = depot.path().join(&ident);
     let read = |release: &Path, file: &str| fs::read_to_string(release.join(file)).unwrap();
     assert_eq!(read(&new, "hooks/drain"), drain);
-    assert_eq!(read(&new, "common/revision").trim(), rollcall_ident::PACK_REVISION.to_string());
+    assert_eq!(read(&new, "common/revision").trim(), rollcall_ident::pack_revision("redis-cluster").to_string());
     assert_eq!(read(&new, "rollcall.toml"), read(&old, "rollcall.toml").replace(IDENT, &ident));
     let values = ["options", "version", "port", "accept", "own"].map(|key| value_of(&new, key));
     assert_eq!(values, [options, "5:7.0.15-1", "", "", "a\n#b"]);

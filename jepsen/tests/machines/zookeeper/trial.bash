@@ -4,7 +4,7 @@ client_packages=python3-kazoo
 set_up() {
     for machine in $MEMBERS; do on "$machine" sh -c "echo ${machine#m} >/var/lib/zookeeper/myid"; done
     on_each "$MEMBERS" sed -i -e '/^dataDir=/c dataDir=/var/lib/zookeeper' \
-        -e '$a server.1=m1:2888:3888\nserver.2=m2:2888:3888\nserver.3=m3:2888:3888' /etc/zookeeper/conf/zoo.cfg
+        -e '/^clientPort=/a server.1=m1:2888:3888\nserver.2=m2:2888:3888\nserver.3=m3:2888:3888' /etc/zookeeper/conf/zoo.cfg
     # Debian has only an init script, and Rollcall needs to know the unit's main process.
     printf '%s\n' '[Service]' PIDFile=/run/zookeeper/zookeeper.pid RemainAfterExit=no SuccessExitStatus=143 >"$SITE/shared/pid"
     on_each "$MEMBERS" install -Dm644 /mnt/pid /etc/systemd/system/zookeeper.service.d/pid.conf

@@ -114,7 +114,7 @@ fn follow_nginx_page(machines: &SystemdMachines) {
     let nginx = reader::follow(machines, &with_versions(NGINX_PAGE, &versions));
     assert_eq!(nginx.executions_below("Adopt and upgrade"), 2);
     assert_eq!(nginx.edited_file_count, 0);
-    assert_eq!(servers.most_down_at_once(), 1);
+    assert_eq!(servers.most_down_at_once(), 0);
 }
 
 fn follow_deploy_page(machines: &SystemdMachines) {

@@ -41,6 +41,7 @@ passes! {
     rabbitmq_passes_faults: "scripts/trial rabbitmq dead silent failover queue_with_two_members",
     redis_cluster_passes: "scripts/trial redis-cluster",
     redis_sentinel_passes: "scripts/trial redis-sentinel",
+    zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
     valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain",
     rabbitmq_goes_from_3_12_to_4: "folder=jepsen/tests/machines/rabbitmq-hops
         TRIAL_SERVERS=$(jepsen/tests/cluster/packs/servers $folder/trial.bash) scripts/trial $folder",

@@ -47,18 +47,12 @@ impl RolloutService for Service {
         self.write(request.into_inner().options, answer)
     }
 
-    async fn reload(
-        &self,
-        request: Request<rollcall_proto::v1::GroupWorkRequest>,
-    ) -> Result<Response<StartRolloutResponse>, Status> {
+    async fn reload(&self, request: Request<GroupWorkRequest>) -> Result<Response<StartRolloutResponse>, Status> {
         let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
         self.write(request.into_inner().options, answer)
     }
 
-    async fn finalize(
-        &self,
-        request: Request<rollcall_proto::v1::GroupWorkRequest>,
-    ) -> Result<Response<StartRolloutResponse>, Status> {
+    async fn finalize(&self, request: Request<GroupWorkRequest>) -> Result<Response<StartRolloutResponse>, Status> {
         let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
         self.write(request.into_inner().options, answer)
     }
