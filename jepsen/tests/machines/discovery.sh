@@ -35,11 +35,13 @@ discover_and_adopt() {
     start_agent m3
 
     publish_copies "$(installed_version m1 libssl3t64)+1" : libssl3t64
-    answers 0 "redis-server.service*not adopted*redis-cluster" patch --dry-run --nodes m1
+    answers 0 "redis-server.service (pack redis-cluster) is a database that no group has adopted" patch --dry-run --nodes m1
     answers 0 "use --pack redis-cluster" adopt cache --nodes m1,m2,m3 --package redis-server --dry-run
     answers 2 "they run nginx on m1, m2; redis-cluster on m1, m2" adopt mine --nodes m1,m2 --yes
     answers 0 "pack postgresql*healthy" adopt db --nodes m5 --yes
 
+    answers 0 healthy adopt redis --nodes m1,m2 --pack redis-cluster --yes
+    answers 0 "rollcall adopt redis.default --nodes m3" discover --nodes m3
     answers 0 healthy discover --adopt --yes
     answers 0 "no service without a group" discover
     expect "$before" process_of redis-server $MEMBERS
@@ -50,4 +52,6 @@ discover_and_adopt() {
     answers 0 succeeded run --group nginx --reload --yes -- sh -c 'echo "add_header X-Run yes;" >/etc/nginx/conf.d/run.conf'
     expect '*X-Run: yes*' curl -fsSI --noproxy '*' http://10.0.0.2/
     expect "$before" process_of nginx m1 m2
+    # nginx -t passes, and the master keeps its old configuration.
+    answers 1 "started no new worker" run --group nginx --reload --yes -- sh -c 'echo "server { listen 11211; }" >/etc/nginx/conf.d/run.conf'
 }

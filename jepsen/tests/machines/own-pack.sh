@@ -166,7 +166,9 @@ critical "it copies its data"'
     answers 0 healthy adopt slow --nodes m1,m2 --pack ./slow --set check_timeout=20s --yes
     set_policy slow 'min_healthy_time = "1s"' 'healthy_deadline = "12s"'
     write_hook slow init 'touch /mnt/recovers.m1'
-    rollcall upgrade slow --pack ./slow --yes
+    write_hook slow preflight '[ "$port" = "" ] || fail "set port"'
+    on m1 sed -i "s/PORT-''/PORT-'9'/" slow/settings.sh
+    answers 0 "nothing was restarted" upgrade slow --pack ./slow --set port= --yes
     answers 0 "copied * MiB*succeeded" rollout restart slow --watch --fail-on-pause
     touch "$SITE/shared/stuck"
     eventually expect 2 eval 'rollcall node list | grep slow.default | grep -cw healthy'

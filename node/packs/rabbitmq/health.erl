@@ -1,5 +1,5 @@
-%% Gives the version, the first problem or `none`, the number of quorum queues whose member here is behind or reaches no
-%% leader, and the entries that those members have stored.
+%% Gives the version, the first problem or `none`, the number of other nodes, the number of quorum queues whose member here
+%% is behind or reaches no leader, and the entries that those members have stored.
 begin
     Lag = fun({Name, _} = Own) ->
         try
@@ -18,6 +18,6 @@ begin
     end,
     Queues = [Lag({element(1, amqqueue:get_pid(Queue)), node()}) || Problem =/= starting,
         Queue <- rabbit_amqqueue:list_local_quorum_queues()],
-    io_lib:format("~s ~s ~b ~b", [rabbit_misc:version(), Problem, lists:sum([It || {It, _} <- Queues]),
+    io_lib:format("~s ~s ~b ~b ~b", [rabbit_misc:version(), Problem, length(nodes()), lists:sum([It || {It, _} <- Queues]),
         lists:sum([Stored || {1, Stored} <- Queues])])
 end

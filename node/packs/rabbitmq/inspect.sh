@@ -11,4 +11,6 @@ fi
 if [ "$(series "$version")" != "$(series "$1")" ] && service_runs; then
     ask 'io_lib:format("~w", [maps:keys(rabbit_feature_flags:list(disabled, stable))])' || not_yet "$output"
     [ "$output" = "[]" ] || fail "$version can't start with the feature flags $output disabled: run rollcall finalize $ROLLCALL_GROUP"
+    [ "$(series "$version")" -lt 4000 ] || ! has_mirrored_queues ||
+        refuse no-mirrors "$version ignores the policies with ha-mode, so their queues would have one copy: move to quorum queues"
 fi

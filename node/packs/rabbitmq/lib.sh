@@ -15,3 +15,9 @@ tool() {
 
 # ask EXPRESSION: sets $output to its value, which must be text. Each call takes a second or more.
 ask() { tool rabbitmqctl --quiet eval "lists:flatten($1)." && output=${output#*\"} && output=${output%\"*}; }
+
+# RabbitMQ 4 has no mirrored classic queues.
+has_mirrored_queues() {
+    [ "$(series "$(installed_version "${package:-rabbitmq-server}")")" -lt 4000 ] &&
+        rabbitmqctl --quiet eval 'rabbit_policy:list().' </dev/null 2>&1 | grep -q ha-mode
+}

@@ -1,5 +1,6 @@
 # Shared code of the Redis Sentinel hooks.
 # shellcheck shell=sh
+# shellcheck disable=SC2034 # The hooks read $problem.
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 [ -n "$unit" ] || unknown "the pack redis-sentinel needs driver = \"systemd\""

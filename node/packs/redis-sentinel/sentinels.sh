@@ -1,5 +1,6 @@
 # Finds the sentinels that watch this server, and asks them.
 # shellcheck shell=sh
+# shellcheck disable=SC2030,SC2031 # Only `sentinel` uses the sentinels' password.
 
 announcement=${data?}/sentinel
 sentinel_password=${quoted_password?}

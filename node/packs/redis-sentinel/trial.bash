@@ -20,8 +20,8 @@ set_up() {
         printf '%s\n' "${common[@]}" 'sentinel monitor main 10.0.0.1 6379 2' 'sentinel down-after-milliseconds main 5000' \
             'sentinel failover-timeout main 10000' >>"$folder/sentinel.conf"
         [ -n "${TRIAL_SECURE:-}" ] || continue
-        printf '%s\n' 'tls-port 6379' 'requirepass "two words"' 'masterauth "two words"' >>"$folder/$flavor.conf"
-        printf '%s\n' 'tls-port 26379' 'requirepass other' 'sentinel auth-pass main "two words"' >>"$folder/sentinel.conf"
+        printf '%s\n' 'tls-port 6379' 'requirepass secret' 'masterauth secret' >>"$folder/$flavor.conf"
+        printf '%s\n' 'tls-port 26379' 'requirepass other' 'sentinel auth-pass main secret' >>"$folder/sentinel.conf"
     done
     on_each "$MEMBERS" systemctl enable --now "$flavor-server"
     eventually expect '*online*online*' client server 10.0.0.1 info replication
@@ -36,7 +36,7 @@ ask() {
     "$flavor-cli" ${TRIAL_SECURE:+--tls --cacert /mnt/tls/ca.crt --cert /mnt/tls/tls.crt --key /mnt/tls/tls.key -a "$2"} \
         --no-auth-warning -p "$1" -h "${@:3}"
 }
-server() { ask 6379 'two words' "$@"; }
+server() { ask 6379 secret "$@"; }
 sentinel() { ask 26379 other "$@"; }
 
 write() {

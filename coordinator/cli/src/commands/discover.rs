@@ -93,14 +93,21 @@ impl ClusterView {
 pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
     let (mut nodes, labels) = args.selector.to_wire();
     nodes.extend(args.selector.is_empty().then(|| "*".to_owned()));
-    let query = Some(v1::InventoryQuery { discover: true, ..v1::InventoryQuery::default() });
-    let answers = inspect(v1::InspectRequest { nodes, labels, query, local_only: false }, app).await?;
+    let query = || Some(v1::InventoryQuery { discover: true, ..v1::InventoryQuery::default() });
+    let answers = inspect(v1::InspectRequest { nodes, labels, query: query(), local_only: false }, app).await?;
     if answers.is_empty() {
         return Err(Failure::Failed(
             "no node matches; `rollcall node list` shows the nodes that have joined".to_owned(),
         ));
     }
-    let sightings: Vec<_> = answers.iter().filter_map(|node| node.sightings().ok()).flatten().collect();
+    let mut sightings: Vec<_> = answers.iter().filter_map(|node| node.sightings().ok()).flatten().collect();
+    // A cluster's group may be on other machines, and a second one would have its own budget.
+    if !args.selector.is_empty() && sightings.iter().any(|it| it.group.is_empty() && !it.cluster.is_empty()) {
+        let request = v1::InspectRequest { nodes: vec!["*".to_owned()], query: query(), ..Default::default() };
+        let others =
+            inspect(request, app).await?.into_iter().filter(|it| answers.iter().all(|own| own.name != it.name));
+        sightings.extend(others.flat_map(|it| it.sightings().unwrap_or_default()).filter(|it| !it.group.is_empty()));
+    }
     let unknown = answers.iter().filter_map(|node| Some((node.name.as_str(), node.sightings().err()?)));
     let taken = group::fetch_all(&ListArgs::default(), app).await?.items.into_iter().map(|group| group.name).collect();
     let clusters = clusters_among(&sightings, &taken);

@@ -57,10 +57,6 @@ pub fn member(name: &str, release: &str, health: Health, primary: bool) -> Membe
 
 pub fn group() -> Group {
     Group {
-        finalized: String::new(),
-        unfinalized: String::new(),
-        trouble: String::new(),
-        outage_ended_at: None,
         spec: Some(GroupSpec {
             config: Some(String::new()),
             name: "redis.default".to_owned(),
@@ -91,6 +87,7 @@ pub fn group() -> Group {
         omitted_members: 0,
         assignment: None,
         proposed_assignment: None,
+        ..Group::default()
     }
 }
 

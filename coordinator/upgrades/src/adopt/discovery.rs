@@ -67,6 +67,13 @@ fn adoption_of(
     } else if first.pack.is_empty() && first.package.is_empty() {
         return Err("no package has its unit; see `rollcall deploy --help`".to_owned());
     }
+    let is_unsure = |it: &&Sighting| it.pack == first.pack && !it.group.is_empty() && !it.problem.is_empty();
+    if let Some(other) = all.iter().find(is_unsure).filter(|_| group.is_none() && !first.cluster.is_empty()) {
+        return Err(format!(
+            "it may belong to {}, whose member {} can't tell: {}",
+            other.group, other.node, other.problem
+        ));
+    }
     let name = group.map_or_else(|| free_name(first, taken), str::to_owned);
     let mut arguments = vec![name, "--nodes".to_owned(), nodes.join(",")];
     let mut add = |option: &str, value: &str| arguments.extend([option.to_owned(), value.to_owned()]);

@@ -1,5 +1,7 @@
 //! Which versions of a service may follow which. A *series* is a version's first two numbers, or what a rule names.
 
+use rollcall_ident::ReleaseIdent;
+
 use super::{Group, Survey};
 use crate::{Manager, NodeTexts, Pin, Refusal, ident_version, is_named};
 
@@ -143,6 +145,25 @@ impl Hops {
         } else {
             Err(Refusal::HopRefused { group: self.group.clone(), problems })
         }
+    }
+
+    /// Judges the members that did not answer by their releases, because a catch-up takes them straight to the pin.
+    ///
+    /// # Errors
+    /// No rule leads there from what one of them runs.
+    pub fn check_absent(&self, group: &Group, pin: &Pin) -> Result<(), Refusal> {
+        let mut problems = NodeTexts::default();
+        for member in group.members.iter().filter(|member| member.answer.is_err() || member.is_out) {
+            let Some(from) = member.release.as_ref().filter(|it| !it.is_placeholder()).map(ReleaseIdent::version)
+            else {
+                continue;
+            };
+            if self.obstacle(from, &pin.version, true) == Some(Obstacle::NoRule) {
+                let why = self.explain(Obstacle::NoRule, from, &pin.version);
+                problems.add(&member.name, format!("{why}; let it catch up first, or remove its node"));
+            }
+        }
+        if problems.is_empty() { Ok(()) } else { Err(Refusal::HopRefused { group: self.group.clone(), problems }) }
     }
 
     /// What follows once the members have the pin, if one of them is offered a later series. `survey` has all offers.

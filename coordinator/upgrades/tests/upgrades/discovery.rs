@@ -34,6 +34,10 @@ fn each_cluster_gets_its_own_group() {
 fn new_member_joins_the_group_of_its_cluster() {
     let found = sightings(&["a etcd etcd x etcd.main", "b etcd etcd x", "c nginx nginx - web.default"]);
     assert_eq!(commands(&found), ["etcd.main --nodes b"]);
+
+    let mut found = sightings(&["a etcd etcd - etcd.main", "b etcd etcd x"]);
+    found[0].problem = "no answer".to_owned();
+    assert_eq!(commands(&found), ["it may belong to etcd.main, whose member a can't tell: no answer"]);
 }
 
 #[test]

@@ -75,3 +75,12 @@ fn pack_without_rules_allows_every_upgrade() {
     let free = Hops { rules: Vec::new(), ..hops(None) };
     assert_eq!(upgrade(&free, "1:3.12.1-1 1:9.0-1", false), ("1:9.0-1".to_owned(), String::new()));
 }
+
+#[test]
+fn member_that_is_away_may_not_miss_two_hops() {
+    let mut case = Case::new("web=3.12.1", &["web 3.13.7", "web 3.12.1"]);
+    case.disconnect(1);
+    let to = |version| hops(None).check_absent(&case.group, &Pin::new("web", version));
+    assert!(to("3.13.7").is_ok());
+    assert!(to("4.0.5").unwrap_err().to_string().contains("m2: web 4.0.5 can't follow 3.12.1"));
+}

@@ -26,7 +26,7 @@ publish_series() {
     . "$REPOSITORY/jepsen/tests/machines/test-packages.sh"
     package rabbitmq-server "$1-1"
     for tool in rabbitmqctl rabbitmq-{server,queues,upgrade}; do
-        with_file /usr/sbin/$tool 755 <<END
+        with_file "/usr/sbin/$tool" 755 <<END
 #!/bin/sh
 [ "\$(id -u)" != 0 ] || exec runuser -u rabbitmq -- "\$0" "\$@"
 export PATH="$build/bin:\$PATH" RABBITMQ_CONF_ENV_FILE=/etc/rabbitmq/rabbitmq-env.conf RABBITMQ_CONFIG_FILE=/etc/rabbitmq/rabbitmq.conf

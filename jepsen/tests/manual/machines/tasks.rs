@@ -112,7 +112,7 @@ fn follow_nginx_page(machines: &SystemdMachines) {
         ("1.26.3-3+deb13u3", &format!("{old}+2")),
     ];
     let nginx = reader::follow(machines, &with_versions(NGINX_PAGE, &versions));
-    assert_eq!(nginx.executions_below("Adopt and upgrade"), 2);
+    assert_eq!(nginx.executions_below("Adopt and upgrade"), 3);
     assert_eq!(nginx.edited_file_count, 0);
     assert_eq!(servers.most_down_at_once(), 0);
 }

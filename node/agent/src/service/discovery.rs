@@ -37,7 +37,7 @@ const OTHER_SERVICE: i32 = 1;
 #[derive(Deserialize)]
 struct Rules {
     units: Vec<String>,
-    /// Units that belong to the service, and are not adopted themselves.
+    /// Units that belong to the service, and are not adopted beside it.
     #[serde(default)]
     helper_units: Vec<String>,
     #[serde(default)]
@@ -84,7 +84,10 @@ pub async fn discover(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Vec<Discovered>, String> {
     let services: Vec<RunningService> = ask(Question::RunningServices, LIMIT).await?;
-    let is_helper = |unit: &str| PACKS.iter().any(|(_, rules)| is_unit_among(unit, &rules.helper_units));
+    let runs_here = |rules: &&Rules| services.iter().any(|service| is_unit_among(&service.name, &rules.units));
+    let helpers: Vec<&String> =
+        PACKS.iter().map(|(_, rules)| rules).filter(runs_here).flat_map(|it| &it.helper_units).collect();
+    let is_helper = |unit: &str| helpers.iter().any(|helper| is_unit_among(unit, &[helper.as_str()]));
     let (mut bus, mut all) = (Bus::default(), Vec::new());
     for service in services {
         if !is_wanted(&service.name) || is_unit_among(&service.name, &OF_THE_SYSTEM) || is_helper(&service.name) {

@@ -7,12 +7,15 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
-use crate::host::process::listens;
+use crate::host::process::{children_of, listens};
 use crate::host::systemd::Bus;
 use crate::service::driver::prepare_unit;
 
 /// BOUND: the time for the old processes to close their listening sockets, after `switch-over` has ended.
 const SWITCH_LIMIT: Duration = Duration::from_secs(30);
+
+/// BOUND: a worker that can't bind its ports has ended after this time.
+const WORKER_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// BOUND: a reload, even if the unit's own limit is endless.
 const RELOAD_LIMIT: Duration = Duration::from_secs(600);
@@ -80,16 +83,39 @@ impl ServiceContext {
         }
     }
 
-    /// Has systemd reload the unit, and waits for the result.
+    /// Has systemd reload the unit, and waits for the result. A server that switches in place only gets a signal, and
+    /// keeps its workers if it rejects its configuration. So it must start a new one.
     ///
     /// # Errors
     /// What systemd says.
-    pub async fn reload_unit(&self) -> Result<(), String> {
+    pub async fn reload_unit(&self, switches_in_place: bool) -> Result<(), String> {
         let unit = self.unit.as_ref().ok_or("a reload needs driver = \"systemd\"")?;
         // A command may have changed the unit's files.
         prepare_unit(unit).await?;
-        systemctl(&["reload", "--", unit.as_str()]).await.map(drop)
+        let main = self.process.borrow().instance.as_ref().map(|instance| instance.pid).filter(|_| switches_in_place);
+        let before = main.map(children_of).unwrap_or_default();
+        systemctl(&["reload", "--", unit.as_str()]).await?;
+        match main {
+            Some(main) if !before.is_empty() && !has_new_worker(main, &before).await => {
+                Err(format!("{unit} has started no new worker, so it keeps its old configuration; its log says why"))
+            }
+            _ => Ok(()),
+        }
     }
+}
+
+/// Waits for a child that is not among `before`, and outlasts one interval. No event tells of it.
+async fn has_new_worker(main: u32, before: &[u32]) -> bool {
+    let (deadline, mut seen) = (Instant::now() + SWITCH_LIMIT, Vec::new());
+    while Instant::now() < deadline {
+        let new: Vec<u32> = children_of(main).into_iter().filter(|child| !before.contains(child)).collect();
+        if new.iter().any(|child| seen.contains(child)) {
+            return true;
+        }
+        seen = new;
+        sleep(WORKER_INTERVAL).await;
+    }
+    false
 }
 
 /// Returns the output, or the first line of the error.

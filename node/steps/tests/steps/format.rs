@@ -74,7 +74,8 @@ fn samples() -> Vec<Event> {
     events.extend([Reason::Update, Reason::Rollback, Reason::CatchUp].map(opened));
     events.extend(PHASES.map(|phase| Event::PhaseBegun { phase, boot_id: BOOT }));
     // `preflight` is never journalled.
-    let hooks = Hook::ALL.into_iter().filter(|hook| *hook != Hook::Preflight);
+    let hooks =
+        Hook::ALL.into_iter().filter(|hook| !matches!(hook, Hook::Preflight | Hook::SwitchOver | Hook::Finalize));
     events.extend(hooks.clone().map(|hook| Event::HookStarted { hook, token: RunToken([4; 16]) }));
     events.extend(hooks.map(|hook| Event::HookEnded { hook }));
     let failed =

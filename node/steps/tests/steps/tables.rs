@@ -45,6 +45,7 @@ fn events() -> Vec<(&'static str, Event)> {
     let instance = Instance { pid: 42, start_time: 1, boot_id: OLD, release: opened().to };
     let mut events = vec![
         ("OldInstanceGone", Event::OldInstanceGone { killed: false }),
+        ("ProcessKept", Event::ProcessKept),
         ("RebootAsked", Event::RebootAsked { boot_id: OLD }),
         ("Rebooted", Event::Rebooted { from: OLD, to: NEW, asked_for: true }),
         ("Rebooted", Event::Rebooted { from: OLD, to: NEW, asked_for: false }),
@@ -79,7 +80,7 @@ fn allowed() -> Vec<(StatusKind, &'static str, StatusKind)> {
                 let mut step = StepState::open(opened());
                 step.status = status.clone();
                 step.end_ordered = end_ordered;
-                step.old_gone = Some(false);
+                step.old_gone = (event != Event::ProcessKept).then_some(false);
                 step.hook = hook.map(|hook| HookMark { hook, token: RunToken::default(), ended: false });
                 let from = step.status.kind();
                 if step.apply(&event).is_ok() {

@@ -90,6 +90,7 @@ impl Decision {
             form: &form,
         })?;
         let is_one_way = hops.check(&survey, &choice.pins.own, has_consent)?;
+        hops.check_absent(&group, &choice.pins.own)?;
         recipe.set_one_way(is_one_way);
         let next = hops.next(&survey, &choice.pins.own);
         if let Some(Next(next)) = next.clone().filter(|_| is_newest && choice.is_up_to_date) {

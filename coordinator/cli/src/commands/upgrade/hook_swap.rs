@@ -46,6 +46,12 @@ pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Resu
         app.output.note(&format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}"));
         Ok(Swap::None)
     };
+    // The new hooks may need a setting. One that changes the packages waits for the upgrade itself.
+    let mut with_settings = recipe.clone();
+    with_settings.set(&args.settings.values(recipe.pack())?)?;
+    if with_settings.settings.manifest_pins().ok() == recipe.settings.manifest_pins().ok() {
+        recipe = with_settings;
+    }
     let form = recipe.form(Form::New);
     if recipe.settings.get(VERSION).is_empty() {
         return without_swap("its release names no package version".to_owned());
@@ -109,6 +115,9 @@ async fn obstacle(group: &GroupView, base: &PackRelease, app: &App) -> Result<Op
         return Ok(Some(format!("the peers or the agent of {node} are older than 0.5")));
     } else if let Some(node) = named(&|member| member.drift.is_some()) {
         return Ok(Some(format!("{node} has drifted from its release")));
+    }
+    if named(&|member| member.health == "healthy").is_none() {
+        return Ok(Some("no member is healthy, so none can check them".to_owned()));
     }
     let mut others: BTreeSet<_> = group.members.iter().filter_map(|it| bare_release(it.release.as_deref()?)).collect();
     others.remove(&base.ident);

@@ -50,7 +50,10 @@ impl Engine {
         let is_gone = || of_unit("the service does not run".to_owned());
         let worked = match step.opened.reason {
             _ if self.process.borrow().instance.is_none() => Err(is_gone()),
-            Reason::Reload => self.context.reload_unit().await.map_err(of_unit),
+            Reason::Reload => {
+                let switches_in_place = self.context.load(&step.opened.to).is_ok_and(|it| it.switches_in_place());
+                self.context.reload_unit(switches_in_place).await.map_err(of_unit)
+            }
             Reason::Finalize => self.repeat_hook(Hook::Finalize).await?,
             _ => match self.repeat_hook(Hook::SwitchOver).await? {
                 Ok(()) => self.context.await_switch().await.map_err(of_unit),

@@ -90,7 +90,7 @@ impl TaskRunner {
             service.context().check_reload().await?;
             service.check_before_restart().await?;
             self.say(id, &format!("reloading {group}"));
-            service.context().reload_unit().await
+            service.context().reload_unit(service.switches_in_place()).await
         };
         let failure =
             |why: String| TaskFailure::new(TaskFault::RestartFailed, format!("{group} was not reloaded: {why}"));

@@ -50,13 +50,18 @@ fn may_speak(link: &Path, protocol: &str) -> bool {
     length.is_none_or(|length| String::from_utf8_lossy(&name[..length]).trim_end_matches('\0').ends_with(protocol))
 }
 
+/// The processes that the main thread of this one has started.
+#[must_use]
+pub fn children_of(pid: u32) -> Vec<u32> {
+    let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    children.split_whitespace().filter_map(|child| child.parse().ok()).collect()
+}
+
 fn process_tree(main: u32) -> Vec<u32> {
     let mut tree = vec![main];
     let mut next = 0;
     while let Some(pid) = tree.get(next).copied().filter(|_| tree.len() < MAX_PROCESSES) {
-        let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-        let children = children.split_whitespace().filter_map(|child| child.parse::<u32>().ok());
-        tree.extend(children.take(MAX_PROCESSES - tree.len()));
+        tree.extend(children_of(pid).into_iter().take(MAX_PROCESSES - tree.len()));
         next += 1;
     }
     tree
