@@ -129,6 +129,13 @@ case_silent() {
     finish_rollout_after_fault
 }
 
+count_primaries() {
+    local address
+    for address in $ADDRESSES; do
+        ! client is_primary "$address" &>/dev/null || echo
+    done | wc -l
+}
+
 # has_finished_steps COUNT
 has_finished_steps() {
     [ "$(rollcall rollout status $GROUP | grep -cE '^m[0-9] .* succeeded')" -ge "$1" ]
@@ -141,18 +148,20 @@ take_step() {
 
 # The order of the steps is fixed by then, and another member is the primary.
 case_failover() {
-    local machine step
+    local machine step primary_count
     set_policy 'mode = "manual"'
     rollcall rollout restart $GROUP
     take_step 1
     note_fault
-    machine=$(last_member_that true)
+    machine=$(last_member_that true) primary_count=$(count_primaries)
     cut_power "$machine"
     # A sharded service takes some writes until it has noticed the loss.
     ! declare -F has_failed_over >/dev/null || eventually client has_failed_over "$(address_of "$machine")"
     expect_writes
     boot "$machine"
+    # Until it has learnt of its successor, the old primary may take writes that are lost.
     eventually is_group_healthy
+    eventually expect "$primary_count" count_primaries
     account_for_fault
     [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
     for step in $(seq 2 "$member_count"); do take_step "$step"; done

@@ -24,6 +24,7 @@ read_definition() {
     ! LC_ALL=C grep -qE $'\r|^\xef\xbb\xbf' "$1" || refuse_definition "$1 has CRLF or a byte order mark; save it with Unix line ends"
     # shellcheck source=/dev/null
     . "$1"
+    max_gap=${max_gap:+${TRIAL_MAX_GAP:-$max_gap}}
     [ -n "$packages" ] || refuse_definition "$1 must set packages"
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
     for name in set_up write $traps; do

@@ -29,7 +29,7 @@ expect_writes() {
 
 # Prints how many more acknowledged writes some member lacks. A replica gets 15 s to receive them.
 count_new_losses() {
-    local address deadline
+    local address deadline number
     declare -F read_all >/dev/null || { echo 0; return; }
     awk '$3 == "ok" { print $2 }' "$WRITES" | sort | comm -23 - <(sort -u "$KNOWN_LOSSES") >"$SITE/expected"
     : >"$SITE/lost"
@@ -43,6 +43,9 @@ count_new_losses() {
         done
         cat "$SITE/missing" >>"$SITE/lost"
     done
+    sort -u "$SITE/lost" | sed -n 1,5p | while read -r number; do
+        printf 'write %s is lost; it was acknowledged at %(%T)T\n' "$number" "$(sed -n "s/\..* $number ok$//p" "$WRITES")"
+    done >>"$SITE/case.log"
     sort -u "$SITE/lost" | tee -a "$KNOWN_LOSSES" | wc -l
 }
 
@@ -71,7 +74,9 @@ print_row() {
 # judge CASE START EXIT_CODE: prints the case's row, and fails unless it has passed.
 judge() {
     local verdict=passed acknowledged failed gap lost=unknown fault_losses=-
-    if [ "$3" != 0 ] || ! expect_writes; then verdict="FAILED: $(tail -n 1 "$SITE/case.log")"; fi
+    if [ "$3" != 0 ] || ! expect_writes 2>>"$SITE/case.log"; then
+        verdict="FAILED: $(grep -m 1 '^the service has taken no' "$SITE/case.log" || tail -n 1 "$SITE/case.log")"
+    fi
     read -r acknowledged failed gap < <(summarize "$2" "$EPOCHREALTIME")
     if [ -e "$SITE/fault-losses" ]; then
         fault_losses=$(awk '{ sum += $1 } END { print sum + 0 }' "$SITE/fault-losses")

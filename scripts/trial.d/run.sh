@@ -29,13 +29,14 @@ print_place() {
 
 # attempt FUNCTION: runs it until its first error, with its output in case.log. Sets $code.
 attempt() {
+    : >"$SITE/case.log"
     set +e
     trap - ERR
     (
         set -e
         trap '[ $BASH_SUBSHELL != 1 ] || print_place >&2' ERR
         "$1"
-    ) &>"$SITE/case.log"
+    ) &>>"$SITE/case.log"
     code=$?
     set -e
 }

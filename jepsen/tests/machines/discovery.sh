@@ -40,12 +40,12 @@ discover_and_adopt() {
     answers 2 "they run nginx on m1, m2; redis-cluster on m1, m2" adopt mine --nodes m1,m2 --yes
     answers 0 "pack postgresql*healthy" adopt db --nodes m5 --yes
 
-    answers 0 healthy adopt redis --nodes m1,m2 --pack redis-cluster --yes
+    answers 0 "is adopted" adopt redis --nodes m1,m2 --pack redis-cluster --yes
     answers 0 "rollcall adopt redis.default --nodes m3" discover --nodes m3
     answers 0 healthy discover --adopt --yes
     answers 0 "no service without a group" discover
     expect "$before" process_of redis-server $MEMBERS
-    answers 0 "clients of db.default" patch --dry-run --nodes m5
+    answers 0 "clients lose db.default while it is down" patch --dry-run --nodes m5
 
     hurry nginx
     before=$(process_of nginx m1 m2)

@@ -50,7 +50,7 @@ adoption_keeps_omitted_options() {
     local drain='setsid sleep 3000 & test ! -e /run/busy || exit 75'
     answers 0 healthy adopt web --nodes m1 --package tinyd --check 'test -d /etc' --drain "$drain" --yes
     answers 0 "m2 tinyd.service 1 healthy" adopt web --nodes m2 --yes
-    answers 0 "check_command = test -d /etc drain_command = setsid sleep 3000" group get web
+    answers 0 "check_command = test -d /etc check_timeout = 10s drain_command = setsid sleep 3000" group get web
     answers 0 'for the whole group: check_command: "test -d /etc" → "true" NODE' adopt web --check true --dry-run
     printf '[group]\nname = "web.default"\n[config]\nmaxmemory = "1gb"\n' | answers 1 "does not read maxmemory" group apply -f -
     answers 0 healthy adopt web.staging --nodes m3 --package tinyd --check true --yes

@@ -37,6 +37,7 @@ queue_with_two_members() {
     on m1 rabbitmq-queues delete_member trial rabbit@m3
     rollcall rollout restart "$GROUP"
     eventually expect '@(*would lose its quorum*|*succeeded*)' rollcall rollout status "$GROUP"
+    expect '*0 of 3 done*' rollcall rollout status "$GROUP"
     on m1 rabbitmq-queues add_member trial rabbit@m3
     finish_rollout
 }

@@ -87,7 +87,7 @@ fn compared(id: &str, what: &str, rollcall: &Patched, ansible: &Patched, time_gu
             .guard_always(AtLeast(1.0)),
         // These counts are too small for a ratio.
         count("redis", "failed Redis writes", |it| it.seen.failed_writes).guard(AtMost(15.0)),
-        count("web", "failed web requests", |it| it.seen.failed_web_requests).guard(AtMost(0.0)),
+        count("web", "failed web requests", |it| it.seen.failed_web_requests).require(AtMost(0.0)),
     ]
 }
 

@@ -3,7 +3,9 @@
 # shows that the configuration reaches none of them.
 rollcall pack -o json | jq -r '.items[] | .name as $pack | .settings[] | "\($pack) \(.key) \(.default)"' |
     grep -v '^generic ' >all-settings
-mapfile -t PACKS < <(cut -d " " -f 1 all-settings | uniq)
+# These need a systemd unit, so no server runs for them here.
+UNIT_PACKS=(galera haproxy nginx rabbitmq redis-sentinel)
+mapfile -t PACKS < <(cut -d " " -f 1 all-settings | uniq | grep -vxFf <(printf '%s\n' "${UNIT_PACKS[@]}"))
 
 # Any user can create RAN. Only root can open PRIVATE, and a read would change its access time.
 RAN=$SITE/open/ran PRIVATE=$SITE/private
@@ -72,6 +74,26 @@ for_each_pack() {
 
 every_setting_stays_text() {
     for_each_pack feed_settings "preflight install" "$DASHES"
+    check_unit_packs
+}
+
+# The configuration gives only words and numbers to a pack whose hooks may run as root. Sentinel's paths are for its user.
+check_unit_packs() {
+    local key text
+    release=8
+    for PACK in "${UNIT_PACKS[@]}"; do
+        check_set_refuses
+        FOLDER=$SITE/depot/$(ident 8)
+        rm -rf "$FOLDER" && pack 8
+        [ "$PACK" = redis-sentinel ] || ! configurable_keys | grep -vxE 'accept|reconnect_seconds' || die "$PACK takes these keys"
+    done
+    SERVICE_USER=redis
+    install -d -o redis data-8
+    for key in $(configurable_keys); do
+        for text in "$DASHES" "$PRIVATE"; do
+            try_hook preflight ROLLCALL_UNIT=redis-server.service "ROLLCALL_CONFIG_${key^^}=$text"
+        done
+    done
 }
 
 # feed_settings "HOOK…" TEXT…: nothing checks the types here, as with an agent of version 0.2. Each setting also gets
