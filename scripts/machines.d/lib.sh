@@ -127,9 +127,9 @@ redis_versions() {
     sed -n '/^Package: redis-server$/,/^$/s/^Version: //p' $SITE/apt/Packages | sort -V
 }
 
-# eventually COMMAND…: repeats the command until it succeeds, for up to two minutes.
+# eventually COMMAND…: repeats the command until it succeeds, for up to two minutes or $EVENTUALLY_SECONDS.
 eventually() {
-    local deadline=$((SECONDS + 120)) output
+    local deadline=$((SECONDS + ${EVENTUALLY_SECONDS:-120})) output
     until output=$("$@" 2>&1); do
         [ $SECONDS -lt $deadline ] || { printf 'timed out: %s\n%s\n' "$*" "$output" >&2; return 1; }
         sleep 0.2

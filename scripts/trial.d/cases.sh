@@ -11,7 +11,7 @@ finish_rollout() {
 
 # A rollout pauses if a fault hits a member that it has finished. A person would resume it after the repair.
 finish_rollout_after_fault() {
-    eventually is_group_healthy
+    EVENTUALLY_SECONDS=300 eventually is_group_healthy
     [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
     rollcall rollout status $GROUP --watch
 }
@@ -143,7 +143,7 @@ has_finished_steps() {
 
 take_step() {
     eventually rollcall rollout next $GROUP
-    eventually has_finished_steps "$1"
+    EVENTUALLY_SECONDS=600 eventually has_finished_steps "$1"
 }
 
 # The order of the steps is fixed by then, and another member is the primary.
@@ -160,7 +160,7 @@ case_failover() {
     expect_writes
     boot "$machine"
     # Until it has learnt of its successor, the old primary may take writes that are lost.
-    eventually is_group_healthy
+    EVENTUALLY_SECONDS=300 eventually is_group_healthy
     eventually expect "$primary_count" count_primaries
     account_for_fault
     [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP

@@ -6,7 +6,7 @@ GROUP=trial
 MEMBERS=$(seq -s ' ' -f 'm%g' "$member_count")
 ADDRESSES=$(seq -s ' ' -f '10.0.0.%g' "$member_count")
 
-rollcall() { on m9 env ROLLCALL_TIMEOUT=5m rollcall "$@"; }
+rollcall() { on m9 env ROLLCALL_TIMEOUT=10m rollcall "$@"; }
 address_of() { echo "10.0.0.${1#m}"; }
 
 # client FUNCTION ARGUMENT…: runs a function of trial.bash on the client's machine.

@@ -96,7 +96,9 @@ impl<'a> Lines<'a> {
         let last = phases.iter().rposition(|(phase, _)| Some(*phase) == until);
         *printed = last.map_or(phases.len(), |last| last + 1).max(from);
         for (index, (phase, at)) in phases.iter().enumerate().take(*printed).skip(from) {
-            if *phase == "queued" && is_first {
+            let earlier = phases[..index].last().filter(|(earlier, _)| earlier != phase && !is_first);
+            let has_same_word = earlier.is_some_and(|(earlier, _)| step.phase_word(earlier) == step.phase_word(phase));
+            if has_same_word || (*phase == "queued" && is_first) {
                 continue;
             }
             let is_now = index + 1 == phases.len();

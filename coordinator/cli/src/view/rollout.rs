@@ -72,7 +72,7 @@ impl From<v1::Rollout> for RolloutView {
     fn from(rollout: v1::Rollout) -> Self {
         let mut unchanged_nodes = rollout.unchanged_nodes.clone();
         unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
-        let is_run = rollout.kind == "run";
+        let rollout_kind = rollout.kind.clone();
         Self {
             status: rollout.status().short_name(),
             started_at: wall(rollout.started_at.as_ref()),
@@ -92,7 +92,11 @@ impl From<v1::Rollout> for RolloutView {
             waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
             modified_revision: rollout.modified_revision,
             unchanged_nodes,
-            steps: rollout.steps.into_iter().map(|step| StepView { is_run, ..step.into() }).collect(),
+            steps: rollout
+                .steps
+                .into_iter()
+                .map(|step| StepView { rollout_kind: rollout_kind.clone(), ..step.into() })
+                .collect(),
             approved_by: empty_as_none(rollout.approved_by),
             going_back_why: empty_as_none(rollout.going_back_why),
             going_back_since_at: wall(rollout.going_back_since.as_ref()),

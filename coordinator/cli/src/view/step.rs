@@ -43,9 +43,9 @@ pub struct StepView {
     pub hook_says: Option<String>,
     /// Set in a task.
     pub machine: Option<MachineStepView>,
-    /// Whether it belongs to a run.
+    /// The kind of its rollout or task.
     #[serde(skip)]
-    pub is_run: bool,
+    pub rollout_kind: String,
 }
 
 /// Why a step failed.
@@ -104,7 +104,7 @@ impl From<v1::Step> for StepView {
             skipped: empty_as_none(step.skipped),
             batch: step.batch,
             machine: step.machine.map(MachineStepView::from),
-            is_run: false,
+            rollout_kind: String::new(),
         }
     }
 }
@@ -115,9 +115,14 @@ impl StepView {
         self.way == "back"
     }
 
-    /// A phase of this step for people. A run installs nothing.
+    /// A phase of this step for people. A run installs nothing, and a reload or a finalization stops nothing.
     pub fn phase_word<'a>(&self, phase: &'a str) -> &'a str {
-        if self.is_run && phase == "installing" { "running" } else { phase }
+        match (self.rollout_kind.as_str(), phase) {
+            ("run", "installing") => "running",
+            ("reload", "stopping" | "installing" | "starting") => "reloading",
+            ("finalize", "draining" | "stopping" | "installing" | "starting") => "finalizing",
+            _ => phase,
+        }
     }
 
     /// Its failure in one line.

@@ -84,7 +84,8 @@ check_unit_packs() {
     for PACK in "${UNIT_PACKS[@]}"; do
         check_set_refuses
         FOLDER=$SITE/depot/$(ident 8)
-        rm -rf "$FOLDER" && pack 8
+        rm -rf "$FOLDER"
+        rollcall pack "$PACK" "$(ident 8)" --depot depot >/dev/null
         [ "$PACK" = redis-sentinel ] || ! configurable_keys | grep -vxE 'accept|reconnect_seconds' || die "$PACK takes these keys"
     done
     SERVICE_USER=redis
