@@ -61,12 +61,9 @@ assert_runs() {
 
 rolls_without_losing_a_write() {
     set_up
-    pack 1
-    pack 2 "options=postgresql: {parameters: {shared_buffers: 20MB}}"
     # The checks start Python, which can take longer than their usual 10 s while other databases share the test machine.
-    for release in 1 2; do
-        printf '\n[hooks.health-check]\ntimeout = "1m"\n' >>"depot/$(ident $release)/rollcall.toml"
-    done
+    pack 1 check_timeout=1m
+    pack 2 check_timeout=1m "options=postgresql: {parameters: {shared_buffers: 20MB}}"
     start_agents 2 "max_unavailable_per_set = 1"
     roll 1
     assert_set test 2
