@@ -37,6 +37,7 @@ mod updates;
 mod web;
 mod writes;
 
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -77,7 +78,7 @@ async fn main() -> ExitCode {
         }
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
         let measured = tokio::select! {
-            measured = measure(part, conditions) => measured,
+            measured = measure(part, conditions, args.beside.as_deref()) => measured,
             // Dropping the running benchmark stops its processes.
             () = interrupted() => return ExitCode::from(NOT_MEASURED),
         };
@@ -108,7 +109,7 @@ async fn main() -> ExitCode {
     ExitCode::from(summary.exit_code(&failed))
 }
 
-async fn measure(part: Part, conditions: Conditions) -> Result<Findings> {
+async fn measure(part: Part, conditions: Conditions, other_build: Option<&Path>) -> Result<Findings> {
     let quick = conditions.quick;
     match part {
         Part::Writes => writes::measure(quick).await,
@@ -116,7 +117,7 @@ async fn measure(part: Part, conditions: Conditions) -> Result<Findings> {
         Part::HandOver => handover::measure(quick).await,
         Part::Failover => failover::measure(quick).await,
         Part::Sessions => sessions::measure(quick).await,
-        Part::Rollout => rollout::measure(quick).await,
+        Part::Rollout => rollout::measure(quick, other_build).await,
         Part::Start => start::measure(quick).await,
         Part::Drivers => drivers::measure(quick).await,
         Part::Ansible => ansible::measure(quick).await,

@@ -1,6 +1,7 @@
 //! Measures the step throughput of a rollout over many simulated nodes.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -8,10 +9,11 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 
 use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
-use crate::limit::Limit::AtLeast;
+use crate::limit::Limit::{AtLeast, AtLeastTimes};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
 use crate::row::Figure;
+use crate::times::median;
 
 pub const GROUP: &str = "bench.rollout";
 pub const NODES: usize = 10_000;
@@ -19,24 +21,41 @@ pub const NODES: usize = 10_000;
 /// BOUND: timeout of the rollout.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+/// How often each build runs when two are compared. One rollout can differ from the next by a quarter.
+const PAIRS: usize = 5;
+
+/// Runs the benchmark, in turn with the programs in `other_build` if that is given.
+pub async fn measure(quick: bool, other_build: Option<&Path>) -> Result<Findings> {
     let nodes = if quick { 1_000 } else { NODES };
-    let steps_per_second =
-        roll(Binaries::find()?, nodes, &[SECOND]).await.with_context(|| format!("a rollout over {nodes} nodes"))?;
-    let figure = Figure::new("P6.steps", format!("rollout over {nodes} simulated nodes"), steps_per_second, "steps/s");
-    Ok(Findings { rows: vec![figure.goal(AtLeast(1_000.0)).guard(AtLeast(550.0))] })
+    let what = format!("rollout over {nodes} simulated nodes");
+    let figure = |rate: f64| Figure::new("P6.steps", &what, rate, "steps/s").goal(AtLeast(1_000.0));
+    let Some(other_build) = other_build else {
+        let rate = steps_per_second(Binaries::find()?, nodes).await?;
+        return Ok(Findings { rows: vec![figure(rate).guard(AtLeast(550.0))] });
+    };
+    let builds = [Binaries::find()?, Binaries::in_folder(other_build)?];
+    let mut rates = [Vec::new(), Vec::new()];
+    for _ in 0..if quick { 1 } else { PAIRS } {
+        for (build, rates) in builds.iter().zip(&mut rates) {
+            let rate = steps_per_second(build.clone(), nodes).await?;
+            eprintln!("         {rate:.0} steps/s with {}", build.folder.display());
+            rates.push(rate);
+        }
+    }
+    let [ours, theirs] = rates.map(median);
+    let compared = Figure::new("P6.beside", "the same, beside the other build", ours, "steps/s").beside(theirs);
+    let rows = vec![figure(ours).guard(AtLeast(550.0)), compared.goal(AtLeastTimes(0.95)).guard(AtLeastTimes(0.8))];
+    Ok(Findings { rows })
 }
 
-/// Rolls one fleet to each release in turn, and returns the steps per second.
-pub async fn roll(binaries: Binaries, nodes: usize, releases: &[&str]) -> Result<f64> {
-    let mut group = SimulatedGroup::start(binaries, nodes, "10%").await?;
-    let mut took = Duration::ZERO;
-    for release in releases {
-        let [began, ended] = group.roll(release, [0, nodes], Instant::now).await?;
-        took += ended - began;
-    }
-    Ok((nodes * releases.len()) as f64 / took.as_secs_f64())
+/// Starts a fleet, and rolls it once.
+async fn steps_per_second(binaries: Binaries, nodes: usize) -> Result<f64> {
+    let rolled = async {
+        let mut group = SimulatedGroup::start(binaries, nodes, "10%").await?;
+        group.roll(SECOND, [0, nodes], Instant::now).await
+    };
+    let [began, ended] = rolled.await.with_context(|| format!("a rollout over {nodes} nodes"))?;
+    Ok(nodes as f64 / (ended - began).as_secs_f64())
 }
 
 /// A cluster with one group of simulated nodes.

@@ -19,6 +19,9 @@ use clients::{Clients, Seen};
 /// The first machine, the other replicas with the web servers, and the primaries. Ansible's batches are the same.
 const WAVES: [u32; 3] = [1, 5, 3];
 
+/// How often each tool patches in each way.
+const PAIRS: usize = 3;
+
 const PACKAGES: [&str; 6] = ["libssl3t64", "nginx", "openssh-server", "python3-apt", "needrestart", "ansible-core"];
 
 /// One patch of all machines.
@@ -37,58 +40,69 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     std::thread::spawn(move || {
         let measured = Machines::start(&repository, Suite::Default).and_then(|machines| {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(compare(&Site(Arc::new(machines)), &downloads, if quick { 1 } else { 10 }))
+            runtime.block_on(compare(&Site(Arc::new(machines)), &downloads, quick))
         });
         let _ = send.send(measured);
     });
     result.await?
 }
 
-async fn compare(site: &Site, downloads: &str, soak_seconds: u32) -> Result<Findings> {
+async fn compare(site: &Site, downloads: &str, quick: bool) -> Result<Findings> {
+    let (soak_seconds, pairs) = if quick { (1, 1) } else { (10, PAIRS) };
     site.run(format!("set_up {soak_seconds} '{downloads}'")).await?;
-    let serial = site.patch(1, "rollcall", "1").await?;
+    let mut numbers = 1..;
+    let serial = site.alternate(numbers.by_ref().take(2 * pairs), "1", &format!("1 {soak_seconds}")).await?;
     let step = site.median_step_seconds().await?;
-    let ansible_serial = site.patch(2, "ansible", &format!("1 {soak_seconds}")).await?;
-    let parallel = site.patch(3, "rollcall", "9").await?;
-    let ansible_batches = site.patch(4, "ansible", &format!("'{WAVES:?}' {soak_seconds}")).await?;
+    let parallel = site.alternate(numbers.take(2 * pairs), "9", &format!("'{WAVES:?}' {soak_seconds}")).await?;
 
-    let mut rows =
-        compared("serial", "--parallel 1, beside Ansible's serial: 1", &serial, &ansible_serial, AtMostTimes(1.03));
-    rows.extend(compared(
-        "parallel",
-        "--parallel 9, beside Ansible's batches",
-        &parallel,
-        &ansible_batches,
-        AtMostTimes(1.08),
-    ));
+    let mut rows = serial.rows("serial", "--parallel 1, beside Ansible's serial: 1", AtMostTimes(1.03));
+    rows.extend(parallel.rows("parallel", "--parallel 9, beside Ansible's batches", AtMostTimes(1.08)));
+    let parallel_seconds = median_seconds(&parallel.rollcall);
     let waves =
-        Figure::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel.seconds, "s")
+        Figure::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel_seconds, "s")
             .beside(WAVES.len() as f64 * step)
             .note(format!("{} waves of {step:.1} s", WAVES.len()));
     // With a short soak, the time before the first step outweighs the waves.
-    let waves = if soak_seconds < 10 { waves } else { waves.goal(AtMostTimes(1.35)) };
+    let waves = if quick { waves } else { waves.goal(AtMostTimes(1.35)) };
     rows.push(waves.guard(AtMostTimes(1.3)));
     Ok(Findings { rows })
 }
 
-fn compared(id: &str, what: &str, rollcall: &Patched, ansible: &Patched, time_guard: Limit) -> Vec<Row> {
-    let count = |name: &str, what: &str, of: fn(&Patched) -> usize| {
-        Figure::new(format!("ansible.{id}.{name}"), what, of(rollcall) as f64, "").beside(of(ansible) as f64)
-    };
-    vec![
-        Figure::new(format!("ansible.{id}"), format!("patch of nine machines: {what}"), rollcall.seconds, "s")
-            .beside(ansible.seconds)
-            .goal(AtMostTimes(1.0))
-            .guard(time_guard),
-        count("restarts", "restarts of services", |it| it.restarts).guard_always(AtMostTimes(1.0)),
-        count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard)
-            .require(AtMost(1.0)),
-        count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes)
-            .guard_always(AtLeast(1.0)),
-        // These counts are too small for a ratio.
-        count("redis", "failed Redis writes", |it| it.seen.failed_writes).guard(AtMost(15.0)),
-        count("web", "failed web requests", |it| it.seen.failed_web_requests).require(AtMost(0.0)),
-    ]
+/// The patches of both tools, in the same way.
+#[derive(Default)]
+struct Pairs {
+    rollcall: Vec<Patched>,
+    ansible: Vec<Patched>,
+}
+
+impl Pairs {
+    /// A time is the median of a tool's patches, and a count is the highest.
+    fn rows(&self, id: &str, what: &str, time_guard: Limit) -> Vec<Row> {
+        let count = |name: &str, what: &str, of: fn(&Patched) -> usize| {
+            let highest = |patches: &[Patched]| patches.iter().map(of).max().map_or(f64::NAN, |count| count as f64);
+            Figure::new(format!("ansible.{id}.{name}"), what, highest(&self.rollcall), "")
+                .beside(highest(&self.ansible))
+        };
+        let what = format!("patch of nine machines: {what}");
+        vec![
+            Figure::new(format!("ansible.{id}"), what, median_seconds(&self.rollcall), "s")
+                .beside(median_seconds(&self.ansible))
+                .goal(AtMostTimes(0.92))
+                .guard(time_guard),
+            count("restarts", "restarts of services", |it| it.restarts).guard_always(AtMostTimes(1.0)),
+            count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard)
+                .require(AtMost(1.0)),
+            count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes)
+                .guard_always(AtLeast(1.0)),
+            // These counts are too small for a ratio.
+            count("redis", "failed Redis writes", |it| it.seen.failed_writes).guard(AtMost(15.0)),
+            count("web", "failed web requests", |it| it.seen.failed_web_requests).require(AtMost(0.0)),
+        ]
+    }
+}
+
+fn median_seconds(patches: &[Patched]) -> f64 {
+    median(patches.iter().map(|patch| patch.seconds).collect())
 }
 
 /// The machines, with the functions of `site.sh`.
@@ -103,13 +117,26 @@ impl Site {
         Ok(output)
     }
 
+    /// Installs the updates with these numbers, with each tool and its arguments in turn.
+    async fn alternate(&self, numbers: impl Iterator<Item = u32>, rollcall: &str, ansible: &str) -> Result<Pairs> {
+        let mut pairs = Pairs::default();
+        for number in numbers {
+            if pairs.rollcall.len() == pairs.ansible.len() {
+                pairs.rollcall.push(self.patch(number, "rollcall", rollcall).await?);
+            } else {
+                pairs.ansible.push(self.patch(number, "ansible", ansible).await?);
+            }
+        }
+        Ok(pairs)
+    }
+
     /// Publishes the update with this number, and installs it under load.
     async fn patch(&self, number: u32, tool: &str, arguments: &str) -> Result<Patched> {
         self.run(format!("prepare {tool} {number}")).await?;
         let (clients, began) = (Clients::start().await?, Instant::now());
         self.run(format!("patch_with_{tool} {arguments}")).await?;
         let seconds = began.elapsed().as_secs_f64();
-        eprintln!("         patch {number} of 4, with {tool}, took {seconds:.1} s");
+        eprintln!("         patch {number}, with {tool}, took {seconds:.1} s");
         let seen = clients.stop().await.with_context(|| format!("patch {number}, with {tool}"))?;
         self.run(format!("expect_patched {number}")).await?;
         Ok(Patched { seconds, restarts: self.run("print_restarts".to_owned()).await?.lines().count(), seen })

@@ -19,6 +19,8 @@ set_up() {
     on_each "$WEB" systemctl start nginx
     set_up_ansible
     set_up_rollcall "$1"
+    # The source has a newer Redis too, which only Ansible would install.
+    on_each "$REDIS" apt-mark hold redis-server redis-tools
 }
 
 set_up_ansible() {
