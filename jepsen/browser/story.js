@@ -39,7 +39,7 @@ const home = ann.url();
 await sees(ann, "Nothing needs a person");
 const bad = await start(2);
 await sees(ann.locator(".needs"), "is paused");
-await sees(ann.locator(".needs"), `rollcall rollout abort ${bad}`);
+await sees(ann.locator(".needs"), "rollcall rollback web.default");
 assert.match(await ann.title(), /needs? a person/);
 await inspect(ann, "overview-failed");
 await ann.locator(".needs").getByRole("link", { name: bad }).first().click();
@@ -47,7 +47,7 @@ await hasStatus(ann, "paused");
 assert.equal(await ann.locator("pre").innerText(), `migrating\n${markup}</pre> disk full`);
 await sees(ann.locator(".units"), markup);
 await sees(ann.locator("table"), hostile);
-assert.deepEqual(await buttons(ann), ["Retry", "Abort", `Skip node-2 in ${bad}`, "Stop"]);
+assert.deepEqual(await buttons(ann), ["Retry", "Roll back", `Skip node-2 in ${bad}`, "Stop"]);
 
 // A viewer has no buttons, and the peers refuse what the viewer posts.
 await sees(vic.locator(".needs"), "is paused");

@@ -22,6 +22,17 @@ pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/roll
 /// The request header in which a client states the largest answer that it accepts, in bytes. The default is gRPC's 4 MiB.
 pub const ANSWER_LIMIT_HEADER: &str = "rollcall-max-answer-bytes";
 
+/// A phase for people, in a rollout of this kind. A run installs nothing, and a reload or a finalization stops nothing.
+#[must_use]
+pub fn phase_word<'a>(kind: &str, phase: &'a str) -> &'a str {
+    match (kind, phase) {
+        ("run", "installing") => "running",
+        ("reload", "stopping" | "installing" | "starting") => "reloading",
+        ("finalize", "draining" | "stopping" | "installing" | "starting") => "finalizing",
+        _ => phase,
+    }
+}
+
 /// Whether the reason of a `StepFailure` only says that a rollback or a newer rollout has cancelled the step.
 #[must_use]
 pub fn is_cancellation(reason: &str) -> bool {

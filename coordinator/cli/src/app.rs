@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::error::ErrorKind;
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
@@ -37,6 +38,15 @@ impl App {
         Self::new(config)
     }
 
+    /// Returns a copy whose calls may take this much longer, unless `--timeout` is on the command line.
+    pub fn with_more_time(&self, extra: Duration) -> Self {
+        let mut config = self.config.clone();
+        if config.watch_timeout.is_none() {
+            config.timeout += extra;
+        }
+        Self::new(config)
+    }
+
     /// Returns a copy that uses another client.
     pub fn with_client(&self, client: Client) -> Self {
         Self { client, output: Output::new(&self.config), config: self.config.clone() }
@@ -45,6 +55,11 @@ impl App {
 
 /// Runs the command that the process's arguments name.
 pub fn run() -> ExitCode {
+    if help::asks_for_all(std::env::args_os()) {
+        // If stdout is closed, nobody reads the help.
+        drop(help::with_all_commands(plain_command()).print_help());
+        return ExitCode::SUCCESS;
+    }
     let matches = command().try_get_matches().unwrap_or_else(|error| exit_without_secrets(&error));
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit_without_secrets(&error));
     // Completion reads the environment a second time.
@@ -90,7 +105,11 @@ fn for_stderr(text: &str) -> String {
 
 /// Builds the command line parser.
 pub fn command() -> clap::Command {
-    help::with_headings(help::with_synonyms(ignore_empty_variables(Cli::command())))
+    help::with_everyday_commands(plain_command())
+}
+
+fn plain_command() -> clap::Command {
+    help::with_synonyms(ignore_empty_variables(Cli::command()))
 }
 
 /// Treats an empty variable as unset. CI systems and unit files often define variables without a value.

@@ -20,7 +20,7 @@ Examples:
   rollcall dev                                        try Rollcall on this machine
   rollcall login                                      log in with an invitation
   rollcall cluster status                             show the peers
-  rollcall adopt redis --nodes 'm[1-6]' --pack redis-cluster
+  rollcall discover                                   find the services, and print how to adopt them
   rollcall upgrade redis                              roll out the newest package version
   rollcall patch                                      install all other updates, machine by machine
   rollcall deploy app ./build                         roll out your own program
@@ -142,7 +142,7 @@ pub enum Command {
     /// Restart a group's members in turn, with the release that they run
     #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
     Restart(commands::rollout_start::ReloadableRestartArgs),
-    /// Take back a group's latest update: abort it if it runs, or else undo it
+    /// Take back a group's latest update, whether it still runs or has ended
     #[command(after_help = "\
 Examples:
   rollcall rollback redis --dry-run
@@ -152,7 +152,7 @@ Examples:
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]
     Group(commands::group::GroupCommand),
-    /// Start, watch, pause, stop or undo the update of a group
+    /// Start, watch, pause, retry or stop an update, a patch or a run
     #[command(subcommand)]
     Rollout(commands::rollout::RolloutCommand),
     /// List, hold, drain, take out and remove the machines that run the agent

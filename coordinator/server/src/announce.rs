@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_ident::MachineId;
+use rollcall_ident::{Feature, MachineId, NodeName};
 use rollcall_rollout::{Command, PeerFacts, Proposal};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -14,11 +14,11 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Proposes this peer's facts whenever the state has different ones, until `stopping` is cancelled.
-pub async fn announce(consensus: Consensus, machine: MachineId, stopping: CancellationToken) {
-    stopping.run_until_cancelled(keep_facts_current(&consensus, &machine)).await;
+pub async fn announce(consensus: Consensus, machine: MachineId, host: Option<NodeName>, stopping: CancellationToken) {
+    stopping.run_until_cancelled(keep_facts_current(&consensus, &machine, host)).await;
 }
 
-async fn keep_facts_current(consensus: &Consensus, machine: &MachineId) {
+async fn keep_facts_current(consensus: &Consensus, machine: &MachineId, host: Option<NodeName>) {
     let me = consensus.peer_id();
     let mut applied = consensus.applied();
     let mut view = applied.current();
@@ -32,9 +32,15 @@ async fn keep_facts_current(consensus: &Consensus, machine: &MachineId) {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: rollcall_rollout::known_level(),
         };
-        let is_missing = view.state.peers().get(&me).is_some_and(|peer| peer.facts.as_ref() != Some(&facts));
-        if is_missing {
-            let command = Command::DescribePeer { peer: me, facts };
+        let missing = view.state.peers().get(&me).and_then(|peer| {
+            if peer.facts.as_ref() != Some(&facts) {
+                return Some(Command::DescribePeer { peer: me, facts });
+            }
+            let is_new = |host: &&NodeName| view.state.peer_names().get(&me) != Some(*host);
+            let host = host.as_ref().filter(is_new).filter(|_| Feature::PeerNames.is_in(view.state.feature_level()))?;
+            Some(Command::NamePeer { peer: me, host: host.clone() })
+        });
+        if let Some(command) = missing {
             match consensus.propose_until(Proposal::internal(command), Instant::now() + ATTEMPT_TIMEOUT).await {
                 Ok(outcome) => {
                     let Some(seen) = applied.wait_for(outcome.revision, Instant::now() + ATTEMPT_TIMEOUT).await else {

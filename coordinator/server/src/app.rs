@@ -29,7 +29,7 @@ use tonic::server::NamedService;
 use tonic::transport::server::{Connected, Router};
 use tower::layer::util::{Identity, Stack};
 
-use rollcall_ident::MachineId;
+use rollcall_ident::{MachineId, NodeName};
 
 use crate::access::{Guard, MAX_UNAUTHENTICATED_BYTES};
 use crate::advertise::{self, AdvertiseError};
@@ -189,7 +189,7 @@ impl App {
         let contact = LeaderContact::default();
         let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
         let sessions = Sessions::start(peer.running(), contact, stopping.clone());
-        spawn(once_running(peer.running(), config.machine_id, stopping.clone(), clock.clone()));
+        spawn(once_running(peer.running(), config.machine_id, config.host_name, stopping.clone(), clock.clone()));
         let services = Arc::new(Services::new(api, sessions.clone(), guard.clone()));
         let router = router(&peer, &guard, &services)?;
         let closed = closing.clone().cancelled_owned();
@@ -288,6 +288,7 @@ async fn listen(
 async fn once_running(
     mut running: watch::Receiver<Option<Consensus>>,
     machine: MachineId,
+    host_name: Option<NodeName>,
     stopping: CancellationToken,
     clock: ClusterClock,
 ) {
@@ -297,7 +298,7 @@ async fn once_running(
         spawn(stopping.clone().run_until_cancelled_owned(store::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(outbound::keep_keys(consensus.clone())));
         spawn(clock.clone().follow(consensus.clone()));
-        spawn(announce(consensus.clone(), machine, stopping.clone()));
+        spawn(announce(consensus.clone(), machine, host_name, stopping.clone()));
         leader::lead(consensus, clock, stopping).await;
     }
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, ValueEnum};
-use rollcall_ident::{Endpoint, EndpointError, MachineId, Millis, refuse_shell_words};
+use rollcall_ident::{Endpoint, EndpointError, MachineId, Millis, NodeName, refuse_shell_words};
 use rollcall_tls::secret_input::{redact, wipe_from_process};
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
@@ -117,6 +117,8 @@ pub struct Config {
     pub http: String,
     /// The machine it runs on.
     pub machine_id: MachineId,
+    /// The machine's host name, if it has a usable one.
+    pub host_name: Option<NodeName>,
     /// Timeouts and sizes.
     pub tuning: Tuning,
     /// Adoption and certificates.
@@ -210,6 +212,7 @@ impl Config {
                 .map(|text| if is_auto(&text) { AUTO.to_owned() } else { text }),
             http: address(&args.http, file.http).unwrap_or_else(|| DEFAULT_HTTP.to_owned()),
             machine_id: pick(&args.machine_id, file.machine_id).map_or_else(machine_id, MachineId::Given),
+            host_name: host_name(),
             tuning,
             security,
         })
@@ -345,6 +348,10 @@ fn ignore_empty_variables(command: clap::Command) -> clap::Command {
 /// Reads `/etc/machine-id`.
 fn machine_id() -> MachineId {
     MachineId::System(fs::read_to_string("/etc/machine-id").map(|text| text.trim().to_owned()).unwrap_or_default())
+}
+
+fn host_name() -> Option<NodeName> {
+    rustix::system::uname().nodename().to_str().ok().filter(|name| !name.starts_with("localhost"))?.parse().ok()
 }
 
 impl File {

@@ -41,6 +41,7 @@ pub async fn run(
     judge.restarted(&name);
     judge.note(&name, "begins");
     let config = Config {
+        host_name: name.parse().ok(),
         machine_id: rollcall_ident::MachineId::Given(format!("m-{name}")),
         data_dir,
         grpc: address(&name),

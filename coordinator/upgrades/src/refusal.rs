@@ -39,7 +39,7 @@ pub enum Refusal {
     VersionFailed { group: String, version: String, rollout: String, other_group: Option<String>, fate: Fate },
     #[error(
         "the rollout {rollout} of {group} ended as stopped, and some members lack its release\n  \
-         finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollout undo {group}`"
+         finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollback {group}`"
     )]
     RolloutStopped { group: String, rollout: String, version: String },
     #[error(

@@ -175,7 +175,7 @@ fn open_cluster_assigns_only_with_the_config_key_and_ctrl_c_leaves_the_rollout_r
     command.args(["--endpoints", &cluster.peers.endpoints(), "deploy", "app", &folder, "--nodes", "node-1", "--yes"]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
-    assert!(lines.any(|line| line.contains("verifying")), "the watch has ended");
+    assert!(lines.any(|line| line.contains("running, 0 of 1 done")), "the watch has ended");
     kill(Pid::from_raw(child.id().try_into().unwrap()), Signal::SIGINT).unwrap();
     assert_mentions(&fails(&child.wait_with_output().unwrap(), 130), &["the rollout continues"]);
     cluster.touch("healthy");

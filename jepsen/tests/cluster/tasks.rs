@@ -70,7 +70,7 @@ fn run_takes_one_turn_on_each_machine_within_the_budget() {
     for node in ["node-1", "node-2", "node-3"] {
         assert_eq!(text.matches(&format!("\n{node}  on {node} \\x1b[2J\n{node}  warning\n")).count(), 1, "{text}");
     }
-    assert_mentions(&text, &["node-2 running", "node-1, node-2, node-3: done: exit code 0"]);
+    assert_mentions(&text, &["node-2 succeeded (2/3)", "node-1, node-2, node-3: done: exit code 0"]);
     let id = cluster.items("rollout list")[0]["rollout_id"].as_str().unwrap().to_owned();
     assert_eq!(cluster.cli(&format!("logs {id} node-2")), "node-2  on node-2 \\x1b[2J\nnode-2  warning\n");
     assert_mentions(&cluster.cli("audit"), &["echo warning"]);

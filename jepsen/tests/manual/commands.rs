@@ -132,6 +132,10 @@ fn commands_in_the_text_use_existing_subcommands_and_options() {
             {
                 name = format!("{name} {word}");
             }
+            // `help` is clap's own command, and has no help.
+            if name == "rollcall help" {
+                continue;
+            }
             let mut options = words.filter(|word| word.starts_with('-'));
             let has = |text: &str, option| text.split([' ', ',', '[', '\n']).any(|word| word == option);
             if !help.get(&name).is_some_and(|text| options.all(|option| has(text, option))) {
@@ -143,10 +147,11 @@ fn commands_in_the_text_use_existing_subcommands_and_options() {
 }
 
 /// The `--help` text of `command` and of all commands below it, by full name.
-pub fn help_texts(command: &str) -> BTreeMap<String, String> {
+fn help_texts(command: &str) -> BTreeMap<String, String> {
     let mut words = command.split(' ');
     let program = Binaries::find().unwrap().other(words.next().unwrap()).unwrap();
-    let output = Command::new(program).args(words).arg("--help").env_clear().output().unwrap();
+    let all = (command == "rollcall").then_some("--all");
+    let output = Command::new(program).args(words).arg("--help").args(all).env_clear().output().unwrap();
     assert!(output.status.success(), "`{command} --help` failed");
     let text = String::from_utf8(output.stdout).unwrap();
     let mut texts: BTreeMap<_, _> =

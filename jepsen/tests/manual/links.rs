@@ -32,11 +32,15 @@ fn links_lead_to_existing_files_and_headings() {
 }
 
 #[test]
-fn readme_links_to_every_page() {
-    let links = Page::load("README.md").links;
+fn index_links_to_every_page() {
+    const INDEX: &str = "docs/README.md";
+    assert!(Page::load("README.md").links.iter().any(|link| link == INDEX));
+    let links: Vec<String> = Page::load(INDEX).links.iter().map(|link| format!("docs/{link}")).collect();
     let mut missing = tree::files("docs");
-    missing.retain(|path| path.ends_with(".md") && !path.starts_with("docs/adr/") && !links.contains(path));
-    assert!(missing.is_empty(), "README.md has no link to {missing:?}");
+    missing.retain(|path| {
+        path.ends_with(".md") && !path.starts_with("docs/adr/") && path != INDEX && !links.contains(path)
+    });
+    assert!(missing.is_empty(), "{INDEX} has no link to {missing:?}");
 }
 
 #[test]

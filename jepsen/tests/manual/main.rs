@@ -5,7 +5,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod command_reference;
 mod commands;
 mod credentials;
 mod links;

@@ -208,6 +208,10 @@ features! {
         RecoveryProgress,
         /// Agents name a member's pack, and say what its clients lose in a turn.
         PackFacts,
+        /// Peers log the names of their hosts.
+        PeerNames,
+        /// A replacement with another name stays in the groups that had selected the old node by its name.
+        ReplacementMemberships,
     }
 }
 

@@ -112,6 +112,12 @@ impl ReleaseIdent {
         self.with_config(None)
     }
 
+    /// Whether both are the same release, whatever their configurations.
+    #[must_use]
+    pub fn is_same_release(&self, other: &Self) -> bool {
+        self.release == other.release && self.version == other.version && self.package == other.package
+    }
+
     /// Compares releases to choose the newer one: by version, then by release stamp.
     ///
     /// Digits anywhere in a version are numbers, a missing part counts as 0, and a leading `v` is ignored. A version without a
@@ -216,6 +222,10 @@ impl PartialOrd for ReleaseIdent {
 }
 
 fn compare_versions(a: &str, b: &str) -> Ordering {
+    // Most comparisons are lookups in a map.
+    if a == b {
+        return Ordering::Equal;
+    }
     let ((a_numbers, a_suffix), (b_numbers, b_suffix)) = (split_version(a), split_version(b));
     compare_numbers(a_numbers, b_numbers).then_with(|| match (a_suffix.is_empty(), b_suffix.is_empty()) {
         (true, false) => Ordering::Greater,
@@ -232,15 +242,11 @@ fn split_version(version: &str) -> (&str, &str) {
 
 /// Dotted numbers, numerically, whatever their length; a missing part is below any part.
 fn compare_numbers(a: &str, b: &str) -> Ordering {
-    let parts = |text: &str| -> Vec<String> {
-        text.split('.').filter(|part| !part.is_empty()).map(|part| part.trim_start_matches('0').to_owned()).collect()
-    };
-    let (a, b) = (parts(a), parts(b));
-    a.iter()
-        .zip(&b)
-        .map(|(a, b)| a.len().cmp(&b.len()).then_with(|| a.cmp(b)))
-        .find(|ordering| ordering.is_ne())
-        .unwrap_or_else(|| a.len().cmp(&b.len()))
+    fn parts(text: &str) -> impl Iterator<Item = (usize, &str)> {
+        let numbers = text.split('.').filter(|part| !part.is_empty()).map(|part| part.trim_start_matches('0'));
+        numbers.map(|digits| (digits.len(), digits))
+    }
+    parts(a).cmp(parts(b))
 }
 
 fn is_part(text: &str, allowed: impl Fn(char) -> bool) -> bool {

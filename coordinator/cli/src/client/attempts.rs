@@ -113,9 +113,27 @@ impl Attempts {
              and so does `sudo rollcall cluster status --local` on a peer's machine"
         } else if matches!(client.transport, Transport::Local(_)) {
             "\n  run this on the machine of a running peer; --local=DATA_DIR names its data folder"
+        } else if client.lacks_cluster {
+            "\n  you are not logged in: run `rollcall login` with an invitation, which `sudo rollcall-coordinator init` prints \
+             and an admin makes with `rollcall invite user NAME`\n  for an open cluster, set --endpoints or ROLLCALL_ENDPOINTS"
         } else {
             "\n  check --endpoints or ROLLCALL_ENDPOINTS; --wait-for-peers waits for peers that are starting"
         });
         Failure::Unreachable(text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_without_a_login_or_an_endpoint_is_to_log_in() {
+        let advice = |lacks_cluster| {
+            let client = Client::with_endpoints(&["127.0.0.1:7400".parse().unwrap()], Duration::from_secs(10));
+            let client = Client { lacks_cluster, ..client };
+            Attempts::new(&client).give_up(&client, None).to_string()
+        };
+        assert_eq!([true, false].map(|lacks| advice(lacks).contains("run `rollcall login`")), [true, false]);
     }
 }

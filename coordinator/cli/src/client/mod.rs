@@ -56,6 +56,8 @@ pub struct Client {
     wait_for_peers: bool,
     /// Whether the user chose the request id. It must then never be replaced.
     has_request_id: bool,
+    /// There is no login, and no setting names a cluster.
+    lacks_cluster: bool,
     /// The peer that answered last. It is tried first.
     preferred: Mutex<usize>,
 }
@@ -67,6 +69,7 @@ impl Client {
             transport: config.transport.clone(),
             wait_for_peers: config.wait_for_peers,
             has_request_id: config.has_request_id,
+            lacks_cluster: !config.names_cluster && matches!(config.transport, Transport::Plain),
             ..Self::with_endpoints(&config.endpoints[..count], config.timeout)
         }
     }
@@ -79,6 +82,7 @@ impl Client {
             timeout,
             wait_for_peers: true,
             has_request_id: false,
+            lacks_cluster: false,
             preferred: Mutex::new(0),
         }
     }

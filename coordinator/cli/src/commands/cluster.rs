@@ -193,18 +193,31 @@ async fn add_peer(address: &Endpoint, write: WriteArgs, app: &App) -> Outcome {
     )
 }
 
-async fn remove_peer(peer_id: u64, abandon_releases: bool, write: WriteArgs, app: &App) -> Outcome {
+/// What an operator must do after a peer's removal from a secure cluster.
+pub const ROTATION_NOTE: &str = "The peer had the CA key, so the cluster rotates the CA. Your saved CA key is outdated: \
+                                 save the new one with `rollcall cluster export-ca-key FILE`.";
+
+/// Removes a peer, and renews the login for the new CA.
+pub async fn request_removal(
+    peer_id: u64,
+    abandon_releases: bool,
+    write: WriteArgs,
+    app: &App,
+) -> Result<v1::RemovePeerResponse, Failure> {
     let request = v1::RemovePeerRequest { peer_id, abandon_releases, options: Some(write.into_wire()) };
     let response =
         app.client.call(request, async |channel, request| clusters(channel).remove_peer(request).await).await?;
     app.client.renew().await;
+    Ok(response)
+}
+
+async fn remove_peer(peer_id: u64, abandon_releases: bool, write: WriteArgs, app: &App) -> Outcome {
+    let response = request_removal(peer_id, abandon_releases, write, app).await?;
     let peers = response.peers.into_iter().map(PeerView::from).collect();
     let view = PeersView { cluster_id: None, security_mode: None, peer_id: Some(peer_id.to_string()), peers };
     let mut text = format!("peer {peer_id} removed\n\n{}", view.to_table(app.output.page()));
     if response.rotates_ca {
-        let rotation = "The peer had the CA key, so the cluster rotates the CA. Your saved CA key is outdated: save the \
-                        new one with `rollcall cluster export-ca-key FILE`.";
-        text = format!("{text}\n\n{}", wrap(rotation, app.output.page().width).join("\n"));
+        text = format!("{text}\n\n{}", wrap(ROTATION_NOTE, app.output.page().width).join("\n"));
     }
     app.output.show_change(&RemovedPeerView { peers: view, rotates_ca: response.rotates_ca }, &text)?;
     Ok(Exit::Done)

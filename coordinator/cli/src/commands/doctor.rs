@@ -7,7 +7,7 @@ use crate::app::App;
 use crate::args::ReadArgs;
 use crate::client::{clusters, read_options};
 use crate::failure::{Exit, Outcome};
-use crate::view::{At, DoctorView};
+use crate::view::{At, DoctorView, PeerView};
 
 /// Check the cluster for problems and suggest fixes; exit code 1 if it finds an error
 #[derive(Debug, Args)]
@@ -24,7 +24,14 @@ pub struct DoctorArgs {
 pub async fn run(args: DoctorArgs, app: &App) -> Outcome {
     let request = v1::DoctorRequest { options: read_options(&args.read) };
     let response = app.client.call(request, async |channel, request| clusters(channel).doctor(request).await).await?;
-    let view = At { revision: response.revision, item: DoctorView::from(response) };
+    let mut view = At { revision: response.revision, item: DoctorView::from(response) };
+    // The findings are still useful without the hosts.
+    if view.item.findings.iter().any(|finding| finding.subject.starts_with("peer "))
+        && let Ok(status) = super::cluster::fetch_status(&ReadArgs { stale: true }, app).await
+    {
+        let peers = status.peers.into_iter().map(PeerView::from);
+        view.item.peer_labels = peers.map(|peer| (peer.peer_id.clone(), peer.label())).collect();
+    }
     app.output.show(&view)?;
     Ok(if view.item.error_count() > 0 { Exit::ProblemFound } else { Exit::Done })
 }

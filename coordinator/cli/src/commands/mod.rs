@@ -20,6 +20,7 @@ mod group_apply;
 mod group_settings;
 pub mod local;
 pub mod logs;
+pub mod machine_replace;
 pub mod man;
 pub mod node;
 mod node_in;

@@ -51,6 +51,7 @@ pub enum NodeCommand {
     #[command(after_help = "\
 Examples:
   rollcall node replace redis-3      in a secure cluster: prints an invitation that takes it over
+  rollcall node replace redis-3 --with-peer      also replaces the peer that ran there
   rollcall node replace redis-3 5f0c1d2e-8a6b-4c3d-9e1f-0a2b4c6d8e0f --reason 'new disk'
   rollcall node replace redis-3 redis-7")]
     Replace(node_replace::ReplaceArgs),
@@ -236,10 +237,12 @@ async fn confirm_peer(node: String, write: WriteArgs, app: &App) -> Outcome {
 }
 
 async fn remove(node: String, force: bool, write: WriteArgs, app: &App) -> Outcome {
+    let peers = super::machine_replace::peers_on(&node, app).await;
     let request = v1::RemoveNodeRequest { node: node.clone(), force, options: Some(write.into_wire()) };
     let response = app.client.call(request, async |channel, request| nodes(channel).remove(request).await).await?;
     let line = format!("node {node} removed at revision {}", response.revision);
     app.output.show_change(&Changed { revision: response.revision }, &line)?;
+    super::machine_replace::note_peers_left(&peers, None, app);
     Ok(Exit::Done)
 }
 

@@ -10,6 +10,7 @@ use crate::args::{Format, WriteArgs};
 use crate::client::nodes;
 use crate::commands::access::secret_output::{NewSecret, OutArgs};
 use crate::commands::access::{grant, invite, pattern};
+use crate::commands::machine_replace;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::Changed;
 
@@ -25,6 +26,9 @@ pub struct ReplaceArgs {
     /// Replace it even if it holds a token past its commit point; its service may still start again
     #[arg(long, requires = "new")]
     force: bool,
+    /// Also remove the peer on the lost machine, which must not answer, and invite a new one in the same line
+    #[arg(long, conflicts_with = "new")]
+    with_peer: bool,
     /// Groups that the invited node may join; * matches any text [default: those of the old node]
     #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = pattern)]
     groups: Vec<String>,
@@ -35,7 +39,19 @@ pub struct ReplaceArgs {
 }
 
 /// Runs the command.
-pub async fn run(ReplaceArgs { old, new, force, groups, out, write }: ReplaceArgs, app: &App) -> Outcome {
+pub async fn run(args: ReplaceArgs, app: &App) -> Outcome {
+    if args.with_peer {
+        return machine_replace::run(args.old, args.groups, &args.out, args.write, app).await;
+    }
+    let old = args.old.clone();
+    let is_invitation = args.new.is_none();
+    let peers = machine_replace::peers_on(&old, app).await;
+    let outcome = replace_node(args, app).await?;
+    machine_replace::note_peers_left(&peers, is_invitation.then_some(&old), app);
+    Ok(outcome)
+}
+
+async fn replace_node(ReplaceArgs { old, new, force, groups, out, write, .. }: ReplaceArgs, app: &App) -> Outcome {
     let Some(new) = new else {
         if app.client.is_plain() {
             return Err(Failure::Usage(

@@ -1,5 +1,7 @@
 //! `rollcall notify`: manages the receivers of notifications.
 
+use std::time::Duration;
+
 use clap::Subcommand;
 use rollcall_proto::v1;
 
@@ -9,6 +11,9 @@ use crate::client::{notifications, read_options};
 use crate::commands::notify_settings::{AddArgs, ChangeArgs, add, change};
 use crate::failure::{Exit, Outcome};
 use crate::view::{Changed, List, ReceiverView};
+
+/// How long a peer waits for a receiver.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The `notify` subcommands.
 #[derive(Debug, Subcommand)]
@@ -56,7 +61,7 @@ pub async fn run(command: NotifyCommand, app: &App) -> Outcome {
         NotifyCommand::Add(args) => return add(*args, app).await,
         NotifyCommand::Change(args) => return change(*args, app).await,
         NotifyCommand::List { list } => show_all(&list, app).await,
-        NotifyCommand::Test { name } => test(name, app).await,
+        NotifyCommand::Test { name } => test(name, &app.with_more_time(DELIVERY_TIMEOUT)).await,
         NotifyCommand::Remove { name, write } => remove(name, write, app).await,
     };
     outcome.map_err(|failure| failure.or_too_old_for("`notify`"))

@@ -5,7 +5,7 @@ mod hint;
 
 use clap::Command;
 
-pub use headings::with_headings;
+pub use headings::{asks_for_all, with_all_commands, with_everyday_commands};
 pub use hint::hint_for;
 
 /// The verbs that many families have, and other tools' words for them. A word for one command is an `alias` of it.

@@ -1,14 +1,17 @@
 //! Shows a watch in a terminal, with one progress bar per node.
 
+use std::time::Duration;
+
 use console::measure_text_width;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use rollcall_ident::escape_controls;
 
+use super::USUAL_WAIT;
 use super::clock::LiveClock;
 use super::position::{FULL, position_of, soaked_ms};
 use crate::output::{Tone, millis};
 use crate::table::{paused_by_line, phase_text, rollout_header, step_note};
-use crate::view::{RolloutView, StepView};
+use crate::view::{RolloutView, StepView, WaitingOnView};
 
 const BAR_WIDTH: usize = 24;
 const LONGEST_NAME: usize = 24;
@@ -135,15 +138,22 @@ impl Bars {
             _ if is_resting || rollout.is_ended() => String::new(),
             _ => step.phase_since_at_cluster_ms.map(|since| millis(self.clock.lasts_ms(since))).unwrap_or_default(),
         };
-        let mut soaking = step.clone();
-        soaking.soaked_ms = soaked_ms(step, since_heard_ms);
-        let mut note = step_note(&soaking);
-        let waiting = step.waiting_on.as_ref().filter(|waiting| waiting.is_informative() && !is_resting);
+        let mut shown = step.clone();
+        shown.soaked_ms = soaked_ms(step, since_heard_ms);
+        shown.waiting_on.take_if(|waiting| step.holds_token && self.is_brief_absence(waiting));
+        let mut note = step_note(&shown);
+        let waiting = shown.waiting_on.as_ref().filter(|waiting| waiting.is_informative() && !is_resting);
         if let Some(since) = waiting.and_then(|waiting| waiting.since_at_cluster_ms) {
             note.push_str(&format!(" (for {})", millis(self.clock.lasts_ms(since))));
         }
         let phase = Tone::of(&step.phase).paint(&format!("{:PHASE_WIDTH$}", phase_text(step)));
-        format!("{phase}  {lasts:LASTS_WIDTH$}  {}", note_tone(step).paint(&note))
+        format!("{phase}  {lasts:LASTS_WIDTH$}  {}", note_tone(&shown).paint(&note))
+    }
+
+    /// A patch restarts the agent in the node's turn.
+    fn is_brief_absence(&self, waiting: &WaitingOnView) -> bool {
+        let lasts = waiting.since_at_cluster_ms.map(|since| Duration::from_millis(self.clock.lasts_ms(since)));
+        waiting.reason == "node_away" && lasts.is_some_and(|lasts| lasts < USUAL_WAIT)
     }
 
     fn status_line(&self, rollout: &RolloutView) -> String {
@@ -163,6 +173,8 @@ impl Bars {
             return format!("paused {}", escape_controls(&by));
         }
         let waiting = rollout.waiting_on.as_ref().filter(|waiting| !rollout.is_ended() && !waiting.is_status());
+        let has_turn = rollout.steps.iter().any(|step| step.holds_token);
+        let waiting = waiting.filter(|waiting| !(has_turn && self.is_brief_absence(waiting)));
         let Some(waiting) = waiting else { return String::new() };
         let lasts = waiting.since_at_cluster_ms.map(|since| format!(" (for {})", millis(self.clock.lasts_ms(since))));
         format!("waits on {}{}", Tone::Warning.paint(&waiting.text()), lasts.unwrap_or_default())

@@ -70,9 +70,8 @@ impl<'a> JobOutput<'a> {
                 }
             } else if self.finished.insert(turn.clone()) && !skips_past {
                 // ORDER: a command's lines come between the start of its phase and the next phase.
-                screen.step(step, Some("installing"))?;
+                screen.begin_output_of(step)?;
                 self.finish(&turn, step, screen).await?;
-                screen.step(step, None)?;
             }
         }
         Ok(())

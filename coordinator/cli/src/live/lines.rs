@@ -1,33 +1,35 @@
-//! Shows a watch in a log or pipe, with one line per change.
+//! Shows a watch in a log or pipe: a line when a step ends, and lines on waits that are news. `-o wide` has every phase.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rollcall_ident::escape_controls;
 
+use super::waits::Waits;
 use crate::failure::Failure;
 use crate::output::Output;
 use crate::table::{paused_by_line, phase_text, rollout_header};
-use crate::view::{RolloutView, StepView, WaitingOnView};
+use crate::view::{RolloutView, StepView};
 
-/// BOUND: the least time between two lines on the same wait.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
-
-/// A line that was printed about a wait.
-struct Said {
-    reason: String,
+/// A phase that a step has entered.
+struct Entered<'a> {
+    node: &'a str,
+    at: Option<&'a str>,
     text: String,
-    at: Instant,
+    is_success: bool,
+    goes_back: bool,
 }
 
 /// Prints what has changed since the last answer.
 pub struct Lines<'a> {
     output: &'a Output,
-    /// How many phases have been printed for each node.
-    printed: BTreeMap<String, usize>,
-    /// The last printed waiting reason of each node. The empty key is the rollout's.
-    waiting: BTreeMap<String, Said>,
-    header: String,
+    /// How many phases of each node have been seen.
+    seen: BTreeMap<String, usize>,
+    waits: Waits,
+    /// The last printed status. It is empty until the first state.
+    status: String,
+    /// The time of the last line, in RFC 3339.
+    latest: String,
     asked: Option<String>,
     is_connected: bool,
 }
@@ -36,9 +38,10 @@ impl<'a> Lines<'a> {
     pub fn new(output: &'a Output) -> Self {
         Self {
             output,
-            printed: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            header: String::new(),
+            seen: BTreeMap::new(),
+            waits: Waits::default(),
+            status: String::new(),
+            latest: String::new(),
             asked: None,
             is_connected: true,
         }
@@ -46,7 +49,7 @@ impl<'a> Lines<'a> {
 
     /// Prints the heading.
     pub fn begin(&self, rollout: &RolloutView) -> Result<(), Failure> {
-        self.output.line(&format!("{}  {}", rollout.rollout_id, rollout.headline()))
+        self.output.line(&format!("{}  {} (times in UTC)", rollout.rollout_id, rollout.headline()))
     }
 
     /// Prints the changes in a new state.
@@ -55,18 +58,10 @@ impl<'a> Lines<'a> {
             self.is_connected = true;
             self.output.note("connected again");
         }
-        for step in &rollout.steps {
-            self.step(step, None)?;
-            self.step_waits(rollout, step)?;
-        }
-        self.waits("", &rollout.rollout_id, rollout.now_at.as_deref(), rollout.waiting_on.as_ref())?;
-        let mut header = rollout_header(rollout);
-        header.extend(paused_by_line(rollout).map(|by| format!("paused {}", escape_controls(&by))));
-        let header = header.join(", ");
-        if header != self.header {
-            self.output.line(&format!("{}  {}  {header}", clock(rollout.now_at.as_deref()), rollout.rollout_id))?;
-            self.header = header;
-        }
+        self.print_phases(rollout)?;
+        self.print_status(rollout)?;
+        self.waits.update(rollout, Instant::now());
+        self.print_due_waits()?;
         let ask = rollout.next_command();
         if let Some(ask) = ask.as_ref().filter(|ask| self.asked.as_ref() != Some(*ask)) {
             self.output.note(ask);
@@ -82,75 +77,102 @@ impl<'a> Lines<'a> {
         }
     }
 
-    /// Prints the new phases of a step. With `until`, it keeps those after that phase for a later call.
-    pub fn step(&mut self, step: &StepView, until: Option<&str>) -> Result<(), Failure> {
-        let is_first = self.header.is_empty() && !self.printed.contains_key(&step.node_id);
+    /// Prints the waits that have become news. Without a connection, they may be over.
+    pub fn print_due_waits(&mut self) -> Result<(), Failure> {
+        let due = if self.is_connected { self.waits.take_due(Instant::now()) } else { Vec::new() };
+        due.iter().try_for_each(|wait| self.print(wait.heard_at.as_deref(), &wait.subject, &wait.text))
+    }
+
+    /// Prints the step's new phases up to the start of its command.
+    pub fn print_phases_before_output(&mut self, step: &StepView) -> Result<(), Failure> {
+        let phases = self.take_phases(step, Some("installing"));
+        phases.iter().try_for_each(|entered| self.print(entered.at, entered.node, &entered.text))
+    }
+
+    fn print_phases(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
+        let mut phases: Vec<_> = rollout.steps.iter().flat_map(|step| self.take_phases(step, None)).collect();
+        phases.sort_by_key(|entered| entered.at);
+        // A rollback counts only the steps that go back.
+        phases.iter_mut().for_each(|entered| entered.is_success &= entered.goes_back || !rollout.is_going_back());
+        let new_successes = phases.iter().filter(|entered| entered.is_success).count();
+        let mut done = rollout.done_count().saturating_sub(new_successes);
+        for Entered { node, at, mut text, is_success, .. } in phases {
+            if is_success {
+                done += 1;
+                text += &format!(" ({done}/{})", rollout.step_count());
+            }
+            self.print(at, node, &text)?;
+        }
+        Ok(())
+    }
+
+    /// The new phases that get a line. With `until`, it keeps those after that phase for a later call.
+    fn take_phases<'s>(&mut self, step: &'s StepView, until: Option<&str>) -> Vec<Entered<'s>> {
+        let is_first = self.status.is_empty() && !self.seen.contains_key(&step.node_id);
         let mut phases: Vec<_> =
             step.history.iter().map(|time| (time.phase.as_str(), time.entered_at.as_deref())).collect();
         if phases.last().is_none_or(|(phase, _)| *phase != step.phase) {
             phases.push((&step.phase, step.phase_since_at.as_deref()));
         }
-        let printed = self.printed.entry(step.node_id.clone()).or_default();
+        let seen = self.seen.entry(step.node_id.clone()).or_default();
         // In the first state, print only the current phase.
-        let from = if is_first { phases.len() - 1 } else { (*printed).min(phases.len()) };
+        let from = if is_first { phases.len() - 1 } else { (*seen).min(phases.len()) };
         let last = phases.iter().rposition(|(phase, _)| Some(*phase) == until);
-        *printed = last.map_or(phases.len(), |last| last + 1).max(from);
-        for (index, (phase, at)) in phases.iter().enumerate().take(*printed).skip(from) {
-            let earlier = phases[..index].last().filter(|(earlier, _)| earlier != phase && !is_first);
+        *seen = last.map_or(phases.len(), |last| last + 1).max(from);
+        let is_wide = self.output.page().is_wide;
+        let entered = |index: usize| {
+            let (phase, at) = phases[index];
+            let earlier = phases[..index].last().filter(|(earlier, _)| *earlier != phase && !is_first);
             let has_same_word = earlier.is_some_and(|(earlier, _)| step.phase_word(earlier) == step.phase_word(phase));
-            if has_same_word || (*phase == "queued" && is_first) {
-                continue;
-            }
             let is_now = index + 1 == phases.len();
-            let why = match *phase {
-                "failed" => step.failure_text(),
-                "skipped" => step.skipped_text(),
-                "queued" if is_now && step.is_rollback() => Some("it goes back".to_owned()),
-                _ => None,
+            let gets_line = match phase {
+                "queued" => !is_first,
+                "succeeded" | "failed" | "skipped" => true,
+                _ => is_wide && !has_same_word,
             };
-            let why = why.map(|text| format!(": {}", escape_controls(&text))).unwrap_or_default();
-            let phase = if is_now { phase_text(step) } else { step.phase_word(phase) };
-            self.output.line(&format!("{}  {}  {phase}{why}", clock(*at), step.node_name))?;
-        }
-        Ok(())
-    }
-
-    /// Prints what a step waits for, unless that is only its turn or the same as for the rollout.
-    fn step_waits(&mut self, rollout: &RolloutView, step: &StepView) -> Result<(), Failure> {
-        let whole = rollout.waiting_on.as_ref().map(WaitingOnView::text);
-        let waiting = step.waiting_on.as_ref();
-        let waiting = waiting.filter(|waiting| !waiting.is_turn() && Some(waiting.text()) != whole);
-        self.waits(&step.node_id, &step.node_name, rollout.now_at.as_deref(), waiting)
-    }
-
-    fn waits(
-        &mut self,
-        key: &str,
-        name: &str,
-        now: Option<&str>,
-        waiting: Option<&WaitingOnView>,
-    ) -> Result<(), Failure> {
-        // The lines of the phases and of the status already tell of a failure and of a pause.
-        let is_told = |waiting: &WaitingOnView| matches!(waiting.reason.as_str(), "step_failed" | "paused");
-        let waiting = waiting.filter(|waiting| waiting.is_informative() && !is_told(waiting));
-        let Some(waiting) = waiting else {
-            self.waiting.remove(key);
-            return Ok(());
+            let is_success = phase == "succeeded" && is_now;
+            gets_line.then(|| Entered {
+                node: &step.node_name,
+                at,
+                text: phase_line(step, phase, is_now),
+                is_success,
+                goes_back: step.is_rollback(),
+            })
         };
-        let (reason, text) = (format!("{} {}", waiting.reason, waiting.nodes.join(" ")), waiting.text());
-        // The text may contain a counter, such as the progress of a recovery.
-        let is_known =
-            |said: &Said| said.reason == reason && (said.text == text || said.at.elapsed() < PROGRESS_INTERVAL);
-        if self.waiting.get(key).is_some_and(is_known) {
+        (from..*seen).filter_map(entered).collect()
+    }
+
+    /// The lines of the steps show the progress, so this is printed only for a new status.
+    fn print_status(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
+        let mut parts = rollout_header(rollout);
+        let paused = paused_by_line(rollout).map(|by| format!("paused {}", escape_controls(&by)));
+        let status = format!("{} {paused:?}", parts[0]);
+        if std::mem::replace(&mut self.status, status.clone()) == status {
             return Ok(());
         }
-        self.output.line(&format!("{}  {name}  waits on {text}", clock(now)))?;
-        self.waiting.insert(key.to_owned(), Said { reason, text, at: Instant::now() });
-        Ok(())
+        let queued = rollout.steps.iter().filter(|step| step.phase == "queued").count();
+        parts.extend((queued > 0 && !rollout.is_ended()).then(|| format!("{queued} queued")));
+        parts.extend(paused);
+        let at = rollout.ended_at.as_deref().or(rollout.now_at.as_deref());
+        self.print(at, &rollout.rollout_id, &parts.join(", "))
+    }
+
+    /// Times come from the clocks of several peers, so one can be a little before that of the last line.
+    fn print(&mut self, at: Option<&str>, subject: &str, text: &str) -> Result<(), Failure> {
+        if let Some(later) = at.filter(|at| **at > *self.latest) {
+            later.clone_into(&mut self.latest);
+        }
+        self.output.line(&format!("{}  {subject}  {text}", self.latest.get(11..19).unwrap_or("--:--:--")))
     }
 }
 
-/// `14:04:12` of an RFC 3339 time.
-fn clock(time: Option<&str>) -> &str {
-    time.and_then(|time| time.get(11..19)).unwrap_or("--:--:--")
+fn phase_line(step: &StepView, phase: &str, is_now: bool) -> String {
+    let why = match phase {
+        "failed" => step.failure_text(),
+        "skipped" => step.skipped_text(),
+        "queued" if is_now && step.is_rollback() => Some("it goes back".to_owned()),
+        _ => None,
+    };
+    let why = why.map(|text| format!(": {}", escape_controls(&text))).unwrap_or_default();
+    format!("{}{why}", if is_now { phase_text(step) } else { step.phase_word(phase) })
 }

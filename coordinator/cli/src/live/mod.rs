@@ -1,6 +1,6 @@
 //! `rollout status --watch`: follows a rollout until it ends.
 //!
-//! A terminal gets a bar per node ([`bars`]); anything else gets a line per change ([`lines`]); programs get one
+//! A terminal gets a bar per node ([`bars`]); anything else gets a line per node ([`lines`]); programs get one
 //! document per change. A stream that breaks is opened again at another peer: the watch lasts as long as the rollout.
 
 mod bars;
@@ -11,6 +11,7 @@ mod position;
 mod status_screen;
 mod task_end;
 mod views;
+mod waits;
 
 pub use status_screen::StatusScreen;
 pub use views::follow_view;
@@ -35,13 +36,16 @@ use crate::view::{At, RolloutView, StepView, WaitingOnView};
 /// How often durations and soak progress are redrawn.
 const TICK: Duration = Duration::from_millis(100);
 
+/// A turn's wait is news only after this time. The default soak and a restart of the agent take less.
+const USUAL_WAIT: Duration = Duration::from_secs(15);
+
 /// BOUND: the last lines of a failed hook's output that the end of a watch shows.
 const OUTPUT_LINES: usize = 5;
 
 /// How a watch is shown.
 enum Screen<'a> {
     Bars(Box<bars::Bars>),
-    Lines(lines::Lines<'a>),
+    Lines(Box<lines::Lines<'a>>),
     Documents(&'a Output),
     /// Only what the commands of a `run --now` print. It holds the last reason to wait, which goes to stderr.
     CommandOutput(&'a Output, Option<String>),
@@ -150,7 +154,7 @@ impl Watch<'_> {
         loop {
             tokio::select! {
                 stream = &mut opening => return stream,
-                _ = ticks.tick() => self.screen.tick(),
+                _ = ticks.tick() => self.screen.tick()?,
             }
         }
     }
@@ -166,7 +170,7 @@ impl Watch<'_> {
                     continue;
                 }
                 _ = ticks.tick() => {
-                    self.screen.tick();
+                    self.screen.tick()?;
                     self.check_blocker()?;
                     continue;
                 }
@@ -338,7 +342,7 @@ impl<'a> Screen<'a> {
         match output.format() {
             Format::Json | Format::Yaml => Self::Documents(output),
             Format::Table if is_capable_terminal() => Self::Bars(Box::new(bars::Bars::new())),
-            Format::Table => Self::Lines(lines::Lines::new(output)),
+            Format::Table => Self::Lines(Box::new(lines::Lines::new(output))),
         }
     }
 
@@ -351,9 +355,9 @@ impl<'a> Screen<'a> {
         if let Self::Bars(bars) = self { bars.suspend(print) } else { print() }
     }
 
-    /// Lets a log show a step's phases around the output of its command.
-    fn step(&mut self, step: &StepView, until: Option<&str>) -> Result<(), Failure> {
-        if let Self::Lines(lines) = self { lines.step(step, until) } else { Ok(()) }
+    /// Lets a log show a step's phases up to its command, before that command's output.
+    fn begin_output_of(&mut self, step: &StepView) -> Result<(), Failure> {
+        if let Self::Lines(lines) = self { lines.print_phases_before_output(step) } else { Ok(()) }
     }
 
     fn begin(&self, rollout: &RolloutView) -> Result<(), Failure> {
@@ -381,10 +385,13 @@ impl<'a> Screen<'a> {
         }
     }
 
-    fn tick(&mut self) {
-        if let Self::Bars(bars) = self {
-            bars.draw();
+    fn tick(&mut self) -> Result<(), Failure> {
+        match self {
+            Self::Bars(bars) => bars.draw(),
+            Self::Lines(lines) => lines.print_due_waits()?,
+            Self::Documents(_) | Self::CommandOutput(..) | Self::Nothing => {}
         }
+        Ok(())
     }
 
     fn reconnecting(&mut self) {

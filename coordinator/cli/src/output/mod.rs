@@ -14,7 +14,7 @@ use crate::config::Config;
 use crate::failure::Failure;
 
 pub use duration::{duration, millis};
-pub use page::{Page, escape_lines, key_values, wrap};
+pub use page::{Page, WIDEST, escape_lines, key_values, wrap};
 pub use table::{Cell, cell, table, table_with_optional};
 pub use tone::Tone;
 

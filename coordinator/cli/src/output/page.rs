@@ -5,6 +5,12 @@ use rollcall_ident::escape_controls;
 use super::Tone;
 use crate::config::Config;
 
+/// BOUND: the width of output on a wider terminal. Longer lines are hard to follow.
+pub const WIDEST: usize = 100;
+
+/// The keys that only `-o wide` and a pipe show.
+const INTERNAL_KEYS: [&str; 6] = ["revision", "fence", "log", "session", "boot", "machine"];
+
 /// The space that output must fit into.
 #[derive(Debug, Clone, Copy)]
 pub struct Page {
@@ -18,19 +24,26 @@ pub struct Page {
 }
 
 impl Page {
-    /// Takes the width from `COLUMNS`, or else from the terminal. Other output, and `-o wide`, has no limit.
+    /// Takes the width from `COLUMNS`, or else from the terminal, up to [`WIDEST`]. Other output, and `-o wide`, has no
+    /// limit.
     pub fn of_stdout(config: &Config) -> Self {
         let terminal = console::Term::stdout();
         let is_terminal = terminal.is_term();
         let columns =
             std::env::var("COLUMNS").ok().and_then(|text| text.trim().parse().ok()).filter(|width| *width > 0);
         let width = columns.or_else(|| is_terminal.then(|| usize::from(terminal.size().1)));
+        let width = width.map(|width| if is_terminal { WIDEST.min(width) } else { width });
         Self {
             width: width.filter(|_| !config.is_wide).unwrap_or(usize::MAX),
             colour: config.colour,
             is_terminal,
             is_wide: config.is_wide,
         }
+    }
+
+    /// Whether to leave out revisions, batches, levels and hashes. A pipe keeps them, because scripts count columns.
+    pub fn is_brief(&self) -> bool {
+        self.is_terminal && !self.is_wide
     }
 }
 
@@ -53,7 +66,9 @@ pub fn escape_coloured_lines(text: &str) -> String {
 
 /// Formats keys and values in two columns. Omits empty values.
 pub fn key_values(page: &Page, pairs: impl IntoIterator<Item = (&'static str, String)>) -> String {
-    let pairs: Vec<_> = pairs.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+    let is_shown =
+        |(key, value): &(&str, String)| !(value.is_empty() || (page.is_brief() && INTERNAL_KEYS.contains(key)));
+    let pairs: Vec<_> = pairs.into_iter().filter(is_shown).collect();
     let key_width = pairs.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
     let room = page.width.saturating_sub(key_width + 2).max(20);
     let mut lines = Vec::new();

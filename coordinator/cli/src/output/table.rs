@@ -11,6 +11,9 @@ const COLUMN_GAP: u16 = 2;
 /// Free text shrinks to this width before columns are dropped.
 const MIN_TEXT_WIDTH: usize = 24;
 
+/// The columns that only `-o wide` and a pipe show.
+const INTERNAL_COLUMNS: [&str; 6] = ["HOLDS", "LEVEL", "BATCH", "DIGEST", "FENCE", "REVISION"];
+
 /// One cell of a table.
 pub struct Cell {
     text: String,
@@ -56,7 +59,8 @@ pub fn table_with_optional<const N: usize>(
     let drop_first = drop_first.iter().filter_map(|name| header.iter().position(|title| title == name));
     let is_used =
         |column: &usize| !optional.contains(&header[*column]) || rows.iter().any(|row| !row[*column].text.is_empty());
-    let used: Vec<_> = (0..N).filter(is_used).collect();
+    let is_internal = |column: &usize| page.is_brief() && INTERNAL_COLUMNS.contains(&header[*column]);
+    let used: Vec<_> = (0..N).filter(is_used).filter(|column| !is_internal(column)).collect();
     let shown = columns_that_fit(&widths, used.clone(), drop_first.chain((1..N).rev()), page.width);
     let text_width = page.width.saturating_sub(total_width(&widths, &shown)).saturating_add(widths[last]);
 

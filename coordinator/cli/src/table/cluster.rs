@@ -1,6 +1,6 @@
 //! The peers.
 
-use crate::output::{Page, Tone, View, cell, key_values, millis, table};
+use crate::output::{Page, Tone, View, cell, key_values, millis, table_with_optional};
 use crate::table::{NONE, or_none};
 use crate::view::{At, ClusterView, PeerView, PeersView};
 
@@ -14,10 +14,10 @@ impl View for At<ClusterView> {
                 ("cluster", or_none(cluster.cluster_id.as_deref()).to_owned()),
                 ("name", cluster.cluster_name.clone().unwrap_or_default()),
                 ("page", cluster.page_url.clone().unwrap_or_default()),
-                ("leader", or_none(cluster.leader_peer_id.as_deref()).to_owned()),
+                ("leader", leader_text(cluster)),
                 ("may lose", margin_text(cluster.quorum_margin)),
                 ("revision", self.revision.to_string()),
-                ("version", format!("{} (feature level {})", cluster.version, cluster.feature_level)),
+                ("version", version_text(cluster, page)),
                 ("log", log_text(cluster)),
                 ("security", cluster.security_mode.as_deref().map(security_text).unwrap_or_default()),
             ],
@@ -47,6 +47,16 @@ pub fn security_text(mode: &str) -> String {
     format!("{}: {advice}", Tone::Warning.paint(mode))
 }
 
+fn leader_text(cluster: &ClusterView) -> String {
+    let id = or_none(cluster.leader_peer_id.as_deref());
+    cluster.peers.iter().find(|peer| peer.peer_id == id).map_or_else(|| id.to_owned(), PeerView::label)
+}
+
+fn version_text(cluster: &ClusterView, page: &Page) -> String {
+    let ClusterView { version, feature_level, .. } = cluster;
+    if page.is_brief() { version.clone() } else { format!("{version} (feature level {feature_level})") }
+}
+
 fn margin_text(margin: i32) -> String {
     match margin {
         ..0 => Tone::Bad.paint("nothing moves: no majority"),
@@ -70,8 +80,11 @@ pub(super) fn peers_table(page: &Page, peers: &[PeerView]) -> String {
             (false, false) => "learner",
         };
         let reachable = if peer.reachable { "reachable" } else { "unreachable" };
+        // A pipe gets the host last, so that the other columns keep their places.
+        let host_if = |is_here: bool| cell(peer.host.as_deref().filter(|_| is_here).unwrap_or_default(), Tone::Plain);
         [
             cell(&peer.peer_id, Tone::Plain),
+            host_if(page.is_terminal),
             cell(&peer.address, Tone::Plain),
             cell(role, Tone::Plain),
             cell(reachable, Tone::of(reachable)),
@@ -79,11 +92,13 @@ pub(super) fn peers_table(page: &Page, peers: &[PeerView]) -> String {
             cell(peer.matched_revision.map_or(NONE.to_owned(), |revision| revision.to_string()), Tone::Plain),
             cell(or_none(peer.version.as_deref()), Tone::Plain),
             cell(peer.feature_level.map_or(NONE.to_owned(), |level| level.to_string()), Tone::Plain),
+            host_if(!page.is_terminal),
         ]
     });
-    table(
+    table_with_optional(
         page,
-        ["PEER", "ADDRESS", "ROLE", "STATE", "HEARD", "HOLDS", "VERSION", "LEVEL"],
+        ["PEER", "HOST", "ADDRESS", "ROLE", "STATE", "HEARD", "HOLDS", "VERSION", "LEVEL", "HOST"],
+        &["HOST"],
         &["HOLDS", "HEARD", "LEVEL", "VERSION"],
         rows,
     )

@@ -23,7 +23,8 @@ impl View for EventView {
 
 /// Formats one event. Only a terminal wraps a long message.
 fn event_line(event: &EventView, page: &Page) -> String {
-    let head = format!("{:>6}  {}  ", event.revision, short_time(event.at.as_deref()));
+    let revision = if page.is_brief() { String::new() } else { format!("{:>6}  ", event.revision) };
+    let head = format!("{revision}{}  ", short_time(event.at.as_deref()));
     let indent = head.len();
     let mut text = event.message.clone();
     if text.is_empty() {

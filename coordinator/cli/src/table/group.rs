@@ -6,7 +6,7 @@ use crate::group_file::{to_config_table, to_members_lines, to_policy_lines, to_w
 use crate::output::{Cell, Page, Tone, View, cell, key_values, millis, table, table_with_optional};
 use crate::table::FIRST_GROUP;
 use crate::table::out::out_text;
-use crate::table::{NONE, or_none, short_time, some_of};
+use crate::table::{NONE, folded, or_none, short_time, some_of};
 use crate::view::{At, GroupDetailView, GroupView, List, MemberView, SetsView, SettingsView, short_release};
 
 impl View for List<GroupView> {
@@ -55,7 +55,7 @@ impl View for At<GroupDetailView> {
                 ("settings", settings.as_ref().map(settings_lines).unwrap_or_default()),
                 ("rollout", or_none(group.active_rollout_id.as_deref()).to_owned()),
                 ("waiting on", group.waiting_on.as_ref().map(|waiting| waiting.text()).unwrap_or_default()),
-                ("drift", drift_lines(group)),
+                ("drift", drift_lines(group, page)),
                 ("out", some_of(page, &out, "\n")),
                 ("left out", group.left_out_nodes.join(" ")),
                 ("a step takes", group.typical_step_ms.map(|ms| format!("about {}", millis(ms))).unwrap_or_default()),
@@ -88,9 +88,10 @@ fn drift_cell(group: &GroupView) -> Cell {
     }
 }
 
-fn drift_lines(group: &GroupView) -> String {
-    let lines: Vec<_> = group.drifted().map(|(node, drift)| format!("{node}: {}", escape_controls(drift))).collect();
-    lines.join("\n")
+fn drift_lines(group: &GroupView, page: &Page) -> String {
+    let line =
+        |(nodes, drift): (Vec<String>, &str)| format!("{}: {}", some_of(page, &nodes, ", "), escape_controls(drift));
+    folded(group.drifted()).into_iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 fn channel_text(group: &GroupView) -> String {

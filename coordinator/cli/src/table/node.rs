@@ -6,12 +6,17 @@ use crate::output::{Page, Tone, View, cell, key_values, table, table_with_option
 use crate::table::out::out_text;
 use crate::table::patch::{pending_cells, pending_lines};
 use crate::table::{NONE, attribution, minute_utc, or_none, short_time};
-use crate::view::{At, HealthOverrideView, HoldView, List, MemberView, NodeView, SetsView, short_release};
+use crate::view::{
+    At, HealthOverrideView, HoldView, List, MemberView, NodeServiceView, NodeView, SetsView, short_release,
+};
 
 impl View for List<NodeView> {
     fn to_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
             return "no nodes: no agent (rollcall-node) has connected yet".to_owned();
+        }
+        if page.is_brief() {
+            return machines_table(page, &self.items);
         }
         let has_versions = self.items.iter().flat_map(members).any(|member| member.version.is_some());
         let rows = self.items.iter().flat_map(|node| {
@@ -39,7 +44,7 @@ impl View for List<NodeView> {
                     cell(health, Tone::of(health)),
                     cell(release, Tone::Plain),
                     cell(version, Tone::Plain),
-                    cell(or_none(node.host_peer_id.as_deref()), Tone::Plain),
+                    cell(peers_text(node), Tone::Plain),
                     cell(&sets, Tone::Plain),
                     cell(updates, Tone::Plain),
                     cell(&security, if security == "0" { Tone::Plain } else { Tone::Warning }),
@@ -72,13 +77,75 @@ impl View for List<NodeView> {
     }
 }
 
+/// One row for each machine.
+fn machines_table(page: &Page, nodes: &[NodeView]) -> String {
+    let rows = nodes.iter().map(|node| {
+        let [updates, security, restart, lists] = pending_cells(node.pending.as_ref());
+        let has_drift = members(node).any(|member| member.drift.is_some());
+        let notes = [troubles_text(node), short_note(node, has_drift)];
+        let note = notes.into_iter().filter(|note| !note.is_empty()).collect::<Vec<_>>().join(", ");
+        let health = worst_health(node);
+        [
+            cell(&node.name, Tone::Plain),
+            cell(&node.presence, Tone::of(&node.presence)),
+            cell(health, Tone::of(health)),
+            cell(node.hosted_peer_ids.join(","), Tone::Plain),
+            cell(updates, Tone::Plain),
+            cell(&security, if security == "0" { Tone::Plain } else { Tone::Warning }),
+            cell(&restart, if restart == "0" { Tone::Plain } else { Tone::Warning }),
+            cell(lists, Tone::Dim),
+            cell(services_text(node, note.as_str()), if note.is_empty() { Tone::Plain } else { Tone::Warning }),
+        ]
+    });
+    let header = ["NODE", "PRESENCE", "HEALTH", "PEER", "UPDATES", "SECURITY", "RESTART", "LISTS", "GROUPS"];
+    let optional = ["PEER", "UPDATES", "SECURITY", "RESTART", "LISTS"];
+    table_with_optional(page, header, &optional, &["LISTS", "RESTART", "PEER", "SECURITY", "UPDATES"], rows)
+}
+
+/// A service without a report counts as unknown.
+fn health_of(service: &NodeServiceView) -> &str {
+    service.member.as_ref().map_or("unknown", |member| member.health.as_str())
+}
+
+fn worst_health(node: &NodeView) -> &str {
+    let rank =
+        |health: &&str| ["healthy", "unprovisioned", "warning", "unknown"].iter().position(|known| known == health);
+    node.services.iter().map(health_of).max_by_key(|health| rank(health).unwrap_or(usize::MAX)).unwrap_or(NONE)
+}
+
+/// Says which of several services are not healthy.
+fn troubles_text(node: &NodeView) -> String {
+    let is_mixed = node.services.iter().any(|service| health_of(service) != worst_health(node));
+    let unwell = node.services.iter().filter(|service| is_mixed && health_of(service) != "healthy");
+    unwell
+        .map(|service| format!("{} is {}", short_group(&service.group), health_of(service)))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+/// `db, web (held)`
+fn services_text(node: &NodeView, note: &str) -> String {
+    let groups: Vec<_> = node.services.iter().map(|service| short_group(&service.group)).collect();
+    let groups = if groups.is_empty() { NONE.to_owned() } else { groups.join(", ") };
+    if note.is_empty() { groups } else { format!("{groups} ({note})") }
+}
+
+fn short_group(name: &str) -> &str {
+    name.strip_suffix(".default").unwrap_or(name)
+}
+
+/// The peers that run on the node's machine.
+fn peers_text(node: &NodeView) -> String {
+    if node.hosted_peer_ids.is_empty() { NONE.to_owned() } else { node.hosted_peer_ids.join(",") }
+}
+
 impl View for At<NodeView> {
     fn to_table(&self, page: &Page) -> String {
         let node = &self.item;
         let labels: Vec<_> = node.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let since = short_time(node.presence_since_at.as_deref());
         let session = node.host_peer_id.as_ref().map(|peer| {
-            format!("at peer {peer}, epoch {}", node.session_epoch.map_or(NONE.to_owned(), |epoch| epoch.to_string()))
+            format!("with peer {peer}, epoch {}", node.session_epoch.map_or(NONE.to_owned(), |epoch| epoch.to_string()))
         });
         let head = key_values(
             page,

@@ -82,6 +82,8 @@ pub fn step_note(step: &StepView) -> String {
         notes.push(failure);
     } else if step.is_soaking() {
         notes.push(format!("healthy for {} of {}", millis(step.soaked_ms), millis(step.soak_needed_ms)));
+    } else if !step.queued_behind.is_empty() {
+        notes.push(format!("after {}", step.queued_behind.join(", ")));
     } else if let Some(waiting) = step.waiting_on.as_ref().filter(|waiting| waiting.is_informative()) {
         notes.push(waiting.short_text());
     }
@@ -89,7 +91,7 @@ pub fn step_note(step: &StepView) -> String {
     if step.service_killed {
         notes.push("its service was killed".to_owned());
     }
-    if let Some(says) = &step.hook_says {
+    if let Some(says) = step.hook_says.as_ref().filter(|says| !notes.iter().any(|note| note.contains(*says))) {
         notes.push(says.clone());
     }
     if step.reboots > 0 {

@@ -142,7 +142,7 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
         }
         "skipped" if step.failure.is_some() => ("skipped after a failure", exit),
         "skipped" => (undone, step.skipped.as_deref().map(skip_reason)),
-        "queued" => (undone, Some("no turn yet".to_owned())),
+        "queued" => (undone, Some("queued".to_owned())),
         _ => (phase_text(step), exit),
     };
     detail.filter(|detail| !detail.is_empty()).map_or_else(|| result.to_owned(), |detail| format!("{result}: {detail}"))

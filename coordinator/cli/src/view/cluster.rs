@@ -47,6 +47,15 @@ pub struct PeerView {
     pub version: Option<String>,
     /// The highest feature level that the peer supports.
     pub feature_level: Option<u32>,
+    /// The name of its machine, if the cluster knows it.
+    pub host: Option<String>,
+}
+
+impl PeerView {
+    /// `17 on m2`
+    pub fn label(&self) -> String {
+        self.host.as_ref().map_or_else(|| self.peer_id.clone(), |host| format!("{} on {host}", self.peer_id))
+    }
 }
 
 /// The peers after a membership change.
@@ -97,6 +106,7 @@ impl From<v1::Peer> for PeerView {
         Self {
             peer_id: peer.peer_id.to_string(),
             address: peer.address,
+            host: empty_as_none(peer.host),
             voter: peer.voter,
             leader: peer.leader,
             reachable: peer.reachable,

@@ -115,6 +115,25 @@ impl WaitingOnView {
         matches!(self.reason.as_str(), "order_turn" | "steps_in_flight" | "primary_last" | "first_alone")
     }
 
+    /// Whether it may be a limit on how many nodes are down.
+    pub fn is_about_budget(&self) -> bool {
+        matches!(
+            self.reason.as_str(),
+            "budget_exhausted"
+                | "set_budget_exhausted"
+                | "sets_unknown"
+                | "other_domain"
+                | "majority_needed"
+                | "machine_needed"
+                | "uncovered_turn"
+        )
+    }
+
+    /// Whether every rollout has such a wait, which usually ends within seconds.
+    pub fn is_routine(&self) -> bool {
+        matches!(self.reason.as_str(), "prefetching" | "downloading" | "planning" | "leader_moves" | "alerts_asked")
+    }
+
     /// Whether it adds information to the phase or status.
     pub fn is_informative(&self) -> bool {
         !matches!(

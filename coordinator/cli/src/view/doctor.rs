@@ -1,5 +1,7 @@
 //! The findings of `doctor`.
 
+use std::collections::BTreeMap;
+
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -15,6 +17,9 @@ pub struct DoctorView {
     pub peers_asked: u32,
     /// Worst first. Empty if no problem was found.
     pub findings: Vec<FindingView>,
+    /// Each peer's id with its host, by id.
+    #[serde(skip)]
+    pub peer_labels: BTreeMap<String, String>,
 }
 
 /// One problem.
@@ -37,7 +42,7 @@ impl From<v1::DoctorResponse> for DoctorView {
     fn from(response: v1::DoctorResponse) -> Self {
         let mut findings: Vec<_> = response.findings.into_iter().map(FindingView::from).collect();
         findings.sort_by_key(|finding| (!finding.is_error(), finding.is_note()));
-        Self { checks: response.checks, peers_asked: response.peers_asked, findings }
+        Self { checks: response.checks, peers_asked: response.peers_asked, findings, peer_labels: BTreeMap::new() }
     }
 }
 

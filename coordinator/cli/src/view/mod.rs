@@ -57,7 +57,7 @@ pub use explain::{ExplainView, ExplanationView};
 pub use freeze::{FreezeCreatedView, FreezeView};
 pub use group::{GroupDetailView, GroupView, MemberView, PolicyView, SettingsView};
 pub use log::{LogEntryView, LogKind};
-pub use node::{HealthOverrideView, HoldView, NodeView};
+pub use node::{HealthOverrideView, HoldView, NodeServiceView, NodeView};
 pub use out::{OutMemberView, OutView, RedundancyView, TakenOutView};
 pub use package::ReleaseView;
 pub use patch::{LeftOutView, PatchChangeView, PatchPlanView, PendingView};

@@ -1,5 +1,7 @@
 //! Rollouts.
 
+use std::collections::BTreeMap;
+
 use rollcall_ident::{escape_controls, natural_key};
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
@@ -72,9 +74,12 @@ impl From<v1::Rollout> for RolloutView {
     fn from(rollout: v1::Rollout) -> Self {
         let mut unchanged_nodes = rollout.unchanged_nodes.clone();
         unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
-        let rollout_kind = rollout.kind.clone();
+        let status = rollout.status().short_name();
+        let with_kind = |step: v1::Step| StepView { rollout_kind: rollout.kind.clone(), ..step.into() };
+        let mut steps: Vec<StepView> = rollout.steps.into_iter().map(with_kind).collect();
+        note_queue(&mut steps);
         Self {
-            status: rollout.status().short_name(),
+            status,
             started_at: wall(rollout.started_at.as_ref()),
             started_at_cluster_ms: cluster_ms(rollout.started_at.as_ref()),
             ended_at: wall(rollout.ended_at.as_ref()),
@@ -92,11 +97,7 @@ impl From<v1::Rollout> for RolloutView {
             waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
             modified_revision: rollout.modified_revision,
             unchanged_nodes,
-            steps: rollout
-                .steps
-                .into_iter()
-                .map(|step| StepView { rollout_kind: rollout_kind.clone(), ..step.into() })
-                .collect(),
+            steps,
             approved_by: empty_as_none(rollout.approved_by),
             going_back_why: empty_as_none(rollout.going_back_why),
             going_back_since_at: wall(rollout.going_back_since.as_ref()),
@@ -114,6 +115,27 @@ impl From<v1::Rollout> for RolloutView {
             notes: rollout.notes.into_iter().map(PlanNoteView::from).collect(),
             awaited_approvals: rollout.awaited_approvals,
             task: rollout.task.map(TaskView::from),
+        }
+    }
+}
+
+/// A budget counts a running step as "not known healthy". For the steps behind it, that is only their place in the queue.
+fn note_queue(steps: &mut [StepView]) {
+    let is_running: BTreeMap<String, bool> =
+        steps.iter().map(|step| (step.node_name.clone(), step.holds_token)).collect();
+    for step in steps.iter_mut().filter(|step| step.phase == "queued") {
+        let Some(waiting) = step.waiting_on.as_ref().filter(|waiting| !waiting.blocked && waiting.is_about_budget())
+        else {
+            continue;
+        };
+        // The reason of a task's step names the other nodes only in its text.
+        let in_text = waiting.detail.split([' ', ',', ';', ':']).filter(|word| is_running.contains_key(*word));
+        let mut others: Vec<&str> = waiting.nodes.iter().map(String::as_str).chain(in_text).collect();
+        others.retain(|name| *name != step.node_name);
+        others.sort_by_cached_key(|name| natural_key(name));
+        others.dedup();
+        if others.iter().all(|name| is_running.get(*name) == Some(&true)) {
+            step.queued_behind = others.into_iter().map(str::to_owned).collect();
         }
     }
 }
@@ -199,9 +221,9 @@ impl RolloutView {
                 ))
             }
             ("awaiting_promotion", _) => {
-                let batch = self.batch;
+                let (batch, group) = (self.batch, &self.group);
                 Some(format!(
-                    "`rollcall rollout promote {id}` to begin batch {batch}, or `rollcall rollout abort {id}` to go back"
+                    "`rollcall rollout promote {id}` to begin batch {batch}, or `rollcall rollback {group}` to go back"
                 ))
             }
             ("paused", _) if self.pause_causes == ["operator"] => Some(format!("`rollcall rollout resume {id}`")),

@@ -46,6 +46,9 @@ pub struct StepView {
     /// The kind of its rollout or task.
     #[serde(skip)]
     pub rollout_kind: String,
+    /// The running steps of its own rollout that are all that this queued step waits for.
+    #[serde(skip)]
+    pub queued_behind: Vec<String>,
 }
 
 /// Why a step failed.
@@ -105,6 +108,7 @@ impl From<v1::Step> for StepView {
             batch: step.batch,
             machine: step.machine.map(MachineStepView::from),
             rollout_kind: String::new(),
+            queued_behind: Vec::new(),
         }
     }
 }
@@ -115,14 +119,9 @@ impl StepView {
         self.way == "back"
     }
 
-    /// A phase of this step for people. A run installs nothing, and a reload or a finalization stops nothing.
+    /// A phase of this step for people.
     pub fn phase_word<'a>(&self, phase: &'a str) -> &'a str {
-        match (self.rollout_kind.as_str(), phase) {
-            ("run", "installing") => "running",
-            ("reload", "stopping" | "installing" | "starting") => "reloading",
-            ("finalize", "draining" | "stopping" | "installing" | "starting") => "finalizing",
-            _ => phase,
-        }
+        rollcall_proto::phase_word(&self.rollout_kind, phase)
     }
 
     /// Its failure in one line.

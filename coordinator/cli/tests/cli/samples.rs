@@ -227,7 +227,7 @@ pub fn rollout() -> Rollout {
     let queued = Step {
         waiting_on: Some(waiting(
             "budget_exhausted",
-            "redis-3 not known healthy; max_unavailable is 1",
+            "redis-3 not known healthy; at most 1 may be down",
             &["redis-3"],
             59_000,
         )),
@@ -462,6 +462,7 @@ pub fn peers() -> Vec<Peer> {
     let peer = |peer_id, leader, reachable| Peer {
         peer_id,
         address: format!("10.0.0.{peer_id}:7400"),
+        host: format!("m{peer_id}"),
         voter: true,
         leader,
         reachable,

@@ -20,6 +20,73 @@ fn narrow_table_drops_whole_columns_and_keeps_one_line_per_row() {
     }
 }
 
+/// What a terminal of 200 columns shows.
+fn on_terminal(fake: &Fake, line: &str) -> String {
+    let program = assert_cmd::cargo::cargo_bin!("rollcall").display();
+    let line = format!("stty cols 200; '{program}' --endpoints {} {line}", fake.endpoint());
+    let mut script = std::process::Command::new("script");
+    script
+        .env_clear()
+        .env("PATH", std::env::var_os("PATH").unwrap())
+        .env("NO_COLOR", "1")
+        .env("XDG_CONFIG_HOME", "/nowhere");
+    let output = script.args(["--quiet", "--command", &line, "/dev/null"]).output().unwrap();
+    stdout(&output).replace('\r', "")
+}
+
+#[test]
+fn terminal_gets_100_columns_without_internals_and_a_pipe_keeps_them() {
+    let fake = Fake::start();
+    for (line, internals) in [
+        ("cluster status", &["revision", "feature level", "HOLDS", "LEVEL"][..]),
+        ("node get redis-3", &["revision", "fence", "epoch"]),
+        ("rollout status r1000", &["revision"]),
+        ("token list", &["FENCE"]),
+        ("node list", &["RELEASE"]),
+    ] {
+        let (brief, wide) = (on_terminal(&fake, line), on_terminal(&fake, &format!("{line} -o wide")));
+        let piped = stdout(&run(&fake.endpoint(), line));
+        assert!(brief.lines().all(|line| line.chars().count() <= 100), "{brief}");
+        for word in internals {
+            assert_eq!([&brief, &wide, &piped].map(|text| text.contains(word)), [false, true, true], "{word}: {brief}");
+        }
+    }
+}
+
+#[test]
+fn peer_has_its_host_second_on_a_terminal_and_last_in_a_pipe() {
+    let fake = Fake::start();
+    let row = |text: &str| {
+        text.lines()
+            .find(|line| line.starts_with("2 "))
+            .unwrap()
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(row(&on_terminal(&fake, "cluster status"))[..3], ["2", "m2", "10.0.0.2:7400"]);
+    let piped = row(&stdout(&run(&fake.endpoint(), "cluster status")));
+    assert_eq!([&piped[1], piped.last().unwrap()], ["10.0.0.2:7400", "m2"]);
+}
+
+#[test]
+fn equal_findings_are_one_unless_the_output_is_wide() {
+    let fake = Fake::start();
+    let finding = |node: &str, text: &str| rollcall_proto::v1::Finding {
+        severity: "warning".to_owned(),
+        check: "member_warns".to_owned(),
+        subject: format!("node {node}"),
+        text: text.to_owned(),
+        advice: format!("see `rollcall logs db {node}`"),
+        advice_list: Vec::new(),
+    };
+    fake.script().findings = vec![finding("m10", "it lags"), finding("m1", "it is full"), finding("m2", "it lags")];
+    let folded = "warning  nodes m2, m10: member_warns\n  it lags\n  → see `rollcall logs db NODE`\n\n\
+                  warning  node m1: member_warns\n  it is full\n  → see `rollcall logs db m1`\n\n14 checks over 3 peers: 3 warnings\n";
+    assert_eq!(stdout(&run(&fake.endpoint(), "doctor")), folded);
+    assert_eq!(stdout(&run(&fake.endpoint(), "doctor -o wide")).matches("it lags").count(), 2);
+}
+
 #[test]
 fn names_are_listed_in_natural_order() {
     let fake = Fake::start();

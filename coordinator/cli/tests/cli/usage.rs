@@ -100,10 +100,14 @@ fn version_is_printed() {
 
 #[test]
 fn help_begins_with_the_everyday_commands() {
-    let help = stdout(&rollcall().arg("--help").output().unwrap());
-    let first = help.split("\n\n").nth(2).unwrap();
-    assert!(first.starts_with("Everyday commands:\n") && first.contains("\n  rollback "), "{help}");
-    assert!(help.contains("--endpoints") && help.lines().all(|line| line.chars().count() <= 100), "{help}");
+    let help = |line: &str| stdout(&rollcall().args(line.split(' ')).output().unwrap());
+    for text in ["--help", "help --all"].map(help) {
+        let first = text.split("\n\n").find(|section| section.contains("commands:\n")).unwrap();
+        assert!(first.starts_with("Everyday commands:\n") && first.contains("\n  rollback "), "{text}");
+        assert!(text.contains("--endpoints") && text.lines().all(|line| line.chars().count() <= 100), "{text}");
+    }
+    let has_rare_command = |line| help(line).contains("\n  quarantine ");
+    assert_eq!(["help", "-h", "help --all", "--help --all"].map(has_rare_command), [false, false, true, true]);
 }
 
 #[test]

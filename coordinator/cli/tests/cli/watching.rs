@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use insta::assert_snapshot;
-use rollcall_proto::v1::{Phase, RolloutStatus};
+use rollcall_proto::v1::{Phase, PhaseTime, RolloutStatus, WaitingOn};
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
@@ -19,6 +19,56 @@ fn a_watch_tells_each_change_and_ends_with_0_on_success() {
     assert_eq!(code(&output), 0, "{}", stderr(&output));
     assert_snapshot!(stdout(&output));
     assert!(stderr(&output).contains("rollcall explain r1000"), "{}", stderr(&output));
+}
+
+#[test]
+fn watch_prints_one_line_for_each_machine_in_order_of_time() {
+    let mut ended = succeeded_rollout();
+    let mut begun = ended.clone();
+    (begun.status, begun.ended_at) = (RolloutStatus::Running.into(), None);
+    let entered = |phase: Phase, seconds| PhaseTime { phase: phase.into(), attempt: 1, entered_at: ago(seconds) };
+    for ((queued, step), seconds) in begun.steps.iter_mut().zip(&mut ended.steps).zip([20, 40, 30]) {
+        (queued.phase, queued.history) = (Phase::Queued.into(), vec![entered(Phase::Queued, 90)]);
+        step.history =
+            vec![entered(Phase::Queued, 90), entered(Phase::Draining, 50), entered(Phase::Succeeded, seconds)];
+    }
+    let watch = |options: &str| {
+        let fake = Fake::start();
+        fake.script().watches = [vec![Ok(begun.clone()), Ok(ended.clone())]].into();
+        stdout(&run(&fake.endpoint(), &format!("rollout status r1000 --watch{options}")))
+    };
+    let text = watch("");
+    assert!(text.contains("running, 0 of 3 done, 3 queued"), "{text}");
+    assert!(text.lines().skip(1).is_sorted_by_key(|line| &line[..8]), "{text}");
+    let of_machines: Vec<_> = text.lines().map(|line| &line[10..]).filter(|line| line.starts_with("redis-")).collect();
+    let name = |index: usize| &ended.steps[index].node_name;
+    assert_eq!(
+        of_machines,
+        [(1, 1), (2, 2), (0, 3)].map(|(step, done)| format!("{}  succeeded ({done}/3)", name(step)))
+    );
+    assert_eq!(watch(" -o wide").matches("draining").count(), 3);
+}
+
+#[test]
+fn step_that_waits_only_for_a_running_one_is_shown_as_queued() {
+    let note = |detail: &str| {
+        let (fake, mut shown) = (Fake::start(), rollout());
+        let queued = shown.steps.iter_mut().find(|step| step.phase() == Phase::Queued).unwrap();
+        let (reason, nodes) = ("machine_needed".to_owned(), vec![queued.node_name.clone()]);
+        queued.waiting_on = Some(WaitingOn { reason, detail: detail.to_owned(), nodes, ..Default::default() });
+        fake.script().rollout = Some(shown);
+        stdout(&run(&fake.endpoint(), "rollout status r1000"))
+            .lines()
+            .find(|line| line.contains("queued"))
+            .unwrap()
+            .to_owned()
+    };
+    let name =
+        |holds_token| rollout().steps.into_iter().find(|step| step.holds_token == holds_token).unwrap().node_name;
+    let (running, other) = (name(true), name(false));
+    assert!(note(&format!("db: {running} not known healthy")).ends_with(&format!("after {running}")));
+    assert!(note(&format!("db: {other}, {running} not known healthy")).ends_with("not known healthy"));
+    assert!(note("db: freeze f1").ends_with("freeze f1"));
 }
 
 #[test]

@@ -29,6 +29,10 @@ fn is_working(phase: Phase) -> bool {
 }
 
 fn spans(step: &v1::Step, now_ms: u64) -> Vec<Span> {
+    // Its history is that of the update.
+    if step.way == "back" && step.phase() == Phase::Queued {
+        return Vec::new();
+    }
     let at = |entered: &v1::PhaseTime| entered.entered_at.map_or(0, |at| at.cluster_time_ms);
     let ends =
         step.history.iter().skip(1).map(|next| (at(next), next.phase() == Phase::Failed)).chain([(now_ms, false)]);
@@ -108,10 +112,12 @@ fn in_words(kind: &str, step: &v1::Step, spans: &[Span]) -> String {
     };
     facts.extend((step.way == "back").then(|| "rollback".to_owned()));
     facts.extend((step.attempt > 1).then(|| format!("attempt {}", step.attempt)));
-    let of_attempt = spans.rsplit(|span| span.phase == Phase::Granted).next().unwrap_or_default();
+    // A step that is queued again has had none of its next attempt's phases.
+    let of_attempt = spans.rsplit(|span| span.phase == Phase::Granted).next().filter(|_| step.phase() != Phase::Queued);
     facts.extend(
         of_attempt
-            .iter()
+            .into_iter()
+            .flatten()
             .map(|span| format!("{} {}", phase_word(kind, span.phase), duration(span.to_ms - span.from_ms))),
     );
     if step.soak_needed_ms > 0 {
@@ -161,5 +167,22 @@ pub fn failure(kind: &str, step: &v1::Step) -> Markup {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queued_rollback_shows_no_phase_of_the_update() {
+        let entered = |phase: Phase| v1::PhaseTime { phase: phase.into(), ..Default::default() };
+        let history = [Phase::Granted, Phase::Installing, Phase::Succeeded].map(entered).into();
+        let updated = v1::Step { phase: Phase::Succeeded.into(), history, ..Default::default() };
+        let queued = v1::Step { phase: Phase::Queued.into(), way: "back".to_owned(), ..updated.clone() };
+        let drawn = |step: v1::Step| timeline("update", &[step], None).into_string();
+        let (updated, queued) = (drawn(updated), drawn(queued));
+        assert!(updated.contains("installing") && updated.contains("<rect"), "{updated}");
+        assert!(!queued.contains("installing") && !queued.contains("<rect"), "{queued}");
     }
 }

@@ -132,7 +132,7 @@ pub fn purpose(rollout: &v1::Rollout) -> String {
 
 /// A phase of a step in a rollout of this kind. A run installs nothing.
 pub fn phase_word(kind: &str, phase: v1::Phase) -> String {
-    if kind == "run" && phase == v1::Phase::Installing { "running".to_owned() } else { phase.short_name() }
+    rollcall_proto::phase_word(kind, &phase.short_name()).to_owned()
 }
 
 pub fn node_link(name: &str) -> Markup {

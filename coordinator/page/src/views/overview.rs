@@ -215,7 +215,7 @@ fn peers(peers: &[v1::Peer]) -> Markup {
             tbody {
                 @for peer in peers {
                     tr {
-                        td { "peer " (peer.peer_id) }
+                        td { "peer " (peer.peer_id) @if !peer.host.is_empty() { " on " (plain(&peer.host)) } }
                         td {
                             (badge(if peer.leader && is_known { "leader" } else if peer.voter { "voter" } else { "learner" }))
                             @if is_known && !peer.reachable { " " (badge("unreachable")) }

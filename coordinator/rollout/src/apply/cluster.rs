@@ -103,6 +103,7 @@ impl Transition<'_> {
         if self.state.peers.remove(&peer).is_none() {
             return Err(Rejection::UnknownPeer(peer));
         }
+        self.state.peer_names.remove(&peer);
         self.state.leader = self.state.leader.filter(|leader| *leader != peer);
         self.emit(Event::PeerRemoved { peer });
         self.revoke_peer(peer);

@@ -49,7 +49,10 @@ impl Sources {
 
     /// The subjects whose concerns may differ in `state`, and whether the causes of a pause do.
     fn changes_in(&self, state: &State) -> (BTreeSet<Subject>, bool) {
-        let timed = self.deadlines.changes(&state.deadlines).filter_map(|key| match key {
+        // Every step changes some deadlines, but few states have one that concerns depend on.
+        let has_timed = [&self.deadlines, &state.deadlines].into_iter().any(has_deadline_of_concern);
+        let changed_deadlines = has_timed.then(|| self.deadlines.changes(&state.deadlines)).into_iter().flatten();
+        let timed = changed_deadlines.filter_map(|key| match key {
             DeadlineKey::LongLock(node) | DeadlineKey::RebootTimeout(_, node) => Some(node),
             _ => None,
         });
@@ -84,6 +87,14 @@ impl Sources {
         subjects.extend(groups.into_iter().cloned().map(Subject::Group));
         (subjects, has_other_pauses)
     }
+}
+
+fn has_deadline_of_concern(deadlines: &Agenda<ClusterTime, DeadlineKey>) -> bool {
+    let [first, last] = [NodeId([0; 16]), NodeId([u8::MAX; 16])];
+    let reboots =
+        DeadlineKey::RebootTimeout(RolloutId(0), first)..=DeadlineKey::RebootTimeout(RolloutId(u64::MAX), last);
+    let locks = DeadlineKey::LongLock(first)..=DeadlineKey::LongLock(last);
+    deadlines.first_in(reboots).or_else(|| deadlines.first_in(locks)).is_some()
 }
 
 fn changed<'a, K: Ord + Clone, V: Clone + PartialEq>(

@@ -159,7 +159,7 @@ impl Transition<'_> {
         let lock = self.lock_mut(id);
         let left = std::mem::replace(&mut lock.phase, phase);
         lock.phase_since = now;
-        let after = |limit| Some(now.cluster_time + self.shortest_timeout(id, limit));
+        let after = |limit| Some(now.cluster_time + self.state.shortest_timeout(id, limit));
         let due = match phase {
             LockPhase::Preparing => after(|policy| policy.ready_timeout),
             LockPhase::Draining => after(|policy| policy.drain_timeout),

@@ -307,6 +307,7 @@ impl Transition<'_> {
             Command::ReplaceNode { old, new, force } => self.replace_node(*old, *new, *force),
             Command::ConfirmPeerHost { node } => self.confirm_peer_host(*node),
             Command::DescribePeer { peer, facts } => self.describe_peer(*peer, facts),
+            Command::NamePeer { peer, host } => self.name_peer(*peer, host),
             Command::RaiseFeatureLevel { level } => self.raise_feature_level(*level),
             #[cfg(debug_assertions)]
             Command::TryLevel(level) => self.try_level(*level),
@@ -362,6 +363,7 @@ fn may_emit_no_event(command: &Command) -> bool {
             | Command::Reports { .. }
             | Command::OrphanSessions { .. }
             | Command::DescribePeer { .. }
+            | Command::NamePeer { .. }
             | Command::NotePeers { .. }
             | Command::NoteProblems(_)
     )

@@ -6,6 +6,7 @@ use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
 use crate::model::state::{OfGroup, RolloutKind, RolloutStatus, State};
 use crate::rules::downgrade;
+use crate::rules::way_back::WayBack;
 
 impl State {
     /// Whether this state would accept the command from its author. [`Self::authorize`] checks the author's rights.
@@ -33,6 +34,20 @@ impl State {
             Command::Steer { rollout, verb: verb @ RolloutVerb::Abort } => {
                 trial.check_steering::<OfGroup>(*rollout, verb).is_ok() && self.rollouts[rollout].can_go_back()
             }
+            Command::TakeBack { group, update } => WayBack::of(self, group).is_ok_and(|way| {
+                let may_abort = || {
+                    let has_way_back = way.replaced.is_empty()
+                        || downgrade::check_replaced(self, &self.groups[group], &way.replaced).is_ok();
+                    has_way_back
+                        && way.update.can_go_back()
+                        && trial.check_steering::<OfGroup>(way.update.id, &RolloutVerb::Abort).is_ok()
+                };
+                if way.aborts() {
+                    way.expect_update(*update).is_ok() && may_abort()
+                } else {
+                    trial.run(&proposal.command).is_ok()
+                }
+            }),
             Command::UndoRollout { group, to: None } => self.undo_target(group).is_some(),
             Command::StartRestart { group, reboots } => self.groups.get(group).is_some_and(|group| {
                 let has_running_member = group.members.len() > group.unprovisioned.len();

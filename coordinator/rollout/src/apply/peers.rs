@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, NodeId, PeerId};
+use rollcall_ident::{Feature, NodeId, NodeName, PeerId};
 
 use super::Transition;
 use crate::model::access::SecurityMode;
@@ -21,6 +21,14 @@ impl Transition<'_> {
         let PeerFacts { machine_id, version, .. } = facts.clone();
         self.emit(Event::PeerDescribed { peer: id, machine_id, version });
         self.find_hosts();
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn name_peer(&mut self, id: PeerId, host: &NodeName) -> Result<Reply, Rejection> {
+        if !self.state.peers.contains_key(&id) {
+            return Err(Rejection::UnknownPeer(id));
+        }
+        self.state.peer_names.insert(id, host.clone());
         Ok(Reply::Done)
     }
 

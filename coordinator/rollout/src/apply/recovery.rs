@@ -106,6 +106,7 @@ impl State {
         let given_up: Vec<PeerId> = self.peers.keys().copied().filter(|id| *id != peer).collect();
         given_up.iter().for_each(|id| {
             self.peers.remove(id);
+            self.peer_names.remove(id);
         });
         self.peers.insert(peer, Peer::new(peer, recovery.address.clone()));
         self.leader = None;

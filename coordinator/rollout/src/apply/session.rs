@@ -8,7 +8,6 @@ use super::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::log::Hello;
-use crate::model::policy::Policy;
 use crate::model::state::{AlarmKey, DeadlineKey, Node, Presence, Session, SkipCause, is_old_agent};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -191,8 +190,8 @@ impl Transition<'_> {
         silent_for: Millis,
     ) -> Result<Reply, Rejection> {
         let since = self.ago(silent_for);
-        let stale_after = self.shortest_timeout(id, |policy| policy.stale_after);
-        let lost_after = self.shortest_timeout(id, |policy| policy.lost_after);
+        let stale_after = self.state.shortest_timeout(id, |policy| policy.stale_after);
+        let lost_after = self.state.shortest_timeout(id, |policy| policy.lost_after);
         let node = self.state.nodes.get_mut(&id).ok_or_else(|| Rejection::UnknownNode(id.to_string()))?;
         let session = match node.session() {
             Some(session) if session.epoch == epoch => *session,
@@ -211,13 +210,6 @@ impl Transition<'_> {
         self.touch_services(id);
         self.verify(id);
         Ok(Reply::Done)
-    }
-
-    /// The shortest value of `timeout` among the node's groups, or the default if it has none.
-    pub(super) fn shortest_timeout(&self, id: NodeId, timeout: fn(&Policy) -> Millis) -> Millis {
-        let names = self.state.nodes.get(&id).into_iter().flat_map(|node| node.services.keys());
-        let timeouts = names.filter_map(|name| self.state.groups.get(name)).map(|group| timeout(&group.policy));
-        timeouts.min().unwrap_or_else(|| timeout(&Policy::default()))
     }
 
     pub(super) fn orphan_sessions(

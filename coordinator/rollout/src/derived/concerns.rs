@@ -2,6 +2,7 @@
 
 use rollcall_ident::{GroupName, NodeName, RolloutId};
 
+use crate::derived::advice::Advice;
 use crate::derived::explain::{advice_on, log_advice, wait_after_resume};
 use crate::derived::message::Message;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
@@ -85,7 +86,9 @@ impl Concern {
             let failure = rollout.steps.get(&node.id).and_then(|step| step.failure.as_ref());
             log_advice(&rollout.group, &node.name, failure)
         });
-        let advice = advice_on(state, &waiting_on(state, rollout), rollout).or(log);
+        let advice = advice_on(state, &waiting_on(state, rollout), rollout);
+        let has_log = advice.as_slice().first().is_some_and(Advice::is_aside);
+        let advice = advice.or(log.filter(|_| !has_log));
         Message { summary: notice.summary(), cause, advice }
     }
 }

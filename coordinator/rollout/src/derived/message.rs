@@ -91,7 +91,10 @@ impl Notice {
             Topic::Agent { node } => {
                 let dead = state.node_named(node).filter(|node| node.session().is_none());
                 let advice = dead.map_or_else(has_ended, |node| away_advice(state, node, None));
-                (format!("{node} has had no contact with a peer for lost_after"), advice, node.to_string())
+                let id = state.node_named(node).map(|node| node.id);
+                let limit = id.map(|id| state.shortest_timeout(id, |policy| policy.lost_after));
+                let lasts = limit.map_or_else(|| "too long".to_owned(), |limit| limit.to_string());
+                (format!("{node} has had no contact with a peer for {lasts}"), advice, node.to_string())
             }
             Topic::Drain { node, problem } => {
                 let drained = state.node_named(node).filter(|node| node.drain.is_some() || node.has_unrecorded_drain);
@@ -142,7 +145,7 @@ impl Notice {
             (_, Some(PauseCause::ServiceKilled)) => format!("the service on {node} was killed during its stop"),
             (_, Some(PauseCause::NoWayBack)) => format!("{node} could not be rolled back{detail}"),
             (_, Some(PauseCause::ProgressDeadline)) => {
-                format!("nothing has moved for progress_deadline; it waited on {waiting}")
+                format!("nothing has moved for too long; it waited on {waiting}")
             }
             (NoticeKind::Stalled, None) => format!("it waits on {waiting}{detail}"),
             (_, None) => format!("it waits on {waiting}"),

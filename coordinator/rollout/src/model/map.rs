@@ -53,7 +53,9 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
     /// Inserts or replaces the value at `key`.
     pub fn insert(&mut self, key: K, value: V) {
         count(Operation::Write);
-        self.0.insert(key, Arc::new(value));
+        // The members of a set share one empty value. Copying a leaf then counts one reference, not one for each key.
+        let shared = (size_of::<V>() == 0).then(|| self.0.get_min()).flatten().map(|(_, any)| Arc::clone(any));
+        self.0.insert(key, shared.unwrap_or_else(|| Arc::new(value)));
     }
 
     /// Sets or removes `key`. Writes nothing if the value is unchanged.

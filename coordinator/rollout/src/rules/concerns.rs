@@ -11,7 +11,7 @@
 //! Nothing here scans a group from feature level 7 on, because `apply` asks after each entry.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{ClusterTime, GroupName, NodeId, natural_key};
 
@@ -22,6 +22,7 @@ use crate::model::state::{
     DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
     member_count,
 };
+use crate::model::task::Task;
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::provisioned_in;
 use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
@@ -62,6 +63,32 @@ impl State {
             Subject::Node(id) => self.group_names_of(*id),
             Subject::Problem(key) => self.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default(),
         }
+    }
+
+    /// The groups that `status`, `explain` and the page mark with this concern. A run for one group marks another only if
+    /// it has broken or blocks that.
+    #[must_use]
+    pub fn groups_marked_by(&self, concern: &Concern) -> BTreeSet<GroupName> {
+        let task = if let Subject::Rollout(id) = &concern.subject { self.tasks.get(id) } else { None };
+        let run = task.and_then(|task| Some((task, task.target.run()?.group.as_ref()?)));
+        let own = match run.filter(|(task, _)| task.status != RolloutStatus::AwaitingApproval) {
+            Some((task, group)) => [group.clone()].into_iter().chain(self.groups_hindered_by(task)).collect(),
+            None => self.groups_behind(&concern.subject),
+        };
+        own.into_iter().chain(self.groups_held_up_by(concern)).collect()
+    }
+
+    /// The groups with a broken member on a machine that the task has left in trouble, or with work that waits for one.
+    fn groups_hindered_by(&self, task: &Task) -> Vec<GroupName> {
+        let troubled = task.failed.keys().chain(task.machines.unwell.keys()).filter_map(|id| self.nodes.get(id));
+        let hindered_on = |node| {
+            let is_hindered = move |group: &&Group| {
+                let waiting = self.active_rollout(&group.name).and_then(|rollout| rollout.waiting.as_ref());
+                self.needs_repair(group, node) || waiting.is_some_and(|it| it.on.nodes().contains(&node.name))
+            };
+            self.groups_of(node).map(|(group, _)| group).filter(is_hindered).map(|group| group.name.clone())
+        };
+        troubled.flat_map(hindered_on).collect()
     }
 
     /// The groups whose work waits for a node on which this concern's work has stalled. Their own work has no concern.

@@ -188,5 +188,5 @@ fn was_target(group: &Group, release: &ReleaseIdent) -> bool {
 
 /// Whether it is the group's target, with any configuration.
 pub(crate) fn is_target(group: &Group, release: &ReleaseIdent) -> bool {
-    group.target.as_ref().is_some_and(|target| target.bare() == release.bare())
+    group.target.as_ref().is_some_and(|target| target.is_same_release(release))
 }

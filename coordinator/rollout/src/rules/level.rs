@@ -90,6 +90,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::ForceNodeIn { .. } => Feature::DrainFacts,
         Command::TakeBack { .. } => Feature::WayBack,
         Command::NoteProblems(_) => Feature::Vigilance,
+        Command::NamePeer { .. } => Feature::PeerNames,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,

@@ -1,12 +1,12 @@
 //! How a member counts in its group: as disrupted, broken, set aside, or as one of two primaries.
 
-use rollcall_ident::{Feature, GroupName, NodeId};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId};
 
 use crate::legacy;
 use crate::model::answer::Cause;
 use crate::model::disruption::Stage;
 use crate::model::map::Map;
-use crate::model::policy::WarningPolicy;
+use crate::model::policy::{Policy, WarningPolicy};
 use crate::model::state::{Group, Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::downgrade;
@@ -15,6 +15,13 @@ use crate::rules::downgrade;
 const NOT_CHECKED_YET: &str = "not sampled yet";
 
 impl State {
+    /// The shortest value of `timeout` among the node's groups, or the default if it has none.
+    pub(crate) fn shortest_timeout(&self, id: NodeId, timeout: fn(&Policy) -> Millis) -> Millis {
+        let names = self.nodes.get(&id).into_iter().flat_map(|node| node.services.keys());
+        let timeouts = names.filter_map(|name| self.groups.get(name)).map(|group| timeout(&group.policy));
+        timeouts.min().unwrap_or_else(|| timeout(&Policy::default()))
+    }
+
     /// Whether an open disruption counts the node's service of `group` as down.
     pub(crate) fn is_disrupted(&self, node: NodeId, group: &GroupName) -> bool {
         self.disruptions.get(&node).is_some_and(|open| open.covers(group) || legacy::reboots(self, node))

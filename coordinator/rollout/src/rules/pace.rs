@@ -5,7 +5,7 @@ use rollcall_ident::{Millis, NodeId, NodeName};
 use crate::model::alerts::AlertWait;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
-use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutOf, State};
+use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutOf, State, Step};
 
 /// BOUND: the least time that the machines get to plan and download a patch. They report no progress meanwhile.
 const PLANNING_TIME: Millis = Millis::from_secs(3600);
@@ -80,6 +80,14 @@ pub(crate) fn refusal_of_hook(state: &State, node: NodeId) -> Option<&str> {
     let open = state.disruptions.get(&node).filter(|open| open.stage <= Stage::Drain)?;
     let own = open.step().and_then(|(_, rollout)| state.step_in(rollout, node)).map(|step| &step.hook_says);
     open.awaited.iter().map(|hook| &hook.says).chain(own).map(String::as_str).find(|said| !said.is_empty())
+}
+
+impl State {
+    /// The last message of the hook or the agent that holds up the step, also if the hook is another service's.
+    #[must_use]
+    pub fn hook_message<'a>(&'a self, step: &'a Step) -> &'a str {
+        step.phase.holds_token().then(|| refusal_of_hook(self, step.node)).flatten().unwrap_or(&step.hook_says)
+    }
 }
 
 /// Each stage of a turn has its own time limit. Those of the hooks are an hour by default.

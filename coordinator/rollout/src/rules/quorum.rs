@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use rollcall_ident::{Feature, NodeId, PeerId, is_same_machine};
+use rollcall_ident::{Feature, NodeId, NodeName, PeerId, is_same_machine};
 
 use crate::legacy;
 use crate::model::answer::WaitingOn;
@@ -78,6 +78,14 @@ impl State {
     #[must_use]
     pub fn peers_on(&self, node: &Node) -> Vec<PeerId> {
         hosted(self, node)
+    }
+
+    /// The name of a peer's machine: that of the one node there, or else the peer's own host name.
+    #[must_use]
+    pub fn host_name_of(&self, peer: PeerId) -> Option<&NodeName> {
+        let mut nodes = nodes_of(self, peer).filter_map(|id| self.nodes.get(&id));
+        let only_node = nodes.next().filter(|_| nodes.next().is_none());
+        only_node.map(|node| &node.name).or_else(|| self.peer_names.get(&peer))
     }
 }
 

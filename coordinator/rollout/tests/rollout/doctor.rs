@@ -106,7 +106,7 @@ fn connected_node_far_past_its_deadline_is_stuck() {
     let limit = Policy::default().ready_timeout;
     assert!(!names(&world, Millis(limit.0 * 2)).contains(&"stuck_token"));
     let finding = the_one(&world, Millis(limit.0 * 2 + 1), "stuck_token");
-    assert!(finding.text.contains("preparing") && finding.text.contains("ready_timeout"), "{}", finding.text);
+    assert!(finding.text.contains("preparing") && finding.text.contains("the limit is 1h"), "{}", finding.text);
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn quarantined_target_and_failed_fetch_are_reported() {
     assert_eq!(names(&world, MINUTE), ["release_not_fetched"]);
     world.propose(Command::AddQuarantine { release: release("2") }).outcome.unwrap();
     let finding = the_one(&world, MINUTE, "target_quarantined");
-    assert!(finding.advice.to_string().contains("rollcall rollout abort"), "{}", finding.advice);
+    assert!(finding.advice.to_string().contains("rollcall rollback redis.default"), "{}", finding.advice);
 }
 
 #[test]
@@ -325,7 +325,7 @@ fn group_stopped_half_way_is_reported() {
     assert!(!names(&world, Millis(0)).contains(&"stopped_half_way"));
     world.steer(RolloutVerb::Stop).outcome.unwrap();
     let finding = the_one(&world, Millis(0), "stopped_half_way");
-    assert!(finding.text.contains("2 of 2") && finding.advice.to_string().contains("rollout undo"), "{finding:?}");
+    assert!(finding.text.contains("2 of 2") && finding.advice.to_string().contains("rollback"), "{finding:?}");
 }
 
 /// Records a peer's machine and returns the names of the findings.

@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 
 use bincode::{Decode, Encode, Kind};
-use rollcall_ident::{Millis, RequestId, Revision, WallTime};
+use rollcall_ident::{Millis, PeerId, RequestId, Revision, WallTime};
 use rollcall_rollout::{Command, KillAction, LogEntry, Proposal, Rejection, Report, State, known_level, released};
 
 use crate::support::{World, group, shared_machines};
@@ -153,6 +153,7 @@ fn requests(level: u32) -> Log {
     let run = |world: &mut World, lines: &str| lines.split(';').for_each(|line| drop(script::run(world, line)));
     repeat(&mut world);
     world.raise_level();
+    world.propose(Command::NamePeer { peer: PeerId(1), host: "m1".parse().unwrap() });
     let create = "create-channel edge; quarantine 9; group channel=stable";
     run(&mut world, create);
     let Command::DeclareGroup { mut patch } = world.log.last().unwrap().1.proposal.command.clone() else { panic!() };

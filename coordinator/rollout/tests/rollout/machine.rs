@@ -36,7 +36,7 @@ fn a_reboot_waits_until_the_other_group_can_spare_the_machine() {
     assert_eq!(world.service("a").release, Some(release("1")));
     assert!(world.state.tokens().is_empty());
     let expected =
-        "etcd.main, which can't spare its member on the machine of a: d not known healthy; max_unavailable is 1";
+        "etcd.main, which can't spare its member on the machine of a: d not known healthy; at most 1 may be down";
     assert_eq!(waiting_on(&world, &group()), expected);
     let explained = explain(&world.state, &Subject::Node(world.id("a"))).unwrap();
     assert!(explained.iter().any(|link| link.text.contains(expected)), "{explained:#?}");

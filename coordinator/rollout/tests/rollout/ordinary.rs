@@ -13,7 +13,7 @@ const STEP: &[&str] = &[
     "* → unknown",
     "verifying",
     "unknown → healthy",
-    "stayed healthy for min_healthy_time",
+    "stayed healthy through its soak",
     "succeeded",
 ];
 
@@ -97,7 +97,7 @@ fn only_ordinary_steps_and_joins_are_shortened() {
     assert_eq!(shorten(joined), "4 a joined x.y through peer 1\n");
     let step = "5 a got the token of r4 with fence 5\n5 a granted\n6 a preparing\n7 a draining\n8 a stopping\n\
         8 b critical → healthy\n9 a installing\n10 a starting\n11 a runs x/y/1/2\n11 a critical → unknown\n\
-        12 a verifying\n13 a unknown → healthy\n14 a stayed healthy for min_healthy_time\n15 a succeeded\n\
+        12 a verifying\n13 a unknown → healthy\n14 a stayed healthy through its soak\n15 a succeeded\n\
         15 a gave up the token with fence 5\n";
     assert_eq!(shorten(step), "8 b critical → healthy\n15 a updated to x/y/1/2 by r4 with fence 5\n");
     let rebooted = step.replace("9 a installing\n", "9 a installing\n9 a rebooting\n9 a installing\n");

@@ -76,6 +76,21 @@ fn assert_quorum_kept(before: &State, after: &State, machines: &[(NodeId, PeerId
     }
 }
 
+#[test]
+fn peer_is_named_after_the_node_on_its_machine_or_else_its_own_host() {
+    let (mut world, peers) = world_with_peers();
+    let Ok(Reply::PeerAdded(apart)) = world.propose(Command::AddPeer { address: "p4".to_owned() }).outcome else {
+        panic!()
+    };
+    assert_eq!(world.state.host_name_of(apart), None);
+    for peer in [peers[1], apart] {
+        world.propose(Command::NamePeer { peer, host: "own".parse().unwrap() }).outcome.unwrap();
+    }
+    assert_eq!([peers[1], apart].map(|peer| world.state.host_name_of(peer).unwrap().as_str()), [NAMES[1], "own"]);
+    world.propose(Command::RemovePeer { peer: apart }).outcome.unwrap();
+    assert_eq!(world.state.host_name_of(apart), None);
+}
+
 /// Two groups could each take down a peer's machine, but not both. `plan_ahead` proposes only one grant.
 #[test]
 fn two_groups_do_not_take_down_two_peers() {

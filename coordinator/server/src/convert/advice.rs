@@ -34,9 +34,12 @@ fn arguments(action: &Action) -> v1::Advice {
         | Action::Promote { rollout }
         | Action::Next { rollout }
         | Action::Approve { rollout }
-        | Action::Abort { rollout }
         | Action::PassAlert { rollout, .. }
         | Action::Stop { rollout } => v1::Advice { rollout_id: rollout.to_string(), ..none },
+        Action::Abort { rollout, update_of } => {
+            let group = update_of.as_ref().map(ToString::to_string).unwrap_or_default();
+            v1::Advice { rollout_id: rollout.to_string(), group, ..none }
+        }
         Action::Skip { rollout, node } | Action::SkipDrain { rollout, node } | Action::Kill { rollout, node } => {
             v1::Advice { rollout_id: rollout.to_string(), node: node.to_string(), ..none }
         }

@@ -14,6 +14,7 @@ pub fn peer(member: &MemberStatus, state: &State) -> v1::Peer {
     v1::Peer {
         peer_id: member.peer.0,
         address: member.address.clone(),
+        host: state.host_name_of(member.peer).map(ToString::to_string).unwrap_or_default(),
         voter: member.voter,
         leader: member.leader,
         reachable: is_alive(member),

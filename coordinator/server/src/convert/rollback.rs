@@ -15,7 +15,7 @@ pub fn rollback_preview(state: &State, revision: Revision, preview: RollbackPrev
     let later_tasks = preview.later_tasks.iter().map(|id| &state.tasks()[id]).map(|task| v1::LaterTask {
         rollout_id: task.id.to_string(),
         kind: task.kind.to_string(),
-        summary: task.target.summary(),
+        summary: task.target.title(),
     });
     v1::PlanRollbackResponse {
         revision: revision.0,

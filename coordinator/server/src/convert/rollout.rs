@@ -3,8 +3,8 @@
 use rollcall_ident::{ClusterTime, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    AlarmKey, Phase, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings, WaitingOn,
-    changes, turns,
+    AlarmKey, Phase, Presence, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings,
+    WaitingOn, changes, turns,
 };
 
 use super::node::phase;
@@ -123,6 +123,10 @@ pub(super) fn any_step(state: &State, step: &Step, on: &WaitingOn) -> v1::Step {
         attempt: *attempt,
         entered_at: Some(moment(*at)),
     });
+    let waits_since = match (on, node.map(|node| &node.presence)) {
+        (WaitingOn::NodeAway { .. }, Some(Presence::Away { since })) if step.phase.holds_token() => *since,
+        _ => step.phase_since,
+    };
     v1::Step {
         node_id: step.node.to_string(),
         node_name: node.map_or_else(|| step.node.to_string(), |node| node.name.to_string()),
@@ -133,7 +137,7 @@ pub(super) fn any_step(state: &State, step: &Step, on: &WaitingOn) -> v1::Step {
         from: step.from.as_ref().map(ToString::to_string).unwrap_or_default(),
         history: history.collect(),
         failure: step.failure.as_ref().map(failure),
-        waiting_on: (!step.phase.is_settled()).then(|| reason(state, on, Some(moment(step.phase_since)))),
+        waiting_on: (!step.phase.is_settled()).then(|| reason(state, on, Some(moment(waits_since)))),
         reboots: step.reboots,
         timings: step.timings.map(timings),
         turning: step.turn.as_ref().map(ToString::to_string).unwrap_or_default(),
@@ -142,7 +146,7 @@ pub(super) fn any_step(state: &State, step: &Step, on: &WaitingOn) -> v1::Step {
         skipped: step.skipped.as_ref().map(ToString::to_string).unwrap_or_default(),
         batch: step.batch,
         service_killed: step.was_killed,
-        hook_says: step.hook_says.clone(),
+        hook_says: state.hook_message(step).to_owned(),
         ..v1::Step::default()
     }
 }

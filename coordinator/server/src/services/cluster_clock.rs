@@ -39,7 +39,8 @@ impl ClusterClock {
             None => Millis(0),
             Some(leadership) if leadership.is_me => consensus.cluster_time().since(at.cluster_time),
             Some(_) => match *self.last.lock().unwrap_or_else(PoisonError::into_inner) {
-                Some((revision, since)) if revision <= view.revision => {
+                // An earlier revision was noted before the idle time that ended with this view's entry.
+                Some((revision, since)) if revision == view.revision => {
                     Millis(u64::try_from(since.elapsed().as_millis()).unwrap_or_default())
                 }
                 _ => Millis(0),

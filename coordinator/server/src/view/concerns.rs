@@ -1,6 +1,6 @@
 //! The list of what needs a person, as the views show it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
 use rollcall_ident::{ClusterTime, GroupName};
@@ -30,9 +30,7 @@ impl SampledConcerns {
             let all = concerns(state, now);
             let mut by_group = BTreeMap::<_, Vec<_>>::new();
             for concern in &all {
-                let mut groups = BTreeSet::from_iter(state.groups_behind(&concern.subject));
-                groups.extend(state.groups_held_up_by(concern));
-                for group in groups {
+                for group in state.groups_marked_by(concern) {
                     by_group.entry(group).or_default().push(concern.clone());
                 }
             }

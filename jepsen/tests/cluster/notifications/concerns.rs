@@ -47,7 +47,7 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
     let table = String::from_utf8(cluster.run(&["status"]).stdout).unwrap();
     assert_mentions(
         &table,
-        &["1 thing needs a person", "2 of 2 members down", "cannot reach db", "rollout undo db.default"],
+        &["1 thing needs a person", "2 of 2 members down", "cannot reach db", "rollback db.default"],
     );
     let (other, code) = status(&cluster, &["web"]);
     assert_eq!((&other["concerns"], other["groups"].as_array().unwrap().len(), code), (&json!([]), 1, 0));

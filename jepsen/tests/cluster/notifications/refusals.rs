@@ -59,6 +59,14 @@ fn refused_message_is_dropped_and_a_receiver_that_is_gone_is_disabled() {
 }
 
 #[test]
+fn test_waits_as_long_as_a_real_message() {
+    let cluster = open_cluster(1, &[]);
+    let _silent = add(&cluster, "silent", &[SILENCE]);
+    let output = cluster.command().env("ROLLCALL_TIMEOUT", "10s").args(["notify", "test", "silent"]).output().unwrap();
+    assert_mentions(&String::from_utf8(output.stdout).unwrap(), &["within 15 s"]);
+}
+
+#[test]
 fn problem_is_the_present_one_in_the_receivers_words_without_secrets() {
     let cluster = open_cluster(1, &[]);
     let (receiver, _) = add(&cluster, "ops", &[]);

@@ -37,7 +37,7 @@ fn readme_opens_with_commands_of_the_task_pages() {
         (Page::load("README.md"), [REDIS_PAGE, NGINX_PAGE, PATCHING_PAGE, DEPLOY_PAGE].map(Page::load));
     let tested: Vec<_> = pages.iter().flat_map(Page::commands).map(words).collect();
     let opening: Vec<_> = readme.commands().skip(readme.commands().count() - readme.packaged_actions.len()).collect();
-    assert_eq!(opening.len(), 5);
+    assert_eq!(opening.len(), 3);
     for command in opening {
         assert!(tested.contains(&words(command)), "no task page runs `{command}`");
     }
@@ -195,6 +195,12 @@ fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
 #[ignore = "needs root and machines with systemd"]
 fn reinstalled_member_drains_with_the_hooks_of_its_group() {
     SystemdMachines::start().run(". adoption.sh; drain_reinstalled_member");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn lost_machine_with_a_peer_is_replaced_by_one_line() {
+    SystemdMachines::start().run(". adoption.sh; . replacement.sh; replace_machine_with_peer");
 }
 
 #[test]

@@ -107,11 +107,23 @@ pub async fn run(command: InviteCommand, app: &App) -> Outcome {
 
 /// Registers an invitation and hands it to the operator.
 pub async fn create(secret: NewSecret, request: v1::InviteRequest, write: WriteArgs, app: &App) -> Outcome {
-    let (kind, uses) = (secret.kind.name().to_owned(), request.uses.max(1));
+    let uses = request.uses.max(1);
+    let answer = register(&secret, request, write, app).await?;
+    secret.deliver(Some(uses), &answer, app)
+}
+
+/// Registers an invitation.
+pub async fn register(
+    secret: &NewSecret,
+    request: v1::InviteRequest,
+    write: WriteArgs,
+    app: &App,
+) -> Result<v1::SecretRegistered, Failure> {
+    let kind = secret.kind.name().to_owned();
     let request = v1::InviteRequest { kind, secret_hash: secret.hash(), options: Some(write.into_wire()), ..request };
     let answer = app.client.call(request, async |channel, request| access(channel).invite(request).await).await?;
     super::user::note_revoked(&answer.revoked_key_ids, "this invitation admits a new one", app);
-    secret.deliver(Some(uses), &answer, app)
+    Ok(answer)
 }
 
 pub async fn fetch_all(list: &ListArgs, app: &App) -> Result<List<InvitationView>, Failure> {

@@ -70,6 +70,17 @@ impl NewSecret {
         Ok(Self { kind, secret: Secret::generate(), file: out.reserve(app)? })
     }
 
+    /// A secret that the caller hands out itself.
+    pub fn unreserved(kind: InvitationKind) -> Self {
+        Self { kind, secret: Secret::generate(), file: None }
+    }
+
+    /// The line to paste, for an invitation with one use.
+    pub fn into_line(self, answer: &v1::SecretRegistered) -> Result<String, Failure> {
+        let invitation = Invitation::new(self.kind, 1, self.secret, answer);
+        Ok(line_to_paste(&invitation.ok_or_else(|| Failure::incomplete_answer("the CA's pin"))?))
+    }
+
     pub fn hash(&self) -> Vec<u8> {
         self.secret.hash().to_vec()
     }

@@ -1,37 +1,70 @@
-//! Reads the script of a run, and refuses one that would fail on every machine.
+//! Reads the script of a run. It cleans what a Windows editor has added, and refuses a file that would fail everywhere.
 
 use std::io::Read as _;
 use std::path::Path;
 
 use crate::failure::Failure;
+use crate::output::print_note;
 
 /// BOUND: the script enters the log.
-const MAX_BYTES: u64 = 64 << 10;
+const MAX_BYTES: usize = 64 << 10;
 
-/// The byte order marks of UTF-8 and UTF-16.
-const MARKS: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
+/// BOUND: a line end takes four times the space as CRLF in UTF-16. With one more byte, a larger file is noticed.
+const MAX_FILE_BYTES: usize = 4 * MAX_BYTES + 3;
 
-/// Returns the file's bytes unchanged.
+const TOO_LARGE: &str = "the file is larger than 64 KiB; `rollcall deploy` rolls out larger programs";
+
+/// Returns the bytes that the machines run. The file stays as it is.
 pub fn read(path: &Path) -> Result<Vec<u8>, Failure> {
     let refusal = |why: &str| Failure::Usage(format!("--script {}: {why}", path.display()));
-    let mut script = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut script));
+    let mut saved = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_FILE_BYTES as u64).read_to_end(&mut saved));
     read.map_err(|error| refusal(&error.to_string()))?;
-    fault_of(&script).map_or(Ok(()), |fault| Err(refusal(fault)))?;
+    let (script, changes) = cleaned(saved).map_err(refusal)?;
+    if !changes.is_empty() {
+        print_note(&format!("{}: {}; your file is unchanged", path.display(), changes.join(", and ")));
+    }
     Ok(script)
 }
 
-fn fault_of(script: &[u8]) -> Option<&'static str> {
-    let first_line = script.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    if script.is_empty() {
-        Some("the file is empty")
-    } else if script.len() as u64 > MAX_BYTES {
-        Some("the file is larger than 64 KiB; `rollcall deploy` rolls out larger programs")
-    } else if MARKS.iter().any(|mark| script.starts_with(mark)) {
-        Some("the file begins with a byte order mark (BOM), which breaks its first line; save it as UTF-8 without one")
-    } else if first_line.ends_with(b"\r") {
-        Some("the file has Windows line endings (CRLF), which a shell takes as part of each command; save it with LF")
-    } else {
-        None
+/// The script, and what was done to it.
+fn cleaned(saved: Vec<u8>) -> Result<(Vec<u8>, Vec<&'static str>), &'static str> {
+    if saved.len() == MAX_FILE_BYTES {
+        return Err(TOO_LARGE);
+    }
+    let (mut script, mark_change) = without_mark(saved)?;
+    let mut changes = Vec::from_iter(mark_change);
+    let lines = || script.split_inclusive(|byte| *byte == b'\n');
+    if lines().next().is_some_and(|first| first.ends_with(b"\r\n") || first.ends_with(b"\r")) {
+        if lines().any(|line| line.ends_with(b"\n") != line.ends_with(b"\r\n") || line.ends_with(b"\r")) {
+            return Err("only some lines end in CRLF, and a shell takes a CR as part of the command; save it with LF");
+        }
+        let with_lf =
+            |line: &[u8]| line.strip_suffix(b"\r\n").map_or_else(|| line.to_vec(), |text| [text, b"\n"].concat());
+        script = lines().flat_map(with_lf).collect();
+        changes.push("changed its Windows line endings (CRLF) to LF");
+    }
+    match script.len() {
+        0 => Err("the file is empty"),
+        1..=MAX_BYTES => Ok((script, changes)),
+        _ => Err(TOO_LARGE),
+    }
+}
+
+fn without_mark(saved: Vec<u8>) -> Result<(Vec<u8>, Option<&'static str>), &'static str> {
+    let from_utf_16 = |text: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = text.as_chunks();
+        let text =
+            String::from_utf16(&Vec::from_iter(pairs.iter().copied().map(unit))).ok().filter(|_| rest.is_empty());
+        let text = text.filter(|text| !text.contains('\0'));
+        let text =
+            text.ok_or("the file begins with a byte order mark (BOM), but is not valid UTF-16; save it as UTF-8")?;
+        Ok((text.into_bytes(), Some("removed its byte order mark (BOM) and converted it from UTF-16 to UTF-8")))
+    };
+    match saved.as_slice() {
+        [0xef, 0xbb, 0xbf, text @ ..] => Ok((text.to_vec(), Some("removed its byte order mark (BOM)"))),
+        [0xff, 0xfe, text @ ..] => from_utf_16(text, u16::from_le_bytes),
+        [0xfe, 0xff, text @ ..] => from_utf_16(text, u16::from_be_bytes),
+        _ => Ok((saved, None)),
     }
 }

@@ -138,7 +138,7 @@ fn unusable_command_is_refused_with_its_cause_before_any_request() {
     };
     let file = folder.path().join("script");
     for (script, cause) in
-        [("#!/bin/sh\r\ntrue\r\n", "CRLF"), ("\u{feff}true\n", "BOM"), ("", "empty"), (&"#".repeat(65_537), "64 KiB")]
+        [("#!/bin/sh\r\ntrue\n", "CRLF"), ("\u{feff}", "empty"), ("", "empty"), (&"#".repeat(65_537), "64 KiB")]
     {
         std::fs::write(&file, script).unwrap();
         assert!(refusal(&["--script".as_ref(), file.as_ref()]).contains(cause), "{cause}");
@@ -146,6 +146,30 @@ fn unusable_command_is_refused_with_its_cause_before_any_request() {
     assert!(refusal(&["--".as_ref(), "rm".as_ref(), OsStr::from_bytes(b"\xff")]).contains("not UTF-8"));
     assert!(refusal(&[]).contains("PROGRAM"));
     assert_eq!(fake.script().tasks.planned, []);
+}
+
+#[test]
+fn script_that_was_saved_on_windows_is_cleaned_with_a_note() {
+    let clean = "#!/bin/sh\necho 'é'\nprintf 'a\rb'";
+    let crlf = clean.replace('\n', "\r\n");
+    let utf_16: Vec<u8> = format!("\u{feff}{crlf}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("script");
+    for (saved, notes) in [
+        (clean.as_bytes().to_vec(), &[][..]),
+        (crlf.clone().into_bytes(), &["CRLF"]),
+        (format!("\u{feff}{clean}").into_bytes(), &["BOM"]),
+        (format!("\u{feff}{crlf}").into_bytes(), &["BOM", "CRLF"]),
+        (utf_16, &["BOM", "CRLF", "UTF-16"]),
+    ] {
+        std::fs::write(&file, &saved).unwrap();
+        let fake = failing_on_m2();
+        let said = stderr(&exits(&fake, &format!("run --yes --no-watch --script {}", file.display()), 0));
+        let job::Kind::Run(job) = started(&fake).1 else { panic!("it is no run") };
+        assert_eq!(job.script, clean.as_bytes());
+        assert_eq!(Vec::from_iter(["BOM", "CRLF", "UTF-16"].into_iter().filter(|it| said.contains(it))), notes);
+        assert_eq!(std::fs::read(&file).unwrap(), saved);
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ impl Transition<'_> {
         };
         let timeout = match self.state.step_of(node) {
             Some((_, id)) => self.policy_of(id).reboot_timeout,
-            None => self.shortest_timeout(node, |policy| policy.reboot_timeout),
+            None => self.state.shortest_timeout(node, |policy| policy.reboot_timeout),
         };
         Some(since.cluster_time + timeout)
     }

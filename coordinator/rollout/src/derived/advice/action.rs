@@ -1,11 +1,11 @@
 //! What an operator can do: each action with its arguments, its command line and its command for the log.
 
-use rollcall_ident::{FreezeId, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
+use rollcall_ident::{Feature, FreezeId, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
 use super::Guarantee;
 use crate::model::answer::Time;
 use crate::model::log::{Command, Proposal, RolloutVerb};
-use crate::model::state::{RolloutKind, State};
+use crate::model::state::{Rollout, RolloutKind, State};
 
 /// The days for which advice takes a node out.
 const OUT_DAYS: u64 = 7;
@@ -35,8 +35,8 @@ pub enum Action {
     Next { rollout: RolloutId },
     /// `rollout approve`
     Approve { rollout: RolloutId },
-    /// `rollout abort`
-    Abort { rollout: RolloutId },
+    /// `rollback` of the group that is named. Without one, `rollout abort`: a catch-up or a rollback is no update.
+    Abort { rollout: RolloutId, update_of: Option<GroupName> },
     /// `rollout stop`
     Stop { rollout: RolloutId },
     /// `rollout skip`
@@ -49,7 +49,7 @@ pub enum Action {
     PassAlert { rollout: RolloutId, alert: String },
     /// `rollout start`. Without a release, the operator chooses one.
     StartRollout { group: GroupName, release: Option<ReleaseIdent> },
-    /// `rollout undo`
+    /// `rollback`, after the update has ended.
     Undo { group: GroupName },
     /// `adopt --approve`
     ApproveAdoption { group: GroupName },
@@ -91,6 +91,12 @@ impl Action {
     /// How long [`Action::Out`] takes a node out.
     pub const OUT_FOR: Millis = Millis::from_secs(OUT_DAYS * 86_400);
 
+    /// Takes an active rollout back.
+    pub(crate) fn abort(rollout: &Rollout) -> Self {
+        let update_of = (rollout.kind == RolloutKind::Update).then(|| rollout.group.clone());
+        Self::Abort { rollout: rollout.id, update_of }
+    }
+
     /// The action's name, in snake_case.
     #[must_use]
     pub fn name(&self) -> &'static str {
@@ -109,7 +115,7 @@ impl Action {
             | Self::Promote { rollout }
             | Self::Next { rollout }
             | Self::Approve { rollout }
-            | Self::Abort { rollout }
+            | Self::Abort { rollout, update_of: None }
             | Self::Stop { rollout } => format!("rollout {} {rollout}", self.name()),
             Self::Skip { rollout, node } => format!("rollout skip {rollout} --node {node}"),
             Self::SkipDrain { rollout, node } => format!("rollout retry {rollout} --skip-drain --node {node}"),
@@ -122,7 +128,7 @@ impl Action {
             }
             Self::StartRollout { group, release: Some(release) } => format!("rollout start {group} --to {release}"),
             Self::StartRollout { group, release: None } => format!("rollout start {group} --to IDENT"),
-            Self::Undo { group } => format!("rollout undo {group}"),
+            Self::Abort { update_of: Some(group), .. } | Self::Undo { group } => format!("rollback {group}"),
             Self::ApproveAdoption { group } => format!("adopt {group} --approve"),
             Self::Release { node } => format!("node release {node}"),
             Self::Out { node } => format!("node out {node} --until {OUT_DAYS}d --reason WHY"),
@@ -192,7 +198,10 @@ impl Action {
             Self::Promote { rollout } => steer(rollout, RolloutVerb::Promote { full: false }),
             Self::Next { rollout } => steer(rollout, RolloutVerb::Next),
             Self::Approve { rollout } => steer(rollout, RolloutVerb::Approve),
-            Self::Abort { rollout } => steer(rollout, RolloutVerb::Abort),
+            Self::Abort { update_of: Some(group), .. } | Self::Undo { group } if state.has(Feature::WayBack) => {
+                Command::TakeBack { group: group.clone(), update: None }
+            }
+            Self::Abort { rollout, .. } => steer(rollout, RolloutVerb::Abort),
             Self::Stop { rollout } => steer(rollout, RolloutVerb::Stop),
             Self::Skip { rollout, node } => steer(rollout, RolloutVerb::Skip { node: id(node)? }),
             Self::SkipDrain { rollout, node } => {

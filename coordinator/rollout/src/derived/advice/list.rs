@@ -84,7 +84,7 @@ impl Advice {
     }
 
     /// Whether it only informs, so that it is no alternative to other advice.
-    fn is_aside(&self) -> bool {
+    pub(crate) fn is_aside(&self) -> bool {
         matches!(self.action, Action::Look { .. })
     }
 }
@@ -119,11 +119,12 @@ impl From<&str> for AdviceList {
 impl fmt::Display for AdviceList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut earlier_condition = None;
+        let mut has_remedy = false;
         for clause in self.0.chunk_by(Advice::shares_clause_with) {
             let first = &clause[0];
             let has_new_condition = !first.condition.is_empty() && earlier_condition != Some(&first.condition);
             if earlier_condition.is_some() {
-                f.write_str(if has_new_condition || first.is_aside() { "; " } else { "; or " })?;
+                f.write_str(if has_new_condition || first.is_aside() || !has_remedy { "; " } else { "; or " })?;
             }
             if has_new_condition {
                 write!(f, "{} ", first.condition)?;
@@ -134,6 +135,7 @@ impl fmt::Display for AdviceList {
                 advice.write_instruction(f)?;
             }
             earlier_condition = Some(&first.condition);
+            has_remedy |= !first.is_aside();
         }
         Ok(())
     }
@@ -161,7 +163,7 @@ mod tests {
         let stop = Advice::run(Action::Stop { rollout: ROLLOUT });
         let list = Advice::manual("repair it")
             .or(Advice::see("rollcall doctor"))
-            .or(Advice::run(Action::Abort { rollout: ROLLOUT }).when("to give up,"))
+            .or(Advice::run(Action::Abort { rollout: ROLLOUT, update_of: None }).when("to give up,"))
             .or(stop.clone().when("to give up,"))
             .or(stop);
         assert_eq!(

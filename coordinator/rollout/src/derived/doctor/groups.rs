@@ -24,7 +24,7 @@ pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Finding
             continue;
         };
         let text =
-            format!("max_unavailable is {budget}, and departed members use it up: {names}; nobody else may go down");
+            format!("at most {budget} may be down, and departed members use that up: {names}; nobody else may go down");
         let advice = away_advice(context.state, first, None);
         // A machine may be away in its turn. If that takes too long, the turn has its own error.
         let has_turn =
@@ -56,7 +56,7 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
             let text = format!("{} is {health} for {lasts}{detail}{hinders}", group.name);
             let advice = match node.health_override {
                 Some(_) => clear_health(node).remark(" to use its health checks again").into(),
-                None => repair(group, node)
+                None => repair(group, node, "")
                     .or(Advice::run(Action::SetHealthy { node: name.clone() }).when("if its check is wrong,")),
             };
             found.add(

@@ -68,9 +68,7 @@ pub(super) fn set_not_limited(context: &Context<'_>, found: &mut Findings) {
                 let sets = members_by_set(context.state, group);
                 let whole = sets.iter().filter(|(_, nodes)| u32::try_from(nodes.len()).is_ok_and(fits));
                 let Some(names) = few(whole.map(|(set, _)| *set)) else { continue };
-                format!(
-                    "max_unavailable_per_set is {limit}, so all members of these sets may go down together: {names}"
-                )
+                format!("{limit} of a set may be down, so all members of these sets may go down together: {names}")
             }
         };
         let advice = Advice::new(

@@ -38,22 +38,27 @@ fn stuck(context: &Context<'_>, id: NodeId, node: &Node, token: &Token, policy: 
         return (away > policy.reboot_timeout).then(|| {
             let (limit, away) = (policy.reboot_timeout, whole_seconds(away));
             format!(
-                "holds the token of {} with fence {} and has been away for {away}; reboot_timeout is {limit}",
+                "holds the token of {} with fence {} and has been away for {away}; the limit is {limit}",
                 token.group, token.fence
             )
         });
     }
     let step = context.state.rollouts.get(&token.rollout)?.steps.get(&id)?;
-    let (limit, name) = match step.phase {
-        Phase::Preparing => (policy.ready_timeout, "ready_timeout"),
-        Phase::Draining => (policy.drain_timeout, "drain_timeout"),
-        Phase::Rebooting => (policy.reboot_timeout, "reboot_timeout"),
-        Phase::Verifying => (policy.healthy_deadline, "healthy_deadline"),
-        _ => (policy.progress_deadline, "progress_deadline"),
+    let limit = match step.phase {
+        Phase::Preparing => policy.ready_timeout,
+        Phase::Draining => policy.drain_timeout,
+        Phase::Rebooting => policy.reboot_timeout,
+        Phase::Verifying => policy.healthy_deadline,
+        _ => policy.progress_deadline,
     };
     let lasts = context.since(step.phase_since);
     (lasts.0 > limit.0.saturating_mul(2)).then(|| {
-        format!("has been {} under fence {} for {}; {name} is {limit}", step.phase, token.fence, whole_seconds(lasts))
+        format!(
+            "has been {} under fence {} for {}; the limit is {limit}",
+            step.phase,
+            token.fence,
+            whole_seconds(lasts)
+        )
     })
 }
 
@@ -91,9 +96,7 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
         let Some((target, quarantine)) = quarantine_of_target(context.state, group) else { continue };
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
-            Some(rollout) => {
-                Advice::run(Action::Abort { rollout: rollout.id }).or(good_release(rollout)).accepted_by(context.state)
-            }
+            Some(rollout) => Advice::run(Action::abort(rollout)).or(good_release(rollout)).accepted_by(context.state),
             None => Advice::new("roll out a good release with", any_release(group))
                 .or(Advice::run(Action::RemoveQuarantine { release: target.bare() })),
         };

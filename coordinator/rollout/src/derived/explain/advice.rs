@@ -9,7 +9,8 @@ use super::disruption::{lost_step_advice, recovery_advice};
 use super::drain::out_advice;
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
-use super::member::{away_advice, let_go_advice, quorum_advice};
+use super::logs::log_advice;
+use super::member::{away_advice, let_go_advice, quorum_advice, repair};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
@@ -27,7 +28,7 @@ pub(super) fn stop(rollout: &Rollout) -> Advice {
 
 /// A restart has nothing to roll back.
 pub(super) fn abort(rollout: &Rollout) -> Option<Advice> {
-    (!rollout.kind.is_restart()).then(|| Advice::new("roll back with", Action::Abort { rollout: rollout.id }))
+    (!rollout.kind.is_restart()).then(|| Advice::new("roll back with", Action::abort(rollout)))
 }
 
 /// `resume` also accepts that there is no way back, if that is a cause of the pause.
@@ -36,22 +37,25 @@ pub(super) fn resume(rollout: &Rollout) -> Advice {
     if rollout.pause_causes.contains(&PauseCause::NoWayBack) { resume.giving_up(Guarantee::WayBack) } else { resume }
 }
 
-/// A retry checks the neighbours of a `failed` step again, so those that it has broken need a repair first.
+/// The log of what has failed comes first. A retry checks the neighbours of a `failed` step again, so those that it has
+/// broken need a repair before it.
 pub(super) fn retry_advice<'a>(
     state: &State,
     rollout: &Rollout,
     failed: impl IntoIterator<Item = &'a Step>,
 ) -> AdviceList {
-    let repair_of = |step: &Step| {
-        let node = state.nodes.get(&step.node)?;
+    let mut log = None;
+    let retry = Advice::run(Action::Retry { rollout: rollout.id });
+    for (step, node) in failed.into_iter().filter_map(|step| Some((step, state.nodes.get(&step.node)?))) {
         let mut neighbours = step.neighbours.keys().filter_map(|name| state.groups.get(name));
-        let broken = neighbours.find(|group| node.is_broken(&group.name, group.policy.on_warning))?;
-        let action = Action::Repair { node: node.name.clone(), group: broken.name.clone() };
-        Some(Advice::new(format!("repair {} on {}", broken.name, node.name), action))
-    };
-    let repair = failed.into_iter().find_map(repair_of);
-    let retry = Advice::run(Action::Retry { rollout: rollout.id }).when(if repair.is_some() { "then" } else { "" });
-    AdviceList::from(repair).or(retry)
+        if let Some(broken) = neighbours.find(|group| node.is_broken(&group.name, group.policy.on_warning)) {
+            return repair(broken, node, "").or(retry.when("then"));
+        }
+        if log.is_none() && node.session().is_some() {
+            log = Some(log_advice(&rollout.group, &node.name, step.failure.as_ref()));
+        }
+    }
+    AdviceList::from(log).or(retry)
 }
 
 pub(crate) fn good_release(rollout: &Rollout) -> Advice {
@@ -184,10 +188,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))
                 .or(skip(node))
         }
-        WaitingOn::MembersBehind { .. } => {
-            let stop = format!("rollcall rollout stop {id}");
-            AdviceList::from(Advice::manual("repair these members, or bring them back")).or(Advice::run_line(stop))
-        }
+        WaitingOn::MembersBehind { .. } => Advice::manual("repair these members, or bring them back").or(stop(rollout)),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
             make_drainable(state, on).or(skip(node)).or(Advice::run(skip_drain))
@@ -228,8 +229,15 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::TokenElsewhere { rollout, .. } | WaitingOn::InTask { rollout, .. } => {
             wait(&format!("wait for the end of its step in {rollout}"))
         }
-        WaitingOn::HealthNotGood { .. } => wait("wait for a passing health check; the step fails at healthy_deadline"),
-        WaitingOn::Soak { .. } => wait("wait for min_healthy_time; a bad health check restarts it"),
+        WaitingOn::HealthNotGood { node, .. } => {
+            let limit = group.policy.healthy_deadline;
+            log_advice(&group.name, node, None)
+                .or(wait(&format!("wait for a passing health check; the step fails after {limit}")))
+        }
+        WaitingOn::Soak { .. } => {
+            let soak = group.policy.min_healthy_time;
+            wait(&format!("wait until it has been healthy for {soak}; a bad health check restarts that time"))
+        }
         WaitingOn::StepFailed { node, .. } => {
             let step = state.node_named(node).and_then(|node| rollout.steps.get(&node.id));
             let skip_hook = step.and_then(|step| skip_failed_hook(state, rollout, step));

@@ -21,7 +21,7 @@ pub(crate) fn alert_advice(wait: &AlertWait, rollout: Option<RolloutId>) -> Advi
             .or(Advice::shown_by("rollcall alertmanager test", "each Alertmanager's problem to an admin"))
             .or(drop_lists()),
         AlertWait::AlertmanagerMissing => connection_advice().or(drop_lists()),
-        AlertWait::AlertWatch { .. } => Advice::wait("wait for the silence's grace and alert_watch_time").into(),
+        AlertWait::AlertWatch { .. } => Advice::wait("wait until the watch for alerts ends").into(),
         AlertWait::AlertWatchSilenced(_) => Advice::wait("wait for the end of that turn and of its grace").into(),
         AlertWait::AlertWatchHeartbeat(_) => Advice::wait("wait; by default, Prometheus repeats it within two minutes")
             .or(Advice::manual("check that Prometheus runs, and reaches Alertmanager")),

@@ -28,7 +28,7 @@ pub(crate) fn down_advice(state: &State, group: &Group) -> Option<AdviceList> {
     let log = log_advice(&group.name, &node.name, None);
     // Waiting is no advice for a group that is down, and taking one member out does not help it.
     let repair = health_advice(state, group, node).without(|it| matches!(it, Action::Wait | Action::Out { .. }));
-    Some(AdviceList::from(undo).or(repair).or(start_advice(state, group, node)).or(log).accepted_by(state))
+    Some(log.or(undo).or(repair).or(start_advice(state, group, node)).accepted_by(state))
 }
 
 /// What brings the lost part of a group back. `None` if it has lost none.
@@ -39,7 +39,7 @@ pub(crate) fn outage_advice(state: &State, group: &Group) -> Option<AdviceList> 
         match state.disruptions.get(&node.id) {
             _ if node.session().is_none() => away_advice(state, node, None),
             Some(open) if fails_undrain(state, group, node) => recovery_advice(state, node, open),
-            _ => repair(group, node).or(start_advice(state, group, node)).or(log_advice(&group.name, &node.name, None)),
+            _ => repair(group, node, "").or(start_advice(state, group, node)),
         }
     });
     // Taking one more member out does not help.
@@ -101,7 +101,8 @@ impl Chain<'_> {
         let state = self.state;
         let assessment = Assessment::new(state, state.clock());
         for task in state.open_tasks().filter(|task| task.machines.groups.contains(&group.name)) {
-            if !assessment.open_of(&Subject::Rollout(task.id)).is_empty() {
+            let concerns = assessment.open_of(&Subject::Rollout(task.id));
+            if concerns.iter().any(|concern| state.groups_marked_by(concern).contains(&group.name)) {
                 self.task(task, depth);
                 self.has_trouble = true;
             }

@@ -29,8 +29,8 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
         Some(group) => {
             let under_lock = if node.runs_sequences { " with `rollcall-node lock`" } else { "" };
             let takes_over = node.runs_sequences && group.active_rollout.is_none() && !node.is_down(&group.name);
-            Advice::wait("wait for healthy services")
-                .or(repair(group, node).remark(under_lock))
+            repair(group, node, under_lock)
+                .or(Advice::wait("wait for healthy services"))
                 .or(takes_over.then(|| Advice::new("roll out a good release with", any_release(group))))
                 .or(start_advice(state, group, node))
         }

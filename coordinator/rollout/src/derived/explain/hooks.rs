@@ -20,15 +20,16 @@ fn waits_for_preflight(step: &Step) -> bool {
 /// What to do while a step is preparing or draining.
 pub(super) fn waiting_advice(state: &State, rollout: &Rollout, node: &NodeName, phase: Phase) -> AdviceList {
     let step = state.node_named(node).and_then(|node| rollout.steps.get(&node.id));
+    let policy = &state.groups[&rollout.group].policy;
     let (hook, timeout) = match phase {
         Phase::Preparing if step.is_some_and(waits_for_preflight) => {
-            return Advice::wait("wait for its `preflight` hook or for ready_timeout").into();
+            return Advice::wait(format!("wait for its `preflight` hook, for up to {}", policy.ready_timeout)).into();
         }
-        Phase::Preparing => ("ready-to-update", "ready_timeout"),
-        _ => ("drain", "drain_timeout"),
+        Phase::Preparing => ("ready-to-update", policy.ready_timeout),
+        _ => ("drain", policy.drain_timeout),
     };
     let skip = Advice::new("skip the hook with", Action::SkipDrain { rollout: rollout.id, node: node.clone() });
-    Advice::wait(format!("wait for its `{hook}` hook or for {timeout}")).or(skip)
+    Advice::wait(format!("wait for its `{hook}` hook, for up to {timeout}")).or(skip)
 }
 
 /// Offers `--skip-drain` if `ready-to-update` or `drain` has failed the step, because a plain retry runs that hook again.

@@ -3,6 +3,7 @@
 use rollcall_ident::{Feature, PeerId};
 
 use super::drain::return_advice;
+use super::logs::log_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
@@ -84,9 +85,11 @@ pub(super) fn quorum_advice(state: &State, missing: &[PeerId]) -> AdviceList {
         .or(Advice::shown_by("rollcall cluster status", "them"))
 }
 
-pub(crate) fn repair(group: &Group, node: &Node) -> Advice {
+/// The service's log if that can be read, and then the repair. `remark` follows the latter.
+pub(crate) fn repair(group: &Group, node: &Node, remark: &str) -> AdviceList {
+    let log = node.session().map(|_| log_advice(&group.name, &node.name, None));
     let action = Action::Repair { node: node.name.clone(), group: group.name.clone() };
-    Advice::new(format!("repair {} on {}", group.name, node.name), action)
+    AdviceList::from(log).or(Advice::new(format!("repair {} on {}", group.name, node.name), action).remark(remark))
 }
 
 pub(crate) fn clear_health(node: &Node) -> Advice {
@@ -101,17 +104,17 @@ pub(super) fn health_advice(state: &State, group: &Group, node: &Node) -> Advice
         Health::Unprovisioned if group.active_rollout.is_some() => Advice::wait("wait for its step").into(),
         Health::Unprovisioned => Advice::new("install it with", any_release(group)).into(),
         Health::Warning | Health::Critical => {
-            repair(group, node).or(Advice::wait("wait until its health check passes")).or(offer_out(state, node))
+            repair(group, node, "").or(Advice::wait("wait until its health check passes")).or(offer_out(state, node))
         }
         Health::Unknown => {
-            Advice::wait("wait for a report from its agent").or(repair(group, node)).or(offer_out(state, node))
+            Advice::wait("wait for a report from its agent").or(repair(group, node, "")).or(offer_out(state, node))
         }
     }
 }
 
 /// What to do about a member that has missed the check for another node's turn.
 pub(super) fn recheck_advice(group: &Group, node: &Node) -> AdviceList {
-    Advice::wait("wait until its health check passes").or(repair(group, node))
+    Advice::wait("wait until its health check passes").or(repair(group, node, ""))
 }
 
 /// A rollout to a release that the operator chooses.

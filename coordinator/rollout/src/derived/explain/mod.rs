@@ -33,7 +33,7 @@ pub(crate) use member::{any_release, away_advice, clear_health, repair};
 use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
 
@@ -46,6 +46,7 @@ use crate::model::policy::{WarningPolicy, in_words};
 use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
+use crate::rules::way_back::WayBack;
 use crate::rules::{fetched, package_plans};
 
 /// BOUND: steps or members listed for each kind of cause.
@@ -108,9 +109,10 @@ fn with_detail(text: String, detail: Option<&impl Display>) -> String {
     detail.map(|detail| format!("{text}: {detail}")).unwrap_or(text)
 }
 
-/// Offers `rollout undo`, if the group has an earlier target that may start.
+/// Offers `rollback`, if the group has an earlier target that may start.
 pub(crate) fn undo_advice(state: &State, group: &Group) -> Option<Advice> {
-    let target = state.undo_target(&group.name)?;
+    let has_update = !state.has(Feature::WayBack) || WayBack::of(state, &group.name).is_ok();
+    let target = state.undo_target(&group.name).filter(|_| has_update)?;
     Some(kept::marking_downgrade(state, group, target, Advice::run(Action::Undo { group: group.name.clone() })))
 }
 

@@ -87,7 +87,7 @@ pub(super) fn pause_advice(state: &State, rollout: &Rollout) -> AdviceList {
             Action::None | Action::Wait | Action::Resume { .. } | Action::Abort { .. } | Action::Stop { .. }
         )
     });
-    let has_remedy = first.as_slice().first().is_some_and(|advice| advice.gives_up.is_none());
+    let has_remedy = first.as_slice().iter().any(|advice| advice.gives_up.is_none() && !advice.is_aside());
     let resume = resume(rollout).when(if has_remedy { "then" } else { "" }).remark(remark_on_resume(state, rollout));
     first.or(resume).or(endings(state, rollout))
 }
@@ -96,10 +96,11 @@ pub(super) fn pause_advice(state: &State, rollout: &Rollout) -> AdviceList {
 fn cause_advice(state: &State, rollout: &Rollout, cause: PauseCause) -> AdviceList {
     let group = &state.groups[&rollout.group];
     let member = members_behind(state, rollout, cause).first().and_then(|id| state.nodes.get(id));
-    let repair_member = member.map(|node| match node.health_override {
-        Some(_) => clear_health(node),
-        None => repair(group, node),
-    });
+    let repair_member = |remark: &str| match member {
+        Some(node) if node.health_override.is_some() => clear_health(node).remark(remark).into(),
+        Some(node) => repair(group, node, remark),
+        None => AdviceList::default(),
+    };
     match cause {
         PauseCause::StepFailed | PauseCause::FailureRatio | PauseCause::RollbackFailed
             if !rollout.failed.is_empty() =>
@@ -108,11 +109,9 @@ fn cause_advice(state: &State, rollout: &Rollout, cause: PauseCause) -> AdviceLi
             let skip_hook = failed().find_map(|step| skip_failed_hook(state, rollout, step));
             retry_advice(state, rollout, failed()).or(skip_hook)
         }
-        PauseCause::RollbackFailed => repair_member.into(),
+        PauseCause::RollbackFailed => repair_member(""),
         PauseCause::AlertFiring => culprit_advice(state, rollout),
-        PauseCause::MemberUnhealthy | PauseCause::FailureRatio => {
-            repair_member.map(|advice| advice.remark(", and then resume")).into()
-        }
+        PauseCause::MemberUnhealthy | PauseCause::FailureRatio => repair_member(", and then resume"),
         PauseCause::NodeAway => member.map_or_else(AdviceList::default, |node| {
             let is_queued = state.step_of(node.id).is_none();
             let policy = Advice::manual("set offline_policy to \"skip\" or \"wait\"").when("to avoid this pause,");

@@ -138,8 +138,8 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
     };
     let gone_bad = machine_gone_bad(state, task).filter(|_| has_cause(PauseCause::MemberUnhealthy));
     let repair_first = gone_bad.map(|(node, group)| match node.health_override {
-        Some(_) => clear_health(node),
-        None => repair(&state.groups[group], node).remark(", and then resume"),
+        Some(_) => clear_health(node).into(),
+        None => repair(&state.groups[group], node, ", and then resume"),
     });
     let for_units = machine_with_broken_units(state, task).map(|(node, _)| match node.session() {
         None => away_advice(state, node, None),
@@ -147,7 +147,7 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
             Advice::manual(format!("repair that unit on {}, or stop and reset it, and then resume", node.name)).into()
         }
     });
-    AdviceList::from(repair_first).or(for_units.unwrap_or_default()).or(remedies_for_steps(state, task, resume))
+    repair_first.unwrap_or_default().or(for_units.unwrap_or_default()).or(remedies_for_steps(state, task, resume))
 }
 
 /// What removes the causes of a pause that its open steps have.
@@ -173,14 +173,15 @@ fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
     let TaskStep { state, task, step, node } = *failed;
     let (rollout, name) = (task.id, node.name.clone());
     let broken = state.groups_of(node).find(|(group, _)| node.is_broken(&group.name, group.policy.on_warning));
-    let repair = broken.filter(|_| step.is_disturbed).map(|(group, _)| repair(group, node));
+    let repair = broken.filter(|_| step.is_disturbed).map(|(group, _)| repair(group, node, ""));
     let failed_in = step.failure.as_ref().map(|failure| failure.phase);
     let has_run = failed_in.is_some_and(Phase::is_past_b);
     let again = if task.kind.is_run() && has_run { ", which runs the command there again" } else { "" };
     let output = has_run.then(|| Advice::shown_by(format!("rollcall logs {rollout} {name}"), "the output"));
     let hook_failed =
         step.failure.as_ref().is_some_and(|it| it.reason.starts_with("hook_") || it.reason == "drain_timeout");
-    AdviceList::from(repair)
+    repair
+        .unwrap_or_default()
         .or(Advice::run(Action::Retry { rollout }).remark(again))
         .or(output)
         .or(hook_failed.then(|| Advice::run(Action::SkipDrain { rollout, node: name })))

@@ -79,7 +79,7 @@ pub fn lock_waits_for(state: &State, node: &Node, lock: &Lock) -> String {
         LockPhase::Preparing => with("the services to be ready", &lock.claim.detail),
         LockPhase::Draining => with("the services to drain", &lock.claim.detail),
         LockPhase::Running => with("the command", &lock.claim.detail),
-        LockPhase::Verifying => "the services to stay healthy for min_healthy_time".to_owned(),
+        LockPhase::Verifying => "the services to stay healthy through their soak".to_owned(),
         LockPhase::Finishing | LockPhase::TurningBack | LockPhase::Revoked => {
             with("the services to undrain", &lock.claim.detail)
         }

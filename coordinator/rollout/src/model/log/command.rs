@@ -2,8 +2,8 @@
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, ClusterId, Digest, Feature, FreezeId, GroupName, Millis, NodeId, PeerId, ReleaseIdent, Revision,
-    RolloutId, SessionEpoch, WallTime, WindowId,
+    ChannelName, ClusterId, Digest, Feature, FreezeId, GroupName, Millis, NodeId, NodeName, PeerId, ReleaseIdent,
+    Revision, RolloutId, SessionEpoch, WallTime, WindowId,
 };
 
 use super::{Hello, NodeReport};
@@ -344,6 +344,13 @@ pub enum Command {
         group: GroupName,
         /// The planner proposes it, because `finalize_after` has passed.
         is_due: bool,
+    },
+    /// Records the host name of a peer's machine. Since feature level 8.
+    NamePeer {
+        /// The peer.
+        peer: PeerId,
+        /// Its host name.
+        host: NodeName,
     },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]

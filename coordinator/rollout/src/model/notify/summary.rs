@@ -27,7 +27,7 @@ impl Notice {
             (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
-            (NoticeKind::Stalled, _) => "has not moved for progress_deadline",
+            (NoticeKind::Stalled, _) => "has stalled",
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
             (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
@@ -107,7 +107,7 @@ impl GroupFacts {
     /// Which members are down, and why one of them is.
     pub(crate) fn cause(&self) -> String {
         let why = self.health.as_ref().map_or_else(|| "the agent is dead".to_owned(), ToString::to_string);
-        format!("max_unavailable is {}; down: {}; on {}: {why}", self.budget, self.down, self.node)
+        format!("at most {} may be down; down: {}; on {}: {why}", self.budget, self.down, self.node)
     }
 }
 

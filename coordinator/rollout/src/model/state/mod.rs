@@ -146,6 +146,8 @@ pub struct State {
     pub(crate) problems: Map<ProblemKey, Problem>,
     /// The rollouts and tasks that stand still. Since feature level 8.
     pub(crate) standstills: Map<RolloutId, Standstill>,
+    /// The host names that the peers have announced. Since feature level 8.
+    pub(crate) peer_names: Map<PeerId, NodeName>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }
@@ -217,6 +219,12 @@ impl State {
     #[must_use]
     pub fn problems(&self) -> &Map<ProblemKey, Problem> {
         &self.problems
+    }
+
+    /// The host names that the peers have announced.
+    #[must_use]
+    pub fn peer_names(&self) -> &Map<PeerId, NodeName> {
+        &self.peer_names
     }
 
     /// The registered nodes.

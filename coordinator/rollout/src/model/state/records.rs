@@ -24,7 +24,7 @@ record! { State {
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
         33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
-        40 problems, 41 standstills,
+        40 problems, 41 standstills, 42 peer_names,
     ],
 }}
 

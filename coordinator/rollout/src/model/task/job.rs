@@ -141,19 +141,42 @@ impl Job {
     /// The beginning of its description.
     #[must_use]
     pub fn summary(&self) -> String {
-        let mut text = self.description();
-        if let Some((end, _)) = text.char_indices().nth(MAX_SUMMARY) {
-            text.replace_range(end.., "…");
-        }
-        text
+        beginning_of(self.description())
     }
+
+    /// The command of a run, with or without a turn.
+    pub(crate) fn run(&self) -> Option<&RunJob> {
+        match self {
+            Self::Run(job) | Self::RunNow(job) => Some(job),
+            Self::Patch(_) | Self::Drain(_) => None,
+        }
+    }
+
+    /// Its summary without the hash of a script, for headlines and lists.
+    #[must_use]
+    pub fn title(&self) -> String {
+        let hash = self.run().map(RunJob::script_hash).unwrap_or_default();
+        beginning_of(self.description().replacen(&hash, "", 1))
+    }
+}
+
+fn beginning_of(mut text: String) -> String {
+    if let Some((end, _)) = text.char_indices().nth(MAX_SUMMARY) {
+        text.replace_range(end.., "…");
+    }
+    text
 }
 
 impl RunJob {
     fn command_line(&self) -> String {
-        let script = Some(&self.script).filter(|script| !script.is_empty());
-        let script = script.map(|it| format!("script {} (BLAKE3 {})", quoted(&self.script_name), blake3::hash(it)));
+        let script =
+            (!self.script.is_empty()).then(|| format!("script {}{}", quoted(&self.script_name), self.script_hash()));
         script.into_iter().chain(self.arguments.iter().map(|it| quoted(it))).collect::<Vec<_>>().join(" ")
+    }
+
+    /// What follows the script's name in a description.
+    fn script_hash(&self) -> String {
+        if self.script.is_empty() { String::new() } else { format!(" (BLAKE3 {})", blake3::hash(&self.script)) }
     }
 }
 

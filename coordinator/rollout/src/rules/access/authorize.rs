@@ -68,6 +68,7 @@ impl Rules<'_> {
             | Command::OrphanSessions { .. }
             | Command::Reports { .. }
             | Command::DescribePeer { .. }
+            | Command::NamePeer { .. }
             | Command::NotePeers { .. }
             | Command::NoteProblems(_)
             | Command::RaiseFeatureLevel { .. }

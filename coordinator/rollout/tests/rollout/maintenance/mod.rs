@@ -16,7 +16,7 @@ mod waves;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rollcall_ident::Revision;
-use rollcall_rollout::{LockClaim, LockProgress, LogEntry, Report, orders_changed, orders_for};
+use rollcall_rollout::{Concern, LockClaim, LockProgress, LogEntry, Report, Subject, orders_changed, orders_for};
 
 use self::fleet::Fleet;
 use crate::access::script::Scenario;
@@ -123,6 +123,27 @@ fn stalled_work_names_the_group_that_waits_behind_it() {
     let concerns = rollcall_rollout::concerns(state, state.clock());
     let held_up: Vec<_> = concerns.iter().flat_map(|concern| state.groups_held_up_by(concern)).collect();
     assert_eq!(held_up, [crate::support::shared_machines::etcd()], "{concerns:?}");
+}
+
+#[test]
+fn paused_run_of_a_group_marks_another_only_if_it_breaks_or_blocks_that() {
+    let marked = |script: &str| {
+        let mut fleet = Fleet::new();
+        fleet.expect(UPGRADE);
+        fleet.expect(script);
+        let state = &fleet.world.state;
+        let concerns = rollcall_rollout::concerns(state, state.clock());
+        let is_of_task = |it: &&Concern| state.tasks().keys().any(|id| it.subject == Subject::Rollout(*id));
+        let concern = concerns.iter().find(is_of_task).unwrap_or_else(|| panic!("{concerns:?}"));
+        state.groups_marked_by(concern).iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+    };
+    let failed = "job a fails; task run ab --group; run";
+    assert_eq!(marked(failed), "redis.default");
+    assert_eq!(marked("job a fails; task run ab; run"), "etcd.main redis.default");
+    assert_eq!(marked(&format!("{failed}; in etcd.main; sick a")), "etcd.main redis.default");
+    assert_eq!(marked(&format!("{failed}; in etcd.main; sick d")), "redis.default");
+    let left_open = "job a slow; task run ab --group; run; sick a; job a fails; run";
+    assert_eq!(marked(&format!("{left_open}; in etcd.main; start 3; run")), "etcd.main redis.default");
 }
 
 #[test]

@@ -159,10 +159,7 @@ impl HookRun {
 
 #[allow(clippy::disallowed_methods, reason = "the time is only displayed")]
 fn headline(hook: Hook, environment: &HookEnvironment) -> String {
-    let seconds = std::time::SystemTime::now()
-        .duration_since(std::time::UNIX_EPOCH)
-        .map_or(0, |since_epoch| since_epoch.as_secs());
-    format!("{} of {} at {seconds} (seconds since 1970)", hook.name(), environment.release)
+    format!("{} of {} at {:.0}", hook.name(), environment.release, jiff::Timestamp::now())
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ causes! {
     9 NotReadyInTime => "the service was not ready in time, and keeps running";
     10 NotDrainedInTime => "the service did not drain in time, and keeps running";
     11 TooManyReboots { reboots: u32, max_reboots: u32 } =>
-        "the machine rebooted {reboots} times in this step; max_reboots is {max_reboots}";
+        "the machine rebooted {reboots} times in this step; the limit is {max_reboots}";
     12 SameBoot => "the machine has the same boot id as before the stop";
     13 SameProcess => "the service has the same process as before the stop";
     14 TokenRevoked => "an operator revoked its token";
@@ -189,7 +189,7 @@ causes! {
     // Disruptions
     96 HookOf { hook: String, group: GroupName } => "hook {hook} of {group}";
     97 NotHealthyYet { group: GroupName } => "{group} to become healthy";
-    98 Soaks { group: GroupName } => "{group} to stay healthy for min_healthy_time";
+    98 Soaks { group: GroupName } => "{group} to stay healthy through its soak";
     99 RebootPending => "the reboot that its reboot_command has ordered";
     100 StoppedWaiting => "blocked by another service";
     101 NotRebooted { nodes: NameList } => "not rebooted: {nodes}";
@@ -199,7 +199,7 @@ causes! {
     103 Received { bytes: u64 } => "{} received", mebibytes(*bytes);
     104 ReceivedOf { bytes: u64, total: u64 } => "{} received", format_args!("{} of {}", mebibytes(*bytes), mebibytes(*total));
     105 BehindDownload { release: ReleaseIdent } => "waits behind the download of {release}";
-    106 SoakIncomplete => "it is healthy, but has not completed min_healthy_time and the final check";
+    106 SoakIncomplete => "it is healthy, but has not completed its soak and the final check";
 
     // Access
     110 NothingToConfirm { node: NodeName } => "node {node} has no `hosts_peer` that awaits confirmation";

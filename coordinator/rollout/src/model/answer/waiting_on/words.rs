@@ -71,10 +71,10 @@ impl fmt::Display for WaitingOn {
                 write!(f, "{nodes} not known healthy; the service needs a majority of its {voters} voters")
             }
             Self::BudgetExhausted { nodes, max_unavailable } => {
-                write!(f, "{nodes} not known healthy; max_unavailable is {max_unavailable}")
+                write!(f, "{nodes} not known healthy; at most {max_unavailable} may be down")
             }
             Self::StepsInFlight { nodes, max_parallel } => {
-                write!(f, "the step of {nodes}; max_parallel is {max_parallel}")
+                write!(f, "the step of {nodes}; at most {max_parallel} may run at a time")
             }
             Self::OrderTurn { before } => write!(f, "{before}, which is before it in the order"),
             Self::PrimaryLast { before } => write!(f, "{before}: the primary goes last"),
@@ -99,7 +99,7 @@ impl fmt::Display for WaitingOn {
             Self::TurningBack { node } => write!(f, "{node} turning back"),
             Self::HealthNotGood { node, detail } if detail.is_empty() => write!(f, "{node} to become healthy"),
             Self::HealthNotGood { node, detail } => write!(f, "{node} to become healthy: {detail}"),
-            Self::Soak { node } => write!(f, "{node} to stay healthy for min_healthy_time"),
+            Self::Soak { node } => write!(f, "{node} to stay healthy through its soak"),
             Self::StepFailed { node, reason } => write!(f, "{node} failed: {reason}"),
             Self::NodeLocked { node } => write!(f, "{node}, which holds a lock"),
             Self::AgentTooOld { node } => write!(f, "{node}, whose agent is too old for restarts and reboots"),
@@ -110,7 +110,7 @@ impl fmt::Display for WaitingOn {
             }
             Self::HostsPeerUnconfirmed { node } => write!(f, "the unconfirmed `hosts_peer` of {node}"),
             Self::SetBudgetExhausted { set, nodes, max_unavailable } => {
-                write!(f, "{nodes} not known healthy in set {set}; max_unavailable_per_set is {max_unavailable}")
+                write!(f, "{nodes} not known healthy in set {set}; at most {max_unavailable} of a set may be down")
             }
             Self::SetsUnknown { node, nodes } => {
                 write!(

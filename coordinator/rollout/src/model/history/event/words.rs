@@ -125,7 +125,7 @@ impl fmt::Display for Event {
             Self::StepQueued { rollout, name, .. } => write!(f, "{name} queued in {rollout}"),
             Self::StepEntered { name, phase, .. } => write!(f, "{name} {phase}"),
             Self::StepTurned { name, turn, .. } => write!(f, "{name} turns back: {turn}"),
-            Self::StepSoaked { name, .. } => write!(f, "{name} stayed healthy for min_healthy_time"),
+            Self::StepSoaked { name, .. } => write!(f, "{name} stayed healthy through its soak"),
             Self::FeatureLevelRaised { level } => write!(f, "the cluster uses feature level {level} from now on"),
             #[cfg(debug_assertions)]
             Self::LevelTried { level } => write!(f, "feature level {} was tried", level.0),

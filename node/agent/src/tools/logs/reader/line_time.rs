@@ -35,10 +35,14 @@ fn is_message(beginning: &[u8]) -> bool {
         || beginning.split(|byte| *byte == b' ').filter(is_word).count() > 1
 }
 
-/// The agent writes such a line before each run of a hook.
+/// The agent writes such a line before each run of a hook. Versions before 0.5 wrote seconds in place of a date.
 fn time_of_heading(line: &[u8]) -> Option<Timestamp> {
-    let heading = str::from_utf8(line).ok()?.strip_prefix("-- ")?.strip_suffix(" (seconds since 1970)")?;
-    Timestamp::from_second(heading.rsplit(' ').next()?.parse().ok()?).ok()
+    let heading = str::from_utf8(line).ok()?.strip_prefix("-- ")?;
+    let (_, time) = heading.rsplit_once(" at ")?;
+    match time.strip_suffix(" (seconds since 1970)") {
+        Some(seconds) => Timestamp::from_second(seconds.parse().ok()?).ok(),
+        None => time.parse().ok(),
+    }
 }
 
 fn time_at_start(text: &[u8], zone: &TimeZone) -> Option<Timestamp> {
@@ -69,6 +73,7 @@ mod tests {
             "2026/03/01 12:00:00 [emerg] 7#7: bind() failed",
             "42:M 01 Mar 2026 12:00:00.123 # Failed listening",
             "10.0.0.1 - - [01/Mar/2026:11:00:00 +0100] \"GET /\"",
+            "-- install of acme/app/1.0/20260101000000 at 2026-03-01T10:00:00Z",
             "-- install of acme/app/1.0/20260101000000 at 1772359200 (seconds since 1970)",
         ] {
             assert_eq!(time(line).as_deref(), Some("2026-03-01T10:00:00Z"), "{line}");

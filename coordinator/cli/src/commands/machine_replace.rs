@@ -1,0 +1,131 @@
+//! `rollcall node replace --with-peer`: replaces a lost machine that ran both an agent and a peer.
+//!
+//! The peer is removed first, because that rotates the CA and the invitations must pin the new one. Repeating the command
+//! after that step only makes new invitations.
+
+use rollcall_proto::v1;
+use rollcall_tls::InvitationKind;
+use serde::Serialize;
+
+use super::access::secret_output::{NewSecret, OutArgs};
+use super::access::{grant, invite};
+use super::cluster::{ROTATION_NOTE, fetch_status, request_removal};
+use crate::app::App;
+use crate::args::{ReadArgs, WriteArgs};
+use crate::failure::{Exit, Failure, Outcome};
+use crate::output::{View as _, wrap};
+use crate::view::{NodeView, SecretView};
+
+/// The answer of the command. Its file holds the line to paste.
+#[derive(Debug, Serialize)]
+struct ReplacementView {
+    /// The node's invitation.
+    #[serde(flatten)]
+    invitation: SecretView,
+    peer_invitation_id: String,
+    /// `None` if it had been removed before.
+    removed_peer_id: Option<String>,
+    rotates_ca: bool,
+}
+
+/// Runs the command.
+pub async fn run(old: String, groups: Vec<String>, out: &OutArgs, write: WriteArgs, app: &App) -> Outcome {
+    let status = fetch_status(&ReadArgs::default(), app).await?;
+    if app.client.is_plain() || status.security_mode == "open" {
+        return Err(Failure::Usage(
+            "--with-peer needs a secure cluster and `rollcall login`; in an open one, use `rollcall cluster remove-peer` \
+             and `rollcall cluster add-peer`"
+                .to_owned(),
+        ));
+    }
+    let node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
+    let lost_peer = lost_peer(&node, &status.peers)?;
+    let file = out.reserve(app)?;
+    let note = |text: &str| app.output.note(&wrap(text, app.output.page().width).join("\n"));
+
+    let mut rotates_ca = false;
+    if let Some(id) = lost_peer {
+        rotates_ca = request_removal(id, false, write.clone(), app).await?.rotates_ca;
+        note(&format!("Peer {id} on {} is removed. {}", node.name, if rotates_ca { ROTATION_NOTE } else { "" }));
+    } else {
+        note(&format!("No peer is left on {}, and the cluster lacks a voter. The line below adds one.", node.name));
+    }
+    let node_secret = NewSecret::unreserved(InvitationKind::Node);
+    let request = v1::InviteRequest { replaces: old, grant: grant(&[], groups), ..Default::default() };
+    let for_node = invite::register(&node_secret, request, write.for_follow_up(), app).await?;
+    let peer_secret = NewSecret::unreserved(InvitationKind::Peer);
+    let for_peer = invite::register(&peer_secret, v1::InviteRequest::default(), write.for_follow_up(), app).await?;
+    let line = format!("{} && {}", peer_secret.into_line(&for_peer)?, node_secret.into_line(&for_node)?);
+
+    if !node.labels.is_empty() {
+        let labels: Vec<_> = node.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        note(&format!("Labels come from the agent's config. The old node had {}.", labels.join(", ")));
+    }
+    let file = file.map(|file| file.write(&line)).transpose()?;
+    let view = ReplacementView {
+        invitation: SecretView::new(InvitationKind::Node, Some(1), &for_node, file),
+        peer_invitation_id: SecretView::new(InvitationKind::Peer, Some(1), &for_peer, None).id,
+        removed_peer_id: lost_peer.map(|id| id.to_string()),
+        rotates_ca,
+    };
+    let terms = view.invitation.to_table(app.output.page());
+    if view.invitation.file.is_some() {
+        app.output.show_change(&view, &terms)?;
+    } else {
+        app.output
+            .note(&format!("{terms}\n# Install Rollcall's packages on the new machine, and paste this line there:"));
+        app.output.line(&line)?;
+    }
+    Ok(Exit::Done)
+}
+
+/// The peer to remove. `None` if an earlier attempt has removed it, which has left an even number of voters.
+fn lost_peer(node: &NodeView, peers: &[v1::Peer]) -> Result<Option<u64>, Failure> {
+    let name = &node.name;
+    let refusal = |reason: &str, message: String, hint: String| {
+        Err(Failure::Refused { reason: reason.to_owned(), message, hint: Some(hint) })
+    };
+    let alone = format!("`rollcall node replace {name}` replaces only the node");
+    match peers.iter().filter(|peer| node.hosted_peer_ids.contains(&peer.peer_id.to_string())).collect::<Vec<_>>()[..] {
+        [peer] if peer.reachable => refusal(
+            "peer_answers",
+            format!("peer {} on {name} answers, so its machine is not lost", peer.peer_id),
+            format!("switch the machine off first; {alone}"),
+        ),
+        _ if node.presence == "present" => refusal(
+            "node_present",
+            format!("the agent of {name} is connected, so its machine is not lost"),
+            "to replace only a peer, run `rollcall cluster remove-peer ID` and `rollcall invite peer`".to_owned(),
+        ),
+        [peer] => Ok(Some(peer.peer_id)),
+        [] if peers.len().is_multiple_of(2) && peers.iter().all(|peer| peer.reachable) => Ok(None),
+        [] => refusal(
+            "no_peer_on_node",
+            format!("the cluster knows of no peer on the machine of {name}"),
+            format!("{alone}, and `rollcall cluster status` shows the peers"),
+        ),
+        _ => refusal(
+            "several_peers_on_node",
+            format!("peers {} run on the machine of {name}", node.hosted_peer_ids.join(", ")),
+            format!("remove them one at a time with `rollcall cluster remove-peer ID`; {alone}"),
+        ),
+    }
+}
+
+/// The ids of the peers on a node's machine. The caller's own request reports any error.
+pub async fn peers_on(node: &str, app: &App) -> Vec<String> {
+    let found = super::node::fetch(node, &ReadArgs { stale: true }, app).await;
+    found.map(|node| node.item.hosted_peer_ids).unwrap_or_default()
+}
+
+/// Names the peers that stay in the cluster without their node. `replaceable` is that node, if it still exists.
+pub fn note_peers_left(peers: &[String], replaceable: Option<&String>, app: &App) {
+    for id in peers {
+        let remedy = match replaceable {
+            Some(node) => format!("run `rollcall node replace {node} --with-peer` instead"),
+            None => format!("remove it with `rollcall cluster remove-peer {id}`"),
+        };
+        app.output
+            .note(&format!("warning: peer {id} of that machine stays in the cluster; if it is lost too, {remedy}"));
+    }
+}

@@ -1,0 +1,23 @@
+# shellcheck shell=bash
+# Writes a program's `--help` texts as one Markdown page.
+
+# print_command_reference NAME COMMAND…: COMMAND runs the program NAME.
+print_command_reference() {
+    local name=$1 help
+    shift
+    # The short help of the CLI has only the everyday commands.
+    if [ "$name" = rollcall ]; then help=$("$@" help --all); else help=$("$@" --help); fi
+    printf '# Command reference: %s\n\nThe options that all commands share stand once, in the first section.\n' "$name"
+    print_help_sections "$name" "$help" "$@"
+}
+
+# print_help_sections TITLE HELP COMMAND…: prints HELP, and then that of each command that it lists.
+print_help_sections() {
+    local title=$1 help=$2 word own
+    shift 2
+    printf '\n## %s\n\n~~~text\n%s\n~~~\n' "$title" "$help"
+    for word in $(awk '/^$/ { is_list = 0 } is_list && /^  [a-z]/ && $1 != "help" { print $1 } /[Cc]ommands:$/ { is_list = 1 }' <<<"$help"); do
+        own=$("$@" "$word" --help | awk -v RS= -v ORS='\n\n' '!/^Global options/')
+        print_help_sections "$title $word" "$own" "$@" "$word"
+    done
+}
