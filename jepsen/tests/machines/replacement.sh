@@ -36,6 +36,7 @@ replace_machine_with_peer() {
     answers 1 "peer $lost on m3 answers" node replace m3 --with-peer
     cut_power m3
     eventually expect '*unreachable*' rollcall cluster status
+    eventually expect '*away*' rollcall node get m3
     answers 0 "peer $lost of that machine stays*--with-peer" node replace m3
     answers 0 "Peer $lost on m3 is removed*export-ca-key" node replace m3 --with-peer
     # The first line was lost, so the operator asks again.
@@ -51,7 +52,7 @@ replace_machine_with_peer() {
 
     # The old machine returns, and gets nowhere.
     boot m3
-    eventually expect '*removed*' on m3 journalctl -u rollcall-node -b
+    eventually expect '*key was revoked*' on m3 journalctl -u rollcall-node -b
     expect '' peer_on m3
 
     answers 0 "peer $(peer_on m4) of that machine stays*remove-peer" node remove m4
