@@ -2,7 +2,6 @@
 //!
 //! `logtool child DIR SEED` prints `A <n>` once entry n is durable and `Q <n>` before it purges up to n, until it is killed.
 //! `logtool verify DIR ACKED PURGED` ends with 0 if nothing acknowledged is lost and nothing else is wrong.
-//! `docs/adr/0001-raft-log-not-sled.md` has the command that cuts the power.
 
 #[path = "../tests/server/storage_support/mod.rs"]
 mod support;

@@ -24,6 +24,8 @@ for name in rollcall $daemons; do
     on m1 bash -ec ". /usr/share/bash-completion/completions/$name; complete -p $name"
     expect '*no symbols' nm "$SITE/m1/usr/bin/$name"
 done
+expect '*## rollcall node replace*--with-peer*' on m1 cat /usr/share/doc/rollcall/command-reference.md
+expect '*## rollcall-node join*' on m1 cat /usr/share/doc/rollcall-node/command-reference.md
 on m1 test -x /usr/share/rollcall/packs/redis-cluster/hooks/drain
 on m1 ls /usr/share/rollcall-coordinator/monitoring/{alerts.yml,grafana.json}
 for name in $daemons; do

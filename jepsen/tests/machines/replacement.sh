@@ -55,5 +55,7 @@ replace_machine_with_peer() {
     eventually expect '*key was revoked*' on m3 journalctl -u rollcall-node -b
     expect '' peer_on m3
 
+    on m4 systemctl stop rollcall-node
+    eventually expect '*away*' rollcall node get m4
     answers 0 "peer $(peer_on m4) of that machine stays*remove-peer" node remove m4
 }
