@@ -90,7 +90,7 @@ await inspect(ann, "rollout-failed");
 rmSync(`${setting.folder}/node-3/sick`);
 await ann.getByText("<script>alert(2)</script>").waitFor({ state: "hidden" });
 await ann.keyboard.type("full");
-await sees(ann, `rollcall rollout abort ${bad} --reason 'disk is full'`);
+await sees(ann, "rollcall rollback web.default --reason 'disk is full'");
 await ann.keyboard.press("Enter");
 await sees(ann.locator("#outcome"), "Done: ");
 await hasStatus(ann, "rolled back");

@@ -38,6 +38,13 @@ const EFFECTS_ON_TASK: [(&str, &str); 3] = [
     ("stop", "No further machine starts. One that has begun its job finishes, and nothing is taken back."),
 ];
 
+/// What a form submits for an `abort` or an `undo` that `rollcall rollback` does.
+const ROLLBACK: &str = "rollback";
+
+fn submitted_name(action: &v1::Action) -> &str {
+    if action.is_rollback { ROLLBACK } else { &action.name }
+}
+
 /// A submitted form.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
@@ -57,19 +64,20 @@ pub struct Submission {
 
 impl Submission {
     fn of(action: &v1::Action) -> Self {
-        let v1::Action { name, rollout_id, group, node, alert, .. } = action.clone();
-        Self { action: name, rollout: rollout_id, group, node, alert, ..Self::default() }
+        let v1::Action { rollout_id, group, node, alert, .. } = action.clone();
+        Self { action: submitted_name(action).to_owned(), rollout: rollout_id, group, node, alert, ..Self::default() }
     }
 
     /// The command that does the same.
     pub fn command(&self) -> String {
         let action = self.action.as_str();
         let subject = match action {
-            "hold" | "release" | "out" | "in" => ["node", action, &self.node],
-            "undo" | "restart" => ["rollout", action, &self.group],
-            "promote_full" => ["rollout", "promote", &self.rollout],
-            "pass_alert" => ["rollout", "pass-alert", &self.rollout],
-            _ => ["rollout", action, &self.rollout],
+            "hold" | "release" | "out" | "in" => vec!["node", action, &self.node],
+            ROLLBACK => vec![action, &self.group],
+            "undo" | "restart" => vec!["rollout", action, &self.group],
+            "promote_full" => vec!["rollout", "promote", &self.rollout],
+            "pass_alert" => vec!["rollout", "pass-alert", &self.rollout],
+            _ => vec!["rollout", action, &self.rollout],
         };
         let node = if subject[0] == "rollout" { self.node.as_str() } else { "" };
         let options = [("--node", node), ("--until", self.until.trim()), ("--reason", self.reason.trim())];
@@ -102,6 +110,10 @@ impl Submission {
             "undo" => {
                 let group = self.group.clone();
                 return Ok(Write::Undo(v1::UndoRolloutRequest { group, to_rollout_id: String::new(), options }));
+            }
+            ROLLBACK => {
+                let (group, rollout_id) = (self.group.clone(), self.rollout.clone());
+                return Ok(Write::RollBack(v1::RollBackRequest { group, rollout_id, options }));
             }
             "restart" => {
                 let group = self.group.clone();
@@ -184,7 +196,12 @@ fn form(action: &v1::Action, revision: u64, back: &Route) -> Markup {
     // The id ties typed text to one action on one subject.
     let alert_id = action.alert.bytes().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     let id = format!("{name}-{}-{}{alert_id}", action.rollout_id, action.node);
-    let hidden = [("action", name), ("rollout", &action.rollout_id), ("group", &action.group), ("node", &action.node)];
+    let hidden = [
+        ("action", submitted_name(action)),
+        ("rollout", &action.rollout_id),
+        ("group", &action.group),
+        ("node", &action.node),
+    ];
     html! {
         details.action.{ "do-" (name) } id=(id) name="action" {
             summary { (label) @if names_subject { " " (subject) } }
@@ -218,7 +235,7 @@ mod tests {
 
     #[test]
     fn only_pause_ignores_the_revision() {
-        for (name, ..) in ACTIONS {
+        for name in ACTIONS.map(|(name, ..)| name).into_iter().chain([ROLLBACK]) {
             let request = format!("{:?}", submitted(&format!("action={name}&revision=7")).request("ann").unwrap());
             assert_eq!(request.contains("expected_revision: 7"), name != "pause", "{request}");
             assert_eq!(submitted(&format!("action={name}")).request("ann").is_ok(), name == "pause");
@@ -235,6 +252,7 @@ mod tests {
             ("action=out&node=n1&until=+7d", &["node", "out", "n1", "--until", "7d"]),
             ("action=pass_alert&rollout=r7&alert=High+$(load)", &["rollout", "pass-alert", "r7", "High $(load)"]),
             ("action=undo&rollout=r7&group=a.b", &["rollout", "undo", "a.b"]),
+            ("action=rollback&rollout=r7&group=a.b", &["rollback", "a.b"]),
             ("action=promote_full&rollout=r7", &["rollout", "promote", "r7", "--full"]),
         ] {
             assert_eq!(shlex::split(&submitted(body).command()).unwrap()[1..], *words);

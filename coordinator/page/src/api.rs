@@ -35,6 +35,7 @@ pub trait Api: Send + Sync {
 pub enum Write {
     Steer(Verb, v1::RolloutVerbRequest),
     Undo(v1::UndoRolloutRequest),
+    RollBack(v1::RollBackRequest),
     Restart(v1::RestartRolloutRequest),
     PassAlert(v1::PassAlertRequest),
     Hold(v1::HoldNodeRequest),

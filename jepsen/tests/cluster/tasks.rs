@@ -255,3 +255,29 @@ fn run_and_its_output_need_operator_and_publisher_for_the_whole_machine() {
         assert_refused(&cluster.run(&line.split(' ').collect::<Vec<_>>()), &["refused"]);
     }
 }
+
+#[test]
+fn hash_of_a_script_is_in_json_and_in_no_headline() {
+    let cluster = with_web(TracedCluster::new(), 1, "");
+    let script = cluster.path("fix.sh");
+    std::fs::write(&script, "exit 3\n").unwrap();
+    let ended = document(&cluster.run(&["run", "--yes", "-o", "json", "--script", script.to_str().unwrap()]));
+    assert_mentions(ended["rollout"]["task"]["summary"].as_str().unwrap(), &["script fix.sh (BLAKE3 "]);
+    let status = String::from_utf8(cluster.run(&["status"]).stdout).unwrap();
+    assert_mentions(&status, &["(script fix.sh) is paused"]);
+    assert!(!status.contains("BLAKE3"), "{status}");
+}
+
+#[test]
+fn stop_of_a_failed_run_and_status_name_what_is_left() {
+    let mut cluster = with_web(TracedCluster::new(), 3, "");
+    fails(&run(&cluster, "--group web", "exit 3"), 1);
+    let id = cluster.items("rollout list")[0]["rollout_id"].as_str().unwrap().to_owned();
+    assert_mentions(&fails(&cluster.run(&["rollout", "stop", "web"]), 1), &[&format!("active now: {id}")]);
+    let stopped = String::from_utf8(cluster.run(&["rollout", "stop", &id]).stderr).unwrap();
+    assert_mentions(&stopped, &["repair what the failed run has left on node-1"]);
+    cluster.touch("sick-node-2");
+    cluster.until("status names the group", |cluster| {
+        cluster.cli("status").contains("web.default has 1 unhealthy member")
+    });
+}

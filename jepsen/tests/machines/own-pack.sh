@@ -155,6 +155,23 @@ switch_over_must_replace_the_process() {
     expect_package m2 kept 1
 }
 
+# A machine that joins a group runs no release yet, and gets the group's target without a stop.
+new_member_switches_over() {
+    local release pid
+    start_with_pack joined 1
+    write_hook joined switch-over true
+    answers 0 healthy adopt joined --nodes m1 --pack ./joined --yes
+    release=$(rollcall group get joined -o json | jq -r '.members[0].release')
+    on m1 systemctl stop joined
+    eventually expect "*rollout start joined.default --to $release*" rollcall explain joined -o json
+    answers 0 succeeded rollout start joined --to "$release" --watch
+    pid=$(property m2 joined MainPID)
+    printf '%s\n' '[group]' 'name = "joined.default"' '[members]' 'nodes = ["m1", "m2"]' | rollcall group apply -f -
+    eventually expect catch_up eval 'rollcall rollout status joined -o json | jq -r .kind'
+    answers 0 succeeded rollout status joined --watch --fail-on-pause
+    expect "$pid" property m2 joined MainPID
+}
+
 # Each start is followed by a recovery of 25 s. /mnt/stuck makes it report the same again and again.
 recovery_outlasts_its_deadline() {
     start_with_pack slow 1

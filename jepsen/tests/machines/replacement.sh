@@ -34,11 +34,16 @@ replace_machine_with_peer() {
     old_ca=$(on m1 sh -c 'cat .config/rollcall/*/*/ca.pem')
 
     answers 1 "peer $lost on m3 answers" node replace m3 --with-peer
+    rollcall run --nodes m3 --no-watch --yes -- sh -c 'touch /run/begun; sleep infinity'
+    eventually on m3 test -e /run/begun
     cut_power m3
     eventually expect '*unreachable*' rollcall cluster status
     eventually expect '*away*' rollcall node get m3
     answers 0 "peer $lost of that machine stays*--with-peer" node replace m3
-    answers 0 "Peer $lost on m3 is removed*export-ca-key" node replace m3 --with-peer
+    answers 1 "node replace m3 --with-peer" doctor
+    answers 1 "may only be rebooting*--force" node replace m3 --with-peer
+    answers 0 "Peer $lost on m3 is removed*export-ca-key*turn of m3 is revoked" node replace m3 --with-peer --force
+    rollcall rollout stop "$(rollcall rollout list --limit 1 -o json | jq -r '.items[0].rollout_id')"
     # The first line was lost, so the operator asks again.
     line=$(rollcall node replace m3 --with-peer)
     expect 1 grep -c '' <<<"$line"

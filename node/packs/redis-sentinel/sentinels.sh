@@ -36,6 +36,7 @@ find_sentinel() {
 }
 
 primary_for() { sentinel "$1" "GET-MASTER-ADDR-BY-NAME $name" | paste -sd :; }
+known_to() { sentinel "$1" "SENTINELS $name" | sed -n '/^\(ip\|port\)$/{n;p}' | paste -d : - -; }
 is_failing_over() { sentinel "$1" "MASTER $name" | value_of flags | grep -qvx master; }
 
 # Ends the hook unless every sentinel answers, names the same primary, and runs no failover. A step may stop one of them.
@@ -47,12 +48,13 @@ require_calm_sentinels() {
         *) refuse no-failover "the sentinels could not fail over: $quorum" ;;
     esac
     primary=$(primary_for "$first_sentinel")
-    others=$(sentinel "$first_sentinel" "SENTINELS $name" | sed -n '/^\(ip\|port\)$/{n;p}' | paste -d : - -)
-    for other in $first_sentinel $others; do
+    # A new sentinel has never seen a dead one, which still counts in the majority of the older ones.
+    others=$(for other in $(known_to "$first_sentinel"); do echo "$other" && known_to "$other"; done)
+    for other in $(print_line "$first_sentinel${newline?}$others" | sort -u); do
         case $(primary_for "$other") in
             "$primary") ! is_failing_over "$other" || not_yet "the sentinel $other sees a failover or no primary" ;;
             *[!:]:[0-9]*[0-9]) not_yet "the sentinels disagree about the primary" ;;
-            *) refuse sentinel-down "the sentinel $other does not answer" ;;
+            *) refuse sentinel-down "the sentinel $other does not answer: start it, or run SENTINEL RESET on the others if it is gone" ;;
         esac
     done
 }

@@ -212,6 +212,8 @@ features! {
         PeerNames,
         /// A replacement with another name stays in the groups that had selected the old node by its name.
         ReplacementMemberships,
+        /// A notice names a run without the hash of its script.
+        TitlesWithoutHashes,
     }
 }
 

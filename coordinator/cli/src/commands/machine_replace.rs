@@ -10,6 +10,7 @@ use serde::Serialize;
 use super::access::secret_output::{NewSecret, OutArgs};
 use super::access::{grant, invite};
 use super::cluster::{ROTATION_NOTE, fetch_status, request_removal};
+use super::token;
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::failure::{Exit, Failure, Outcome};
@@ -29,7 +30,7 @@ struct ReplacementView {
 }
 
 /// Runs the command.
-pub async fn run(old: String, groups: Vec<String>, out: &OutArgs, write: WriteArgs, app: &App) -> Outcome {
+pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, write: WriteArgs, app: &App) -> Outcome {
     let status = fetch_status(&ReadArgs::default(), app).await?;
     if app.client.is_plain() || status.security_mode == "open" {
         return Err(Failure::Usage(
@@ -40,6 +41,14 @@ pub async fn run(old: String, groups: Vec<String>, out: &OutArgs, write: WriteAr
     }
     let node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
     let lost_peer = lost_peer(&node, &status.peers)?;
+    let has_turn = token::fetch_all(&ReadArgs::default(), app).await?.items.iter().any(|it| it.node_id == node.node_id);
+    if has_turn && !force {
+        return Err(Failure::Refused {
+            reason: "node_in_turn".to_owned(),
+            message: format!("{} went away during its turn, and may only be rebooting", node.name),
+            hint: Some("if the machine is off for good, repeat the command with --force".to_owned()),
+        });
+    }
     let file = out.reserve(app)?;
     let note = |text: &str| app.output.note(&wrap(text, app.output.page().width).join("\n"));
 
@@ -49,6 +58,14 @@ pub async fn run(old: String, groups: Vec<String>, out: &OutArgs, write: WriteAr
         note(&format!("Peer {id} on {} is removed. {}", node.name, if rotates_ca { ROTATION_NOTE } else { "" }));
     } else {
         note(&format!("No peer is left on {}, and the cluster lacks a voter. The line below adds one.", node.name));
+        note(
+            "If an earlier attempt has removed the peer, save the new CA key with `rollcall cluster export-ca-key FILE`.",
+        );
+    }
+    // The new machine could not join while the old one has a turn.
+    if has_turn {
+        token::request_revocation(old.clone(), true, write.for_follow_up(), app).await?;
+        note(&format!("The turn of {0} is revoked. `rollcall status` shows the work that it has paused.", node.name));
     }
     let node_secret = NewSecret::unreserved(InvitationKind::Node);
     let request = v1::InviteRequest { replaces: old, grant: grant(&[], groups), ..Default::default() };
@@ -98,11 +115,11 @@ fn lost_peer(node: &NodeView, peers: &[v1::Peer]) -> Result<Option<u64>, Failure
             "to replace only a peer, run `rollcall cluster remove-peer ID` and `rollcall invite peer`".to_owned(),
         ),
         [peer] => Ok(Some(peer.peer_id)),
-        [] if peers.len().is_multiple_of(2) && peers.iter().all(|peer| peer.reachable) => Ok(None),
+        [] if peers.len().is_multiple_of(2) => Ok(None),
         [] => refusal(
             "no_peer_on_node",
             format!("the cluster knows of no peer on the machine of {name}"),
-            format!("{alone}, and `rollcall cluster status` shows the peers"),
+            format!("{alone}, and `rollcall invite peer` adds a peer"),
         ),
         _ => refusal(
             "several_peers_on_node",

@@ -21,13 +21,13 @@ pub struct ReplaceArgs {
     #[arg(value_name = "OLD")]
     old: String,
     /// Name or id of the new node; if it has not joined yet, the id from its agent's log [default: in a secure cluster, the machine that uses the printed invitation]
-    #[arg(value_name = "NEW")]
+    #[arg(value_name = "NEW", group = "replacement")]
     new: Option<String>,
     /// Replace it even if it holds a token past its commit point; its service may still start again
-    #[arg(long, requires = "new")]
+    #[arg(long, requires = "replacement")]
     force: bool,
     /// Also remove the peer on the lost machine, which must not answer, and invite a new one in the same line
-    #[arg(long, conflicts_with = "new")]
+    #[arg(long, group = "replacement")]
     with_peer: bool,
     /// Groups that the invited node may join; * matches any text [default: those of the old node]
     #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = pattern)]
@@ -41,7 +41,7 @@ pub struct ReplaceArgs {
 /// Runs the command.
 pub async fn run(args: ReplaceArgs, app: &App) -> Outcome {
     if args.with_peer {
-        return machine_replace::run(args.old, args.groups, &args.out, args.write, app).await;
+        return machine_replace::run(args.old, args.force, args.groups, &args.out, args.write, app).await;
     }
     let old = args.old.clone();
     let is_invitation = args.new.is_none();

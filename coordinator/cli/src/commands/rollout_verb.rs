@@ -11,7 +11,7 @@ use crate::client::rollouts;
 use crate::commands::rollout_status::{self, WatchArgs};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::live;
-use crate::view::{At, RolloutView};
+use crate::view::{At, RolloutView, StepView};
 use crate::when::When;
 
 /// The arguments of every verb.
@@ -77,7 +77,7 @@ impl Verb {
     async fn watch(&self, view: &At<RolloutView>, watch: &WatchArgs, app: &App) -> Outcome {
         // The other formats print one document for each change, and nothing else.
         if app.output.format() == Format::Table {
-            app.output.line(&self.line(view))?;
+            app.output.line(&app.output.page().without_revision(&self.line(view)))?;
         }
         let subject = view.item.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
         let is_meant_to_go_back = matches!(self, Self::Abort) || view.item.is_going_back();
@@ -155,6 +155,13 @@ impl Verb {
             Self::Abort if rollout.task.is_some() => Some(
                 "nothing is taken back; no further machine begins, and a command or an installation that runs goes on to its end".to_owned(),
             ),
+            Self::Abort if rollout.status == "rolling_back" => {
+                Some(format!("`rollcall rollout status {} --watch` shows it", rollout.rollout_id))
+            }
+            Self::Stop if rollout.task.is_some() && rollout.steps.iter().any(has_failed_in_job) => {
+                let nodes: Vec<_> = rollout.steps.iter().filter(|step| has_failed_in_job(step)).map(|step| &*step.node_name).collect();
+                Some(format!("warning: nothing is taken back; repair what the failed {} has left on {}", rollout.kind, nodes.join(", ")))
+            }
             Self::Resume { .. } if rollout.status == "paused" => {
                 let id = &rollout.rollout_id;
                 Some(format!("the cause of the pause remains; see `rollcall explain {id}`"))
@@ -164,14 +171,25 @@ impl Verb {
     }
 }
 
+fn has_failed_in_job(step: &StepView) -> bool {
+    step.failure.is_some() && step.has_begun_job()
+}
+
 /// Resolves a group to its active or latest rollout. If that has ended, the coordinator refuses the verb, or returns
 /// the first outcome for a repeated request.
 pub(super) async fn id_of(subject: &RolloutSubject, app: &App) -> Result<String, Failure> {
     match subject {
         RolloutSubject::Id(id) => Ok(id.to_string()),
         RolloutSubject::Group(_) => {
-            let latest = rollout_status::fetch(subject, &ReadArgs::default(), app).await?;
-            Ok(latest.item.rollout_id)
+            let latest = rollout_status::fetch(subject, &ReadArgs::default(), app).await;
+            if latest.as_ref().map_or_else(|it| it.is_refusal("unknown_rollout"), |it| it.item.ended_at.is_some()) {
+                let tasks = super::status::active_task_ids(app).await.unwrap_or_default();
+                if !tasks.is_empty() {
+                    app.output
+                        .note(&format!("name a patch, a run or a drain by its id; active now: {}", tasks.join(", ")));
+                }
+            }
+            Ok(latest?.item.rollout_id)
         }
     }
 }

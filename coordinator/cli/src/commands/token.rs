@@ -4,7 +4,7 @@ use clap::Subcommand;
 use rollcall_proto::v1;
 
 use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
+use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::client::{read_options, tokens};
 use crate::commands::pages::in_natural_order;
 use crate::failure::{Exit, Failure, Outcome};
@@ -48,22 +48,36 @@ pub async fn run(command: TokenCommand, app: &App) -> Outcome {
 }
 
 async fn show_all(list: &ListArgs, app: &App) -> Outcome {
-    let request = v1::ListTokensRequest { options: read_options(&list.read) };
-    let response = app.client.call(request, async |channel, request| tokens(channel).list(request).await).await?;
-    let items = response.tokens.into_iter().map(|token| TokenView::from_wire(token, response.now.as_ref()));
-    let items = items.chain(response.locks.into_iter().map(|lock| TokenView::of_lock(lock, response.now.as_ref())));
-    let all = List { revision: response.revision, items: items.collect() };
-    app.output.show(&in_natural_order(all, list.limit, |token| &token.node_name))?;
+    app.output.show(&in_natural_order(fetch_all(&list.read, app).await?, list.limit, |token| &token.node_name))?;
     Ok(Exit::Done)
 }
 
+/// Fetches the tokens of steps, and the locks.
+pub async fn fetch_all(read: &ReadArgs, app: &App) -> Result<List<TokenView>, Failure> {
+    let request = v1::ListTokensRequest { options: read_options(read) };
+    let response = app.client.call(request, async |channel, request| tokens(channel).list(request).await).await?;
+    let items = response.tokens.into_iter().map(|token| TokenView::from_wire(token, response.now.as_ref()));
+    let items = items.chain(response.locks.into_iter().map(|lock| TokenView::of_lock(lock, response.now.as_ref())));
+    Ok(List { revision: response.revision, items: items.collect() })
+}
+
 async fn revoke(node: String, force: bool, write: WriteArgs, app: &App) -> Outcome {
+    app.output.show(&request_revocation(node, force, write, app).await?)?;
+    Ok(Exit::Done)
+}
+
+/// Takes a node's token or lock away.
+pub async fn request_revocation(
+    node: String,
+    force: bool,
+    write: WriteArgs,
+    app: &App,
+) -> Result<At<RevokedView>, Failure> {
     let request = v1::RevokeTokenRequest { node: node.clone(), force, options: Some(write.into_wire()) };
     let answer = app.client.call(request, async |channel, request| tokens(channel).revoke(request).await).await;
     let response = answer.map_err(|failure| with_explain_hint(failure, &node))?;
     let rollout_id = Some(response.rollout_id).filter(|id| !id.is_empty());
-    app.output.show(&At { revision: response.revision, item: RevokedView { node, rollout_id } })?;
-    Ok(Exit::Done)
+    Ok(At { revision: response.revision, item: RevokedView { node, rollout_id } })
 }
 
 /// Adds a hint to check the node with `explain` before forcing.

@@ -108,7 +108,12 @@ fn is_news(waiting: &WaitingOnView) -> bool {
 fn text_of_turn(step: &StepView) -> (String, bool) {
     let waiting = step.waiting_on.as_ref().filter(|waiting| is_news(waiting));
     let is_blocked = waiting.is_some_and(|waiting| waiting.blocked);
-    let text = waiting.map_or_else(|| phase_text(step).to_owned(), |waiting| format!("waits on {}", waiting.text()));
+    // The line begins with the node's name already.
+    let own = format!("{}: ", step.node_name);
+    let text = waiting.map_or_else(
+        || phase_text(step).to_owned(),
+        |waiting| format!("waits on {}", waiting.text().trim_start_matches(&own)),
+    );
     match step.hook_says.as_deref().map(escape_controls) {
         Some(says) if text.contains(&*says) => (text, false),
         Some(says) => (format!("{text}: {says}"), false),
@@ -150,7 +155,7 @@ mod tests {
     fn hook_that_waits_is_named_at_once_with_its_message() {
         let first = turn("other_service", "m1: hook drain of db.default", "");
         let second = turn("other_service", "m1: hook drain of redis.default: no replica", "no replica");
-        assert_eq!(told(&[(0, first), (1, second)]), ["1 m1 waits on m1: hook drain of redis.default: no replica"]);
+        assert_eq!(told(&[(0, first), (1, second)]), ["1 m1 waits on hook drain of redis.default: no replica"]);
     }
 
     #[test]

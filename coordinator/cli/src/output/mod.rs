@@ -67,7 +67,7 @@ impl Output {
 
     /// Prints the result of a write: `line` for tables, `view` for JSON and YAML.
     pub fn show_change(&self, view: &impl Serialize, line: &str) -> Result<(), Failure> {
-        self.show_as(view, || line.to_owned())
+        self.show_as(view, || self.page.without_revision(line))
     }
 
     /// Prints text for people. Escapes any control character that a view has let through.

@@ -45,6 +45,16 @@ impl Page {
     pub fn is_brief(&self) -> bool {
         self.is_terminal && !self.is_wide
     }
+
+    /// The result of a write, which says ` at revision 57` unless the page is brief.
+    pub fn without_revision(&self, line: &str) -> String {
+        match line.split_once(" at revision ").filter(|_| self.is_brief()) {
+            Some((done, rest)) => {
+                done.trim_end_matches(',').to_owned() + rest.trim_start_matches(|c: char| c.is_ascii_digit())
+            }
+            None => line.to_owned(),
+        }
+    }
 }
 
 /// Escapes all control characters except line breaks.

@@ -25,13 +25,12 @@ fn actor(record: &AuditRecordView) -> String {
 
 /// Formats the actor and hash on one line, with the events and the reason below.
 fn record_lines(record: &AuditRecordView, page: &Page) -> String {
-    let head = format!(
-        "{:>6}  {}  {}  {}",
-        record.revision,
-        short_time(record.at.as_deref()),
-        short_hash(record.hash.as_deref()),
-        actor(record),
-    );
+    let (time, actor) = (short_time(record.at.as_deref()), actor(record));
+    let head = if page.is_brief() {
+        format!("{time}  {actor}")
+    } else {
+        format!("{:>6}  {time}  {}  {actor}", record.revision, short_hash(record.hash.as_deref()))
+    };
     let indent = " ".repeat(8);
     let room = page.width.saturating_sub(indent.len()).max(20);
     let reason = record.reason.iter().map(|reason| format!("because: {reason}"));

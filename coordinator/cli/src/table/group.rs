@@ -29,7 +29,10 @@ impl View for List<GroupView> {
             [
                 cell(&group.name, Tone::Plain),
                 cell(short_release(or_none(group.target.as_deref())), Tone::Plain),
-                cell(format!("{}/{total}", group.on_target_count()), Tone::Plain),
+                match group.target {
+                    None if page.is_brief() => cell(NONE, Tone::Plain),
+                    _ => cell(format!("{}/{total}", group.on_target_count()), Tone::Plain),
+                },
                 cell(format!("{healthy}/{total}"), health_tone),
                 drift_cell(group),
                 cell(or_none(group.active_rollout_id.as_deref()), Tone::Plain),

@@ -20,7 +20,7 @@ impl View for List<RolloutView> {
         }
         let rows = self.items.iter().map(|rollout| {
             let (subject, target) = match &rollout.task {
-                Some(task) => (format!("({})", rollout.kind), truncate_str(&task.summary, MAX_SUMMARY_WIDTH, "…")),
+                Some(task) => (format!("({})", rollout.kind), truncate_str(&task.title, MAX_SUMMARY_WIDTH, "…")),
                 None => (rollout.group.clone(), short_release(&rollout.target).into()),
             };
             [

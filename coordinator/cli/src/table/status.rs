@@ -6,7 +6,7 @@ use super::cluster::peers_table;
 use super::{MAX_LISTED, NONE, counted, or_none};
 use crate::output::{Cell, Page, Tone, View, cell, millis, table_with_optional, wrap};
 use crate::view::{
-    At, ConcernView, GroupSummaryView, PendingTotalsView, RolloutSummaryView, StatusView, TaskSummaryView,
+    At, ConcernView, GroupSummaryView, PeerView, PendingTotalsView, RolloutSummaryView, StatusView, TaskSummaryView,
     short_release,
 };
 
@@ -14,7 +14,7 @@ use crate::view::{
 const MAX_CONCERNS: usize = 10;
 const MAX_ADVICE: usize = 3;
 
-const NO_GROUPS: &str = "no groups yet; `rollcall adopt` makes one from a service that already runs";
+const NO_GROUPS: &str = "no groups yet; `rollcall discover` finds the services that already run";
 
 impl View for At<StatusView> {
     fn to_table(&self, page: &Page) -> String {
@@ -69,11 +69,19 @@ fn heading(status: &StatusView, page: &Page) -> String {
     let name = status.cluster_name.as_deref().map(|name| format!("{}: ", escape_controls(name))).unwrap_or_default();
     let mut lines = vec![format!("{name}{verdict}")];
     if !status.current {
-        let peer = &status.answering_peer_id;
+        let answering = status.peers.iter().find(|peer| peer.peer_id == status.answering_peer_id);
+        let peer = answering.map_or_else(|| status.answering_peer_id.clone(), PeerView::label);
         lines.extend(indented(&format!("Services keep running. The rest is what peer {peer} last knew."), page));
         lines.extend(indented("→ start the peers that are unreachable, until a majority runs", page));
     } else if status.concerns.is_empty() && status.other_error_count > 0 {
         lines.extend(indented("→ `rollcall doctor` finds other errors", page));
+    }
+    // Within the budget, an unhealthy member raises no concern.
+    let unwell = status.groups.iter().filter(|group| group.needs.is_none());
+    let unwell: Vec<_> = unwell.filter_map(|group| Some((&group.name, *group.standings.get("unhealthy")?))).collect();
+    for (group, count) in first_of(page, &unwell, MAX_CONCERNS).0 {
+        let members = counted(*count as usize, "unhealthy member");
+        lines.extend(indented(&format!("→ {group} has {members}; `rollcall explain {group}` shows why"), page));
     }
     lines.join("\n")
 }
@@ -84,7 +92,9 @@ fn concern_lines(concern: &ConcernView, now_ms: Option<u64>, page: &Page) -> Str
     let lasts = lasts.map(|ms| format!(" (for {})", millis(ms))).unwrap_or_default();
     let head = format!("{}  {}{lasts}", tone.paint(&concern.severity), escape_controls(&concern.summary));
     let mut lines = wrap(&head, page.width.max(20));
-    lines.extend(indented(&concern.cause, page));
+    // A pipe keeps the codes, because scripts match them.
+    let cause = if page.is_brief() { rollcall_page::in_words(&concern.cause) } else { concern.cause.clone() };
+    lines.extend(indented(&cause, page));
     // A command that shows the cause comes before those that act.
     let (looks, remedies): (Vec<_>, Vec<_>) = concern.advice_list.iter().partition(|advice| advice.action == "look");
     let (shown, more) = first_of(page, &remedies, MAX_ADVICE);
@@ -134,7 +144,7 @@ fn rollout_cell(rollout: &RolloutSummaryView) -> Cell {
 }
 
 fn task_row(task: &TaskSummaryView) -> [Cell; 3] {
-    [cell(&task.kind, Tone::Plain), rollout_cell(&task.rollout), cell(&task.summary, Tone::Plain)]
+    [cell(&task.kind, Tone::Plain), rollout_cell(&task.rollout), cell(&task.title, Tone::Plain)]
 }
 
 fn group_row(group: &GroupSummaryView) -> [Cell; 5] {

@@ -15,6 +15,9 @@ impl View for UpdatesView<'_> {
         match self.packages.len() {
             _ if self.machines.is_empty() => "no node has joined".to_owned(),
             _ if self.is_by_machine || named_count == 0 => by_machine(self, page),
+            0 if self.complete && !self.is_filtered => {
+                format!("no update is pending on {machines}\n`rollcall patch --dry-run` refreshes their package lists")
+            }
             0 if self.complete => format!("no such update is pending on {machines}"),
             0 => format!("unknown: {machines} named no such update, but the answers are incomplete"),
             _ => by_package(self, page),
@@ -34,7 +37,7 @@ fn by_package(view: &UpdatesView<'_>, page: &Page) -> String {
             cell(some_names(page, &row.nodes) + &units, Tone::Plain),
         ]
     });
-    table(page, ["PACKAGE", "INSTALLED", "OFFERED", "CLASS", "STATUS", "MACHINES"], &["OFFERED", "INSTALLED"], rows)
+    table(page, ["PACKAGE", "INSTALLED", "OFFERED", "CLASS", "STATUS", "MACHINES"], &["INSTALLED", "OFFERED"], rows)
 }
 
 fn by_machine(view: &UpdatesView<'_>, page: &Page) -> String {

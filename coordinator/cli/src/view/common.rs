@@ -34,6 +34,9 @@ pub fn zero_as_none(number: u64) -> Option<u64> {
 
 /// A release without its package, for tables that name the package elsewhere: `7.2.1/20261130101500`.
 pub fn short_release(ident: &str) -> &str {
+    if ident.starts_with(rollcall_ident::ReleaseIdent::PLACEHOLDER) {
+        return "unknown";
+    }
     ident.splitn(3, '/').nth(2).unwrap_or(ident)
 }
 

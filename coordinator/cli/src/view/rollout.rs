@@ -144,7 +144,7 @@ impl RolloutView {
     /// The group and what happens to it, or the job of a task.
     pub fn headline(&self) -> String {
         match (self.kind.as_str(), &self.task) {
-            (kind, Some(task)) => format!("{kind}: {}", escape_controls(&task.summary)),
+            (kind, Some(task)) => format!("{kind}: {}", escape_controls(&task.title)),
             (kind @ ("restart" | "reboot" | "reload" | "finalize"), None) => format!("{kind} of {}", self.group),
             _ => format!("{} to {}", self.group, self.target),
         }
@@ -221,10 +221,15 @@ impl RolloutView {
                 ))
             }
             ("awaiting_promotion", _) => {
-                let (batch, group) = (self.batch, &self.group);
-                Some(format!(
-                    "`rollcall rollout promote {id}` to begin batch {batch}, or `rollcall rollback {group}` to go back"
-                ))
+                // After a restart or a repair, `rollback` would take back the update before it.
+                let is_update =
+                    self.kind == "update" && self.steps.iter().any(|step| step.from.as_ref() != Some(&step.to));
+                let end = if is_update {
+                    format!("`rollcall rollback {}` to go back", self.group)
+                } else {
+                    format!("`rollcall rollout stop {id}` to end it")
+                };
+                Some(format!("`rollcall rollout promote {id}` to begin batch {}, or {end}", self.batch))
             }
             ("paused", _) if self.pause_causes == ["operator"] => Some(format!("`rollcall rollout resume {id}`")),
             ("paused", _) => Some(format!("`rollcall explain {id}` says why it is paused, and what helps")),

@@ -82,6 +82,8 @@ pub struct RolloutSummaryView {
 pub struct TaskSummaryView {
     pub kind: String,
     pub summary: String,
+    #[serde(skip)]
+    pub title: String,
     #[serde(flatten)]
     pub rollout: RolloutSummaryView,
 }
@@ -183,7 +185,13 @@ impl TaskSummaryView {
     fn if_active(summary: v1::GroupSummary) -> Option<Self> {
         let rollout = RolloutSummaryView::of(&summary)?;
         let active = summary.rollout.filter(|rollout| rollout.ended_at.is_none())?;
-        Some(Self { kind: active.kind, summary: active.task?.summary, rollout })
+        let task = active.task?;
+        Some(Self {
+            kind: active.kind,
+            title: rollcall_page::title_of(&task).to_owned(),
+            summary: task.summary,
+            rollout,
+        })
     }
 }
 

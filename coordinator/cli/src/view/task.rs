@@ -1,6 +1,7 @@
 //! Tasks: patches, runs and drains, which are rollouts over a list of machines.
 
 use jiff::Timestamp;
+use rollcall_page::title_of;
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use serde::Serialize;
@@ -13,6 +14,9 @@ use super::patch::PatchPlanView;
 pub struct TaskView {
     /// The job in a few words.
     pub summary: String,
+    /// The summary without the hash of a script.
+    #[serde(skip)]
+    pub title: String,
     pub parallel: u32,
     /// The groups on its machines.
     pub groups: Vec<String>,
@@ -102,8 +106,10 @@ pub fn is_missed(kind: &str, skipped: &str) -> bool {
 
 impl From<v1::TaskDetails> for TaskView {
     fn from(task: v1::TaskDetails) -> Self {
-        let v1::TaskDetails { job, parallel, groups, summary, like } = task;
-        let view = Self { summary, parallel, groups, like: empty_as_none(like), patch: None, run: None, drain: None };
+        let title = title_of(&task).to_owned();
+        let v1::TaskDetails { job, parallel, groups, summary, like, .. } = task;
+        let view =
+            Self { summary, title, parallel, groups, like: empty_as_none(like), patch: None, run: None, drain: None };
         match job.and_then(|job| job.kind) {
             Some(Kind::Patch(job)) => Self { patch: Some(job.into()), ..view },
             Some(Kind::Run(job)) => Self { run: Some(job.into()), ..view },

@@ -41,6 +41,7 @@ fn terminal_gets_100_columns_without_internals_and_a_pipe_keeps_them() {
         ("cluster status", &["revision", "feature level", "HOLDS", "LEVEL"][..]),
         ("node get redis-3", &["revision", "fence", "epoch"]),
         ("rollout status r1000", &["revision"]),
+        ("rollout pause r1000", &["revision"]),
         ("token list", &["FENCE"]),
         ("node list", &["RELEASE"]),
     ] {

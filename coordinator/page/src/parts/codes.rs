@@ -1,4 +1,4 @@
-//! Replaces the codes in a peer's sentences with words. The API and the CLI keep them, because scripts match them.
+//! Replaces the codes in a peer's sentences with words. The API and pipes keep them, because scripts match them.
 //!
 //! Policy keys, such as `healthy_deadline`, stay: a person needs their exact names. As the reason of a failure, they
 //! follow its words in brackets.

@@ -194,7 +194,7 @@ impl Transition<'_> {
                 let rollout = state.rollouts.get(id).or(before.rollouts.get(id));
                 ended.rollout = rollout.map(rollout_facts);
                 let task = state.tasks.get(id).or(before.tasks.get(id));
-                ended.task = task.map(task_facts);
+                ended.task = task.map(|task| task_facts(state, task));
                 let of_task = task.into_iter().flat_map(|task| &task.machines.groups);
                 rollout.map(|rollout| &rollout.group).into_iter().chain(of_task).cloned().collect()
             }

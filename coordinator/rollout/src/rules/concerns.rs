@@ -83,8 +83,11 @@ impl State {
         let troubled = task.failed.keys().chain(task.machines.unwell.keys()).filter_map(|id| self.nodes.get(id));
         let hindered_on = |node| {
             let is_hindered = move |group: &&Group| {
-                let waiting = self.active_rollout(&group.name).and_then(|rollout| rollout.waiting.as_ref());
-                self.needs_repair(group, node) || waiting.is_some_and(|it| it.on.nodes().contains(&node.name))
+                let is_of_group =
+                    |it: &&Task| it.target.run().is_some_and(|run| run.group.as_ref() == Some(&group.name));
+                let of_runs = self.open_tasks().filter(is_of_group).map(|run| &run.waiting);
+                let waits = self.active_rollout(&group.name).map(|rollout| &rollout.waiting).into_iter().chain(of_runs);
+                self.needs_repair(group, node) || waits.flatten().any(|it| is_caused_by(&it.on, node))
             };
             self.groups_of(node).map(|(group, _)| group).filter(is_hindered).map(|group| group.name.clone())
         };
@@ -105,6 +108,11 @@ impl State {
         let ids = rollouts.map(|it| it.id).chain(tasks.map(|it| it.id)).filter(|other| other != id);
         ids.flat_map(|other| self.groups_behind(&Subject::Rollout(other))).collect()
     }
+}
+
+/// Whether the wait names the node, itself or as the reason why a group can't spare another machine.
+fn is_caused_by(wait: &WaitingOn, node: &Node) -> bool {
+    wait.nodes().contains(&node.name) || matches!(wait, WaitingOn::MachineNeeded { on, .. } if is_caused_by(on, node))
 }
 
 /// The concerns of one state.

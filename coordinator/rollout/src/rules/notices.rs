@@ -1,6 +1,6 @@
 //! The facts that a notice holds. `apply` stores them for the receivers, and the list of concerns shows the same ones.
 
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{Feature, GroupName, NodeId};
 
 use crate::model::answer::{Cause, NameList, Reason};
 use crate::model::concern::{Concern, ConcernKind, Subject};
@@ -83,7 +83,7 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
     let cause = task.pause_causes.iter().find(|it| **it != PauseCause::Operator).or(task.pause_causes.first());
     let mut facts = match task.failed.first().filter(|_| cause == Some(&PauseCause::StepFailed)) {
         Some((node, ())) => task_failure_facts(state, task, *node),
-        None => task_facts(task),
+        None => task_facts(state, task),
     };
     facts.pause = cause.copied();
     match (cause, &task.paused_by) {
@@ -129,13 +129,13 @@ pub(crate) fn task_notice(kind: NoticeKind, task: &Task, facts: TaskFacts) -> No
     Notice { kind, groups: task.machines.groups.iter().cloned().collect(), topic: Topic::Task(Box::new(facts)) }
 }
 
-pub(crate) fn task_facts(task: &Task) -> TaskFacts {
-    facts_of(task, task.target.summary())
+pub(crate) fn task_facts(state: &State, task: &Task) -> TaskFacts {
+    facts_of(task, if state.has(Feature::TitlesWithoutHashes) { task.target.title() } else { task.target.summary() })
 }
 
 pub(crate) fn task_failure_facts(state: &State, task: &Task, node: NodeId) -> TaskFacts {
     let detail = task.steps[&node].failure.as_ref().map(|it| coded(&it.reason, &it.detail, &it.output));
-    TaskFacts { node: Some(state.name_of(node)), detail: detail.unwrap_or_default(), ..task_facts(task) }
+    TaskFacts { node: Some(state.name_of(node)), detail: detail.unwrap_or_default(), ..task_facts(state, task) }
 }
 
 pub(crate) fn rollout_notice(kind: NoticeKind, rollout: &Rollout, facts: RolloutFacts) -> Notice {

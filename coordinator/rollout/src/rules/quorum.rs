@@ -87,6 +87,12 @@ impl State {
         let only_node = nodes.next().filter(|_| nodes.next().is_none());
         only_node.map(|node| &node.name).or_else(|| self.peer_names.get(&peer))
     }
+
+    /// `17 on m2`, or `17` if the host is unknown.
+    #[must_use]
+    pub fn label_of(&self, peer: PeerId) -> String {
+        self.host_name_of(peer).map_or_else(|| peer.to_string(), |host| format!("{peer} on {host}"))
+    }
 }
 
 /// The nodes on whose machines `peer` runs.

@@ -112,6 +112,25 @@ impl<'a> WayBack<'a> {
     }
 }
 
+impl State {
+    /// The release to which `rollback` of the group returns, if it takes this rollout back.
+    #[must_use]
+    pub fn rollback_target(&self, rollout: &Rollout) -> Option<&ReleaseIdent> {
+        self.way_back_from(rollout)?.new_target(self).ok()
+    }
+
+    /// Whether `rollback` of the group takes this rollout back. It passes over a restart, a catch-up and a repair, and takes
+    /// back the update before them.
+    #[must_use]
+    pub fn is_taken_back_by_rollback(&self, rollout: &Rollout) -> bool {
+        self.way_back_from(rollout).is_some()
+    }
+
+    fn way_back_from(&self, rollout: &Rollout) -> Option<WayBack<'_>> {
+        WayBack::of(self, &rollout.group).ok().filter(|way| way.update.id == rollout.id)
+    }
+}
+
 fn no_target(group: &GroupName) -> Rejection {
     Rejection::NothingToUndo { group: group.clone(), problem: Cause::NoEarlierTarget.into() }
 }

@@ -36,7 +36,8 @@ pub fn task_head(state: &State, task: &Task) -> v1::Rollout {
         job: Some(job_outline(&task.target)),
         parallel: task.machines.parallel,
         groups: task.machines.groups.iter().map(ToString::to_string).collect(),
-        summary: task.target.title(),
+        summary: task.target.summary(),
+        title: task.target.title(),
         like: task.machines.like.map(|id| id.to_string()).unwrap_or_default(),
     };
     v1::Rollout { kind: task.kind.to_string(), task: Some(details), ..any_head(state, task) }

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use crate::environment::{run_blocking, wall_clock};
 use crate::raft::{Consensus, View};
 use crate::services::ClusterClock;
-use peers::Evidence;
+use peers::{Evidence, Host};
 
 /// BOUND: the wait for a linearizable read. After it, the local state is checked instead.
 const READ_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(1_500);
@@ -67,7 +67,8 @@ pub async fn examine(
     let began_at = Instant::now();
     let looked = run_blocking(move || {
         let sessions = sessions_by_host(&view.state, &members);
-        let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone };
+        let hosts = members.iter().filter_map(|it| Some((it.peer, Host::of(&view.state, it.peer)?))).collect();
+        let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone, hosts };
         let mut findings = evidence.findings();
         let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
         keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));

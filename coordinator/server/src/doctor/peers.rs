@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, PeerId, Revision};
-use rollcall_rollout::{Action, Advice, AdviceList, Finding, Severity};
+use rollcall_rollout::{Action, Advice, AdviceList, Finding, Severity, State};
 
 use crate::convert::quorum_margin;
 use crate::open_files::{FileBudget, MAX_SESSIONS};
@@ -49,6 +49,23 @@ pub(super) struct Evidence {
     pub sessions: BTreeMap<PeerId, usize>,
     /// How long ago the peers last refused a cloned node, and the message.
     pub refused_clone: Option<(Millis, String)>,
+    /// What the log knows of the peers' machines.
+    pub hosts: BTreeMap<PeerId, Host>,
+}
+
+/// The machine of a peer.
+pub(super) struct Host {
+    name: String,
+    /// Set while its agent is away too.
+    replacement: Option<Advice>,
+}
+
+impl Host {
+    pub fn of(state: &State, peer: PeerId) -> Option<Self> {
+        let name = state.host_name_of(peer)?;
+        let node = state.node_named(name).filter(|node| state.peers_on(node).contains(&peer));
+        Some(Self { name: name.to_string(), replacement: node.and_then(|node| state.replacement_with_peer(node)) })
+    }
 }
 
 /// The checks, in the order of their findings.
@@ -137,15 +154,18 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
     for peer in &evidence.peers {
         let Err(what) = &peer.outcome else { continue };
         let member = evidence.members.iter().find(|member| member.peer == peer.peer);
+        let host = evidence.hosts.get(&peer.peer);
         let advice = match member.and_then(|member| member.problem.as_ref()) {
             Some(
                 problem @ (PeerProblem::Blank { .. } | PeerProblem::SomebodyElse { .. } | PeerProblem::WeAreRemoved),
             ) => problem.to_string().into(),
             Some(PeerProblem::Unreachable { .. }) | None => Advice::manual("start it, and look at its log")
+                .or(host.and_then(|host| host.replacement.clone()))
                 .or(Advice::run_line(format!("rollcall cluster remove-peer {}", peer.peer))
                     .when("if it is gone for good,")),
         };
         let text = format!("it does not answer peer {}: {what}", evidence.me);
+        let text = host.map_or(text.clone(), |host| format!("it runs on {}; {text}", host.name));
         found.push(finding(Severity::Error, "peer_unreachable", of(peer.peer), text, advice));
     }
 }
@@ -342,6 +362,7 @@ mod tests {
             peers: peers.map(examined).to_vec(),
             sessions: peers.map(|peer| (peer, 40)).into(),
             refused_clone: None,
+            hosts: BTreeMap::new(),
         }
     }
 

@@ -42,7 +42,8 @@ pub async fn secure_releases(api: &Api, caller: &Caller, leaving: PeerId) -> Res
     }
     let message = format!(
         "peer {leaving} was not removed, because these releases can't be copied to a majority of the remaining \
-         voters:{named}\nBring the peers back, upload or remove the releases, or accept their loss with `--abandon-releases`"
+         voters:{named}\nBring the peers back, upload or remove the releases, or accept their loss with \
+         `rollcall cluster remove-peer {leaving} --abandon-releases`"
     );
     Err(convert::problem(Code::FailedPrecondition, "releases_at_risk", message))
 }

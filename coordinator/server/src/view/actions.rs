@@ -58,7 +58,10 @@ impl Offers {
         ];
         let skips = in_the_way(state, rollout).into_iter().map(|node| RolloutVerb::Skip { node });
         let verbs = verbs.into_iter().flatten().chain(skips).chain([RolloutVerb::Stop]);
-        let steering = verbs.take_while(|_| rollout.is_active()).filter_map(|verb| self.steer(state, rollout, verb));
+        let steering = verbs.take_while(|_| rollout.is_active()).filter_map(|verb| match verb {
+            RolloutVerb::Abort if is_rollback(state, rollout) => self.abort_by_rollback(state, rollout),
+            verb => self.steer(state, rollout, verb),
+        });
         self.pause(state, rollout).into_iter().chain(steering).chain(self.undo(state, rollout)).collect()
     }
 
@@ -137,12 +140,19 @@ impl Offers {
         verbs.chain([RolloutVerb::Skip { node }]).filter_map(|verb| self.steer(state, rollout, verb)).collect()
     }
 
+    fn abort_by_rollback(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
+        let action = v1::Action { name: "abort".to_owned(), is_rollback: true, ..about(state, rollout.id) };
+        let command = Command::TakeBack { group: rollout.group.clone(), update: Some(rollout.id) };
+        self.offer(state, command, action, &pause_of(rollout))
+    }
+
     fn undo(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
         let is_latest = state.latest_rollout(&rollout.group).is_some_and(|latest| latest.id == rollout.id);
         let target = (is_latest && !rollout.kind.is_restart() && self.actor.is_some())
-            .then(|| state.undo_target(&rollout.group))??
-            .to_string();
-        let action = v1::Action { name: "undo".to_owned(), target, ..about(state, rollout.id) };
+            .then(|| state.undo_target(&rollout.group))??;
+        let is_rollback = is_rollback(state, rollout);
+        let target = if is_rollback { state.rollback_target(rollout)? } else { target }.to_string();
+        let action = v1::Action { name: "undo".to_owned(), target, is_rollback, ..about(state, rollout.id) };
         self.offer(state, Command::UndoRollout { group: rollout.group.clone(), to: None }, action, &pause_of(rollout))
     }
 
@@ -166,6 +176,11 @@ impl Offers {
         let check = || (Instant::now(), state.authorize(&proposal, state.now()).is_ok());
         rights.entry(key).or_insert_with(check).1.then_some(proposal)
     }
+}
+
+/// Whether the way back from this rollout is that of `rollcall rollback`.
+fn is_rollback(state: &State, rollout: &Rollout) -> bool {
+    state.has(Feature::WayBack) && state.is_taken_back_by_rollback(rollout)
 }
 
 /// The rights to steer a rollout depend on its pause.

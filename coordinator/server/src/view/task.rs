@@ -134,7 +134,11 @@ impl Context<'_> {
 
     /// A task for a list. Its job can be large, so only the summary stays.
     pub(super) fn task_in_brief(&self, task: &Task) -> v1::Rollout {
-        let details = v1::TaskDetails { summary: task.target.title(), ..v1::TaskDetails::default() };
+        let details = v1::TaskDetails {
+            summary: task.target.summary(),
+            title: task.target.title(),
+            ..v1::TaskDetails::default()
+        };
         v1::Rollout { task: Some(details), ..convert::task_head(self.state, task) }
     }
 }

@@ -26,7 +26,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     let id = start(&cluster);
     bob.act(GROUP, "approve");
     cluster.until_status(&id, "awaiting_promotion");
-    assert_eq!(ann.actions(GROUP), ["pause", "promote", "promote_full", "abort", "stop"]);
+    assert_eq!(ann.actions(GROUP), ["pause", "promote", "promote_full", "rollback", "stop"]);
     let (old_pause, old_promote) = (ann.form(GROUP, "pause"), ann.form(GROUP, "promote"));
     bob.act(GROUP, "pause");
     bob.act(GROUP, "resume");
@@ -38,7 +38,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
     ann.act(GROUP, "resume");
     ann.act(GROUP, "promote");
     cluster.until_status(&id, "paused");
-    assert_eq!(ann.actions(GROUP), ["retry", "abort", "skip", "stop"]);
+    assert_eq!(ann.actions(GROUP), ["retry", "rollback", "skip", "stop"]);
     ann.act("node?name=node-2", "retry");
     cluster.until_status(&id, "paused");
     ann.act(GROUP, "skip");
@@ -56,6 +56,7 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
         (&"ann".into(), &"because".into())
     );
     assert_eq!(ann.actions(&format!("rollout?id={denied}")), [""; 0]);
+    assert_mentions(&ann.get(GROUP), &["rollcall rollback web.default"]);
     ann.act(GROUP, "undo");
     assert_eq!(cluster.status("web.default")["target"], ident("web", 1));
 }

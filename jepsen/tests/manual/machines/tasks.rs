@@ -175,7 +175,7 @@ fn own_pack_is_adopted_upgraded_and_changed_without_its_folder() {
 fn own_pack_has_hops_a_finalization_and_long_recoveries() {
     SystemdMachines::start().run(
         ". own-pack.sh; run_cases apt 'm1 m2' hops_wait_for_finalize \
-         switch_over_must_replace_the_process recovery_outlasts_its_deadline",
+         switch_over_must_replace_the_process new_member_switches_over recovery_outlasts_its_deadline",
     );
 }
 

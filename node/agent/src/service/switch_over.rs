@@ -10,6 +10,7 @@ use crate::host::backoff::Backoff;
 use crate::host::process::{children_of, listens};
 use crate::host::systemd::Bus;
 use crate::service::driver::prepare_unit;
+use crate::tools::releases::Release;
 
 /// BOUND: the time for the old processes to close their listening sockets, after `switch-over` has ended.
 const SWITCH_LIMIT: Duration = Duration::from_secs(30);
@@ -22,12 +23,12 @@ const RELOAD_LIMIT: Duration = Duration::from_secs(600);
 
 impl ServiceContext {
     /// The unit's processes that use replaced files and still take work: its main one, and those that listen. The others
-    /// only finish their requests.
+    /// only finish their requests. `release` is the one that they should run.
     ///
     /// # Errors
     /// Why that is unknown.
-    pub async fn old_acceptors(&self) -> Result<Vec<u32>, String> {
-        let stale = self.find_stale_units().await?;
+    pub async fn old_acceptors(&self, release: &Release) -> Result<Vec<u32>, String> {
+        let stale = self.find_stale_units_of(release).await?.ok_or("the release pins no system package")?;
         let Some(main) = stale.instance.as_ref().map(|instance| instance.pid) else {
             return Err("the service has no main process".to_owned());
         };
@@ -54,12 +55,12 @@ impl ServiceContext {
     ///
     /// # Errors
     /// One still does, or that is unknown.
-    pub async fn await_switch(&self) -> Result<(), String> {
+    pub async fn await_switch(&self, release: &Release) -> Result<(), String> {
         let deadline = Instant::now() + SWITCH_LIMIT;
         // No event tells that a process has closed a socket.
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
         loop {
-            let problem = match self.old_acceptors().await {
+            let problem = match self.old_acceptors(release).await {
                 Ok(old) if old.is_empty() => return Ok(()),
                 Ok(old) => format!("these processes still accept requests and run the old files: {old:?}"),
                 Err(why) => format!("the agent can't tell what runs the old files: {why}"),

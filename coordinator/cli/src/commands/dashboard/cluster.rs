@@ -78,6 +78,7 @@ async fn send(client: &Client, write: Write) -> Result<(), Failure> {
     match write {
         Write::Steer(verb, request) => call!(request, async |to, it| Verb::from(verb).send(to, it).await),
         Write::Undo(request) => call!(request, async |to, it| rollouts(to).undo(it).await),
+        Write::RollBack(request) => call!(request, async |to, it| rollouts(to).roll_back(it).await),
         Write::Restart(request) => call!(request, async |to, it| rollouts(to).restart(it).await),
         Write::PassAlert(request) => call!(request, async |to, it| alerts(to).pass(it).await),
         Write::Hold(request) => call!(request, async |to, it| nodes(to).hold(it).await),

@@ -81,6 +81,7 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
         report.machines().iter().filter(|it| it.owed().is_some()).map(|it| &*it.answer.node_name).collect();
     if !owing.is_empty() && packages.is_empty() && args.by != Some(Arrangement::Machine) {
         app.output.note(&format!("a restart or a reboot is due on {}", some_names(app.output.page(), &owing)));
+        app.output.note("`rollcall updates --by machine` says which");
     }
     let unmatched = report.unmatched(&packages);
     for pattern in &unmatched {

@@ -286,8 +286,11 @@ impl Transition<'_> {
         self.state.deadlines.clear(&DeadlineKey::AlertWatch(id));
         self.emit_task(id, TaskChange::Ended(status));
         let task = &self.state.tasks[&id];
-        let facts =
-            TaskFacts { detail: why, by: task.end_request.as_ref().map(|it| it.by.clone()), ..task_facts(task) };
+        let facts = TaskFacts {
+            detail: why,
+            by: task.end_request.as_ref().map(|it| it.by.clone()),
+            ..task_facts(self.state, task)
+        };
         self.queue_notice(task_notice(NoticeKind::Finished, task, facts));
     }
 

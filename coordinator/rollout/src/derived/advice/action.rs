@@ -35,7 +35,7 @@ pub enum Action {
     Next { rollout: RolloutId },
     /// `rollout approve`
     Approve { rollout: RolloutId },
-    /// `rollback` of the group that is named. Without one, `rollout abort`: a catch-up or a rollback is no update.
+    /// `rollback` of the group that is named. Without one, `rollout abort`: a catch-up, a repair or a rollback is no update.
     Abort { rollout: RolloutId, update_of: Option<GroupName> },
     /// `rollout stop`
     Stop { rollout: RolloutId },
@@ -92,8 +92,8 @@ impl Action {
     pub const OUT_FOR: Millis = Millis::from_secs(OUT_DAYS * 86_400);
 
     /// Takes an active rollout back.
-    pub(crate) fn abort(rollout: &Rollout) -> Self {
-        let update_of = (rollout.kind == RolloutKind::Update).then(|| rollout.group.clone());
+    pub(crate) fn abort(state: &State, rollout: &Rollout) -> Self {
+        let update_of = state.is_taken_back_by_rollback(rollout).then(|| rollout.group.clone());
         Self::Abort { rollout: rollout.id, update_of }
     }
 

@@ -90,7 +90,7 @@ fn key_of(finding: &Finding) -> ProblemKey {
 fn troubled_groups(state: &State, now: ClusterTime) -> Vec<GroupName> {
     let errors = concerns(state, now).into_iter().filter(|it| it.severity == ConcernSeverity::Error);
     let own = errors.filter(|it| !matches!(it.subject, Subject::Problem(_)));
-    own.flat_map(|concern| state.groups_behind(&concern.subject)).collect()
+    own.flat_map(|concern| state.groups_marked_by(&concern)).collect()
 }
 
 fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &[GroupName]) -> bool {

@@ -96,7 +96,9 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
         let Some((target, quarantine)) = quarantine_of_target(context.state, group) else { continue };
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
-            Some(rollout) => Advice::run(Action::abort(rollout)).or(good_release(rollout)).accepted_by(context.state),
+            Some(rollout) => {
+                Advice::run(Action::abort(context.state, rollout)).or(good_release(rollout)).accepted_by(context.state)
+            }
             None => Advice::new("roll out a good release with", any_release(group))
                 .or(Advice::run(Action::RemoveQuarantine { release: target.bare() })),
         };

@@ -43,7 +43,9 @@ impl Chain<'_> {
     pub(super) fn admin_only(&mut self, group: &Group) {
         if self.state.is_admin_only(&group.name) {
             let text = "it runs on a peer's machine, so only admins may change it or start its rollouts".to_owned();
-            let by = Advice::manual("ask an admin to do it").or(Advice::new("ask one to run", allow_operators()));
+            let by = Advice::manual("ask an admin to do it")
+                .when("if you are no admin,")
+                .or(Advice::new("ask one to run", allow_operators()));
             self.link(1, format!("group {}", group.name), "group_hosts_peer", text, self.state.now, by);
         }
     }

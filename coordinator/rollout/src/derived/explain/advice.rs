@@ -27,8 +27,8 @@ pub(super) fn stop(rollout: &Rollout) -> Advice {
 }
 
 /// A restart has nothing to roll back.
-pub(super) fn abort(rollout: &Rollout) -> Option<Advice> {
-    (!rollout.kind.is_restart()).then(|| Advice::new("roll back with", Action::abort(rollout)))
+pub(super) fn abort(state: &State, rollout: &Rollout) -> Option<Advice> {
+    (!rollout.kind.is_restart()).then(|| Advice::new("roll back with", Action::abort(state, rollout)))
 }
 
 /// `resume` also accepts that there is no way back, if that is a cause of the pause.
@@ -151,7 +151,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::Approval => approval_advice(state, rollout),
         WaitingOn::ApprovalFor { .. } => approval_advice(state, rollout).or(stop(rollout).when(GIVE_UP)),
         WaitingOn::Promotion { .. } => {
-            Advice::run(Action::Promote { rollout: id }).or(abort(rollout)).or(stop(rollout))
+            Advice::run(Action::Promote { rollout: id }).or(abort(state, rollout)).or(stop(rollout))
         }
         WaitingOn::Next => Advice::run(Action::Next { rollout: id }).into(),
         WaitingOn::Delay => wait("wait for the end of the delay"),
@@ -159,7 +159,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::OutsideWindow { opens_at: None } => Advice::manual("add a window that opens").or(windows()),
         WaitingOn::OutsideWindow { .. } => wait("wait for the window").or(windows()),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
-        WaitingOn::Quarantined { release } => AdviceList::from(abort(rollout))
+        WaitingOn::Quarantined { release } => AdviceList::from(abort(state, rollout))
             .or(good_release(rollout))
             .or(stop(rollout))
             .or(Advice::run(Action::RemoveQuarantine { release: release.bare() })),

@@ -5,6 +5,7 @@ use rollcall_ident::{Feature, PeerId};
 use super::drain::return_advice;
 use super::logs::log_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
+use crate::model::access::SecurityMode;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
@@ -56,7 +57,19 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
         .or(Advice::new(format!("start the agent of {name}"), Action::StartAgent { node: name.clone() }))
         .or(offer_out(state, node))
         .or(skip)
+        .or(state.replacement_with_peer(node))
         .or(removal(state, node))
+}
+
+impl State {
+    /// The advice to replace the machine of a node that is away, if one peer runs there.
+    #[must_use]
+    pub fn replacement_with_peer(&self, node: &Node) -> Option<Advice> {
+        let applies =
+            node.session().is_none() && self.access().mode == SecurityMode::Secure && self.peers_on(node).len() == 1;
+        let line = || format!("rollcall node replace {} --with-peer", node.name);
+        applies.then(|| Advice::run_line(line()).when("if its machine is lost,"))
+    }
 }
 
 /// Offers `node let-go` for an unhealthy member that waits for members that are worse off. Open turns would still count.
@@ -133,14 +146,20 @@ pub(super) fn start_advice(state: &State, group: &Group, node: &Node) -> Option<
             Some(phase) if !phase.is_settled() => return None,
             _ => Advice::run(Action::Stop { rollout: active.id }).remark(" and start a new rollout, which starts it"),
         },
-        None => Advice::new("start it with", rollout_that_only_starts(state, group).unwrap_or(any_release(group))),
+        None => {
+            Advice::new("start it with", rollout_that_only_starts(state, group, node).unwrap_or(any_release(group)))
+        }
     };
     Some(advice.when("if it stays down,"))
 }
 
-/// A rollout to the group's target, if that changes no member's release or configuration.
-fn rollout_that_only_starts(state: &State, group: &Group) -> Option<Action> {
-    let target = group.target.as_ref().filter(|target| group.settled && target.config() == group.config)?;
+/// A rollout that changes no member's release or configuration. An adopted group has no target before its first rollout.
+fn rollout_that_only_starts(state: &State, group: &Group, node: &Node) -> Option<Action> {
+    let target = match &group.target {
+        Some(target) => Some(target).filter(|_| group.settled),
+        None => node.services.get(&group.name)?.release.as_ref().filter(|release| !release.is_placeholder()),
+    };
+    let target = target.filter(|target| target.config() == group.config)?;
     let is_everywhere = state.members(group).all(|(_, service)| service.release.as_ref() == Some(target));
     let may_start = state.check_start(group, target, None).is_ok() && state.has_policy_labels(group).is_ok();
     (is_everywhere && may_start)

@@ -169,6 +169,10 @@ impl Chain<'_> {
                 let by = format!("add {} to the config of an agent", group.name);
                 self.link(0, subject, "no_members", text, now, by);
             }
+            (None, _) if group.channel.is_none() && !group.members.is_empty() && group.unprovisioned.is_empty() => {
+                let text = "it has never had a rollout, and its members run what they have installed".to_owned();
+                self.link(0, subject, "no_target", text, now, Advice::none());
+            }
             (None, _) => {
                 let promote = |channel| Advice::run_line(format!("rollcall package promote IDENT {channel}"));
                 let by = AdviceList::from(group.channel.as_ref().map(promote)).or(start);
@@ -362,7 +366,7 @@ impl Chain<'_> {
         let subject = format!("node {}", node.name);
         match &node.presence {
             Presence::Present(session) => {
-                let text = format!("it is connected to peer {}", session.host);
+                let text = format!("it is connected to peer {}", self.state.label_of(session.host));
                 self.link(depth, subject, "present", text, session.opened_at, Advice::none());
             }
             Presence::Away { since } | Presence::Departed { since } => {

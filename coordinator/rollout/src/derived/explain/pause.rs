@@ -146,13 +146,15 @@ fn endings(state: &State, rollout: &Rollout) -> AdviceList {
         | PauseCause::FailureRatio
         | PauseCause::RollbackFailed
         | PauseCause::AlertFiring
-        | PauseCause::MemberUnhealthy => AdviceList::from(abort(rollout)).or(good_release(rollout)).or(stop(rollout)),
+        | PauseCause::MemberUnhealthy => {
+            AdviceList::from(abort(state, rollout)).or(good_release(rollout)).or(stop(rollout))
+        }
         PauseCause::ProgressDeadline => {
             let hung = rollout.in_flight.first().map(|(_, node)| {
                 let revoke = Action::Revoke { node: state.name_of(*node), force: true };
                 Advice::new("check the machine and run", revoke).when("if the step hangs,")
             });
-            AdviceList::from(abort(rollout).map(|it| it.when(GIVE_UP))).or(stop(rollout).when(GIVE_UP)).or(hung)
+            AdviceList::from(abort(state, rollout).map(|it| it.when(GIVE_UP))).or(stop(rollout).when(GIVE_UP)).or(hung)
         }
         PauseCause::NodeAway => stop(rollout).when(GIVE_UP).into(),
         PauseCause::NoWayBack => stop(rollout).into(),

@@ -144,6 +144,7 @@ fn paused_run_of_a_group_marks_another_only_if_it_breaks_or_blocks_that() {
     assert_eq!(marked(&format!("{failed}; in etcd.main; sick d")), "redis.default");
     let left_open = "job a slow; task run ab --group; run; sick a; job a fails; run";
     assert_eq!(marked(&format!("{left_open}; in etcd.main; start 3; run")), "etcd.main redis.default");
+    assert_eq!(marked(&format!("{left_open}; in etcd.main; task run d --group; run")), "etcd.main redis.default");
 }
 
 #[test]

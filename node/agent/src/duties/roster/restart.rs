@@ -132,8 +132,9 @@ impl Service {
     /// # Errors
     /// Why one may still do so.
     pub async fn switch_for_task(&self, reason: Reason, fence: Fence) -> Result<(), String> {
-        self.run_hook(&self.current_release()?, Hook::SwitchOver, reason, fence).await?;
-        self.context().await_switch().await
+        let release = self.current_release()?;
+        self.run_hook(&release, Hook::SwitchOver, reason, fence).await?;
+        self.context().await_switch(&release).await
     }
 
     async fn run_hook(&self, release: &Release, hook: Hook, reason: Reason, fence: Fence) -> Result<(), String> {

@@ -56,7 +56,10 @@ impl Engine {
             }
             Reason::Finalize => self.repeat_hook(Hook::Finalize).await?,
             _ => match self.repeat_hook(Hook::SwitchOver).await? {
-                Ok(()) => self.context.await_switch().await.map_err(of_unit),
+                Ok(()) => match self.context.load(&step.opened.to) {
+                    Ok(release) => self.context.await_switch(&release).await.map_err(of_unit),
+                    Err(error) => Err(of_unit(error.to_string())),
+                },
                 failed => failed,
             },
         };

@@ -11,6 +11,7 @@ use crate::context::package_state::StaleView;
 use crate::context::service::ServiceContext;
 use crate::host::process::Process;
 use crate::tools::package_worker::{Question, ask, pins_of};
+use crate::tools::releases::Release;
 
 /// BOUND: the time for one look.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -28,18 +29,28 @@ impl ServiceContext {
     }
 
     /// The same, with its error. Without such a release it finds nothing.
-    pub(in crate::service) async fn find_stale_units(&self) -> Result<StaleView, String> {
+    async fn find_stale_units(&self) -> Result<StaleView, String> {
         let instance =
             self.process.borrow().instance.clone().filter(|it| self.unit.is_some() && !it.release.is_placeholder());
         let release = instance.as_ref().and_then(|instance| self.store.load(&instance.release).ok());
-        let packages: Vec<String> = release.iter().flat_map(pins_of).flat_map(|pin| pin.names).collect();
+        let view = match release {
+            Some(release) => self.find_stale_units_of(&release).await?,
+            None => None,
+        };
+        Ok(view.unwrap_or_default())
+    }
+
+    /// Looks at the running process and the packages of `release`, which it may not run yet. `None` if that pins none.
+    pub(in crate::service) async fn find_stale_units_of(&self, release: &Release) -> Result<Option<StaleView>, String> {
+        let packages: Vec<String> = pins_of(release).into_iter().flat_map(|pin| pin.names).collect();
         if packages.is_empty() {
-            return Ok(StaleView::default());
+            return Ok(None);
         }
+        let instance = self.process.borrow().instance.clone();
         let found = ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await?;
         let view = StaleView { instance, found };
         self.packages.stale.send_replace(view.clone());
-        Ok(view)
+        Ok(Some(view))
     }
 }
 

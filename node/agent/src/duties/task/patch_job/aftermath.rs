@@ -62,7 +62,12 @@ impl TaskRunner {
             let service = self.services.borrow().managed.get(group).cloned();
             // Its old workers may finish their requests.
             if let Some(service) = service.filter(|it| stale.groups.contains(group) && it.switches_in_place())
-                && service.context().old_acceptors().await.map_err(unchecked)?.is_empty()
+                && service
+                    .context()
+                    .old_acceptors(&service.current_release().map_err(unchecked)?)
+                    .await
+                    .map_err(unchecked)?
+                    .is_empty()
             {
                 stale.groups.remove(group);
             }
