@@ -124,7 +124,7 @@ END
     rollcall node hold m2
     answers 1 "until m2 are healthy" finalize hop --yes
     rollcall node release m2
-    answers 0 "ends the way back*m1 finalizing*succeeded" finalize hop --yes
+    answers 0 "ends the way back*m1 finalizing*succeeded" finalize hop --yes -o wide
     expect_hooks hop all 1.1
     fails rollcall rollback hop
 
