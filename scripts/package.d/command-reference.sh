@@ -13,10 +13,11 @@ print_command_reference() {
 
 # print_help_sections TITLE HELP COMMAND…: prints HELP, and then that of each command that it lists.
 print_help_sections() {
-    local title=$1 help=$2 word own
+    local title=$1 help=$2 words word own
     shift 2
     printf '\n## %s\n\n~~~text\n%s\n~~~\n' "$title" "$help"
-    for word in $(awk '/^$/ { is_list = 0 } is_list && /^  [a-z]/ && $1 != "help" { print $1 } /[Cc]ommands:$/ { is_list = 1 }' <<<"$help"); do
+    words=$(awk '/^$/ { is_list = 0 } is_list && /^  [a-z]/ && $1 != "help" { print $1 } /[Cc]ommands:$/ { is_list = 1 }' <<<"$help")
+    for word in $words; do
         own=$("$@" "$word" --help | awk -v RS= -v ORS='\n\n' '!/^Global options/')
         print_help_sections "$title $word" "$own" "$@" "$word"
     done
