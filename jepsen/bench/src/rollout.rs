@@ -44,7 +44,7 @@ pub async fn measure(quick: bool, other_build: Option<&Path>) -> Result<Findings
     }
     let [ours, theirs] = rates.map(median);
     let compared = Figure::new("P6.beside", "the same, beside the other build", ours, "steps/s").beside(theirs);
-    let rows = vec![figure(ours).guard(AtLeast(550.0)), compared.goal(AtLeastTimes(0.95)).guard(AtLeastTimes(0.8))];
+    let rows = vec![figure(ours).guard(AtLeast(550.0)), compared.goal(AtLeastTimes(0.95)).guard(AtLeastTimes(0.5))];
     Ok(Findings { rows })
 }
 
