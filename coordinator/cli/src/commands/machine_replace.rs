@@ -15,7 +15,7 @@ use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{View as _, wrap};
-use crate::view::{NodeView, SecretView};
+use crate::view::{NodeView, PeerView, SecretView};
 
 /// The answer of the command. Its file holds the line to paste.
 #[derive(Debug, Serialize)]
@@ -41,7 +41,9 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
     }
     let node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
     let lost_peer = lost_peer(&node, &status.peers)?;
-    let has_turn = token::fetch_all(&ReadArgs::default(), app).await?.items.iter().any(|it| it.node_id == node.node_id);
+    let tokens = token::fetch_all(&ReadArgs::default(), app).await?.items;
+    // A lock that still waits has no fence.
+    let has_turn = tokens.iter().any(|token| token.node_id == node.node_id && token.fence != 0);
     if has_turn && !force {
         return Err(Failure::Refused {
             reason: "node_in_turn".to_owned(),
@@ -57,10 +59,18 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
         rotates_ca = request_removal(id, false, write.clone(), app).await?.rotates_ca;
         note(&format!("Peer {id} on {} is removed. {}", node.name, if rotates_ca { ROTATION_NOTE } else { "" }));
     } else {
-        note(&format!("No peer is left on {}, and the cluster lacks a voter. The line below adds one.", node.name));
+        let name = &node.name;
+        note(&format!("The cluster knows of no peer on {name}, and lacks a voter. The line below adds one."));
         note(
             "If an earlier attempt has removed the peer, save the new CA key with `rollcall cluster export-ca-key FILE`.",
         );
+    }
+    for peer in status.peers.iter().filter(|peer| !peer.reachable && Some(peer.peer_id) != lost_peer) {
+        let (id, label) = (peer.peer_id, PeerView::from(peer.clone()).label());
+        note(&format!(
+            "warning: peer {label} does not answer, and stays in the cluster; if it is lost too, remove it with \
+             `rollcall cluster remove-peer {id}`"
+        ));
     }
     // The new machine could not join while the old one has a turn.
     if has_turn {

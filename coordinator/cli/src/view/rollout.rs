@@ -63,6 +63,9 @@ pub struct RolloutView {
     pub awaited_approvals: Vec<String>,
     /// Set for a patch, a run or a drain, whose `group` and `target` are empty.
     pub task: Option<TaskView>,
+    /// The group had reached its target before.
+    #[serde(skip)]
+    pub is_repair: bool,
 }
 
 /// The rollouts of one group.
@@ -115,6 +118,7 @@ impl From<v1::Rollout> for RolloutView {
             notes: rollout.notes.into_iter().map(PlanNoteView::from).collect(),
             awaited_approvals: rollout.awaited_approvals,
             task: rollout.task.map(TaskView::from),
+            is_repair: rollout.is_repair,
         }
     }
 }
@@ -222,9 +226,7 @@ impl RolloutView {
             }
             ("awaiting_promotion", _) => {
                 // After a restart or a repair, `rollback` would take back the update before it.
-                let is_update =
-                    self.kind == "update" && self.steps.iter().any(|step| step.from.as_ref() != Some(&step.to));
-                let end = if is_update {
+                let end = if self.kind == "update" && !self.is_repair {
                     format!("`rollcall rollback {}` to go back", self.group)
                 } else {
                     format!("`rollcall rollout stop {id}` to end it")

@@ -109,12 +109,11 @@ fn rollout_on_its_way_back_shows_who_is_back() {
 #[test]
 fn only_an_update_that_awaits_promotion_is_ended_by_rollback() {
     let fake = Fake::start();
-    for (kind, changes_release, command) in
-        [("update", true, "rollback"), ("update", false, "rollout stop"), ("restart", true, "rollout stop")]
+    for (kind, is_repair, command) in
+        [("update", false, "rollback"), ("update", true, "rollout stop"), ("restart", false, "rollout stop")]
     {
         let mut rollout = samples::waiting_rollout(RolloutStatus::AwaitingPromotion, "promotion", "batch 1");
-        rollout.kind = kind.to_owned();
-        rollout.steps.iter_mut().filter(|_| !changes_release).for_each(|step| step.from.clone_from(&step.to));
+        (rollout.kind, rollout.is_repair) = (kind.to_owned(), is_repair);
         fake.script().rollout = Some(rollout);
         let table = stdout(&run(&fake.endpoint(), "rollout status r1000"));
         assert!(table.contains(&format!("or `rollcall {command} ")), "{kind}: {table}");

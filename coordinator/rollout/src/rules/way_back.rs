@@ -112,6 +112,15 @@ impl<'a> WayBack<'a> {
     }
 }
 
+impl Rollout {
+    /// A rollout that somebody starts to the target that the group had reached already only repairs members.
+    #[must_use]
+    pub fn is_repair(&self) -> bool {
+        let is_chosen = matches!(self.kind, RolloutKind::Update | RolloutKind::Rollback);
+        is_chosen && self.was_settled && self.previous.as_ref() == Some(&self.target)
+    }
+}
+
 impl State {
     /// The release to which `rollback` of the group returns, if it takes this rollout back.
     #[must_use]
@@ -145,10 +154,8 @@ fn has_kept_target(rollout: &Rollout) -> bool {
     !matches!(rollout.status, RolloutStatus::RolledBack | RolloutStatus::Denied)
 }
 
-/// A rollout to the target that the group had reached already only repairs members.
 fn has_set_target(group: &Group, rollout: &Rollout) -> bool {
-    let is_repair = rollout.was_settled && rollout.previous.as_ref() == Some(&rollout.target);
-    group.target.as_ref() == Some(&rollout.target) && has_kept_target(rollout) && !is_repair
+    group.target.as_ref() == Some(&rollout.target) && has_kept_target(rollout) && !rollout.is_repair()
 }
 
 /// A second rollback would go back too far, or return to the release that the first one has left.

@@ -39,6 +39,7 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         group: rollout.group.to_string(),
         target: rollout.target.to_string(),
         kind: rollout.kind.to_string(),
+        is_repair: rollout.is_repair(),
         ..any_head(state, rollout)
     }
 }

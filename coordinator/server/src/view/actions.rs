@@ -148,7 +148,8 @@ impl Offers {
 
     fn undo(&self, state: &State, rollout: &Rollout) -> Option<v1::Action> {
         let is_latest = state.latest_rollout(&rollout.group).is_some_and(|latest| latest.id == rollout.id);
-        let target = (is_latest && !rollout.kind.is_restart() && self.actor.is_some())
+        // After a restart or a repair, the button would take back the update before it.
+        let target = (is_latest && !rollout.kind.is_restart() && !rollout.is_repair() && self.actor.is_some())
             .then(|| state.undo_target(&rollout.group))??;
         let is_rollback = is_rollback(state, rollout);
         let target = if is_rollback { state.rollback_target(rollout)? } else { target }.to_string();

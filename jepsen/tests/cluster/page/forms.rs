@@ -62,6 +62,18 @@ fn each_action_appears_when_it_is_possible_and_does_what_its_command_does() {
 }
 
 #[test]
+fn repair_has_no_button_that_takes_back_the_update_before_it() {
+    let mut cluster = TracedCluster::running(1, "", "", &[]);
+    let ann = Dashboard::of(&cluster, "ann");
+    cluster.release("web", 2, "", &[]);
+    for offered in [&["rollback", "restart"][..], &["restart"]] {
+        let id = cluster.start("web", 2);
+        cluster.until_status(&id, "succeeded");
+        assert_eq!(ann.actions(GROUP), offered);
+    }
+}
+
+#[test]
 fn page_shows_changed_keys_a_blocking_node_and_a_clean_abort() {
     let mut cluster = TracedCluster::running(3, "", "", &[]);
     let ann = Dashboard::of(&cluster, "ann");

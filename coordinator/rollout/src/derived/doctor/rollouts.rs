@@ -4,7 +4,7 @@ use rollcall_ident::{Millis, NodeId, ReleaseIdent};
 
 use super::{Context, Findings, Severity, error_if_blocking, of_group, of_node, whole_seconds};
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::derived::explain::{advice_on, any_release, good_release, undo_advice, wait_after_resume};
+use crate::derived::explain::{advice_on, any_release, good_release, undo_of_last_rollout, wait_after_resume};
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::policy::Policy;
@@ -144,7 +144,7 @@ pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
             format!("its last rollout, to {target}, ended before {astray} of {all} members ran it")
         };
         let text = format!("{problem}; no rollout starts automatically");
-        let advice = AdviceList::from(undo_advice(context.state, group)).or(Advice::run(any_release(group)));
+        let advice = AdviceList::from(undo_of_last_rollout(context.state, group)).or(Advice::run(any_release(group)));
         findings.add(Severity::Warning, of_group(group), text, advice);
     }
 }

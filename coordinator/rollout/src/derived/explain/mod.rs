@@ -46,7 +46,6 @@ use crate::model::policy::{WarningPolicy, in_words};
 use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
-use crate::rules::way_back::WayBack;
 use crate::rules::{fetched, package_plans};
 
 /// BOUND: steps or members listed for each kind of cause.
@@ -109,10 +108,15 @@ fn with_detail(text: String, detail: Option<&impl Display>) -> String {
     detail.map(|detail| format!("{text}: {detail}")).unwrap_or(text)
 }
 
-/// Offers `rollback`, if the group has an earlier target that may start.
-pub(crate) fn undo_advice(state: &State, group: &Group) -> Option<Advice> {
-    let has_update = !state.has(Feature::WayBack) || WayBack::of(state, &group.name).is_ok();
-    let target = state.undo_target(&group.name).filter(|_| has_update)?;
+/// Offers `rollback` for the group's last rollout that was no restart.
+pub(crate) fn undo_of_last_rollout(state: &State, group: &Group) -> Option<Advice> {
+    undo_advice(state, group, state.rollouts_of(&group.name).into_iter().rfind(|it| !it.kind.is_restart())?)
+}
+
+/// Offers `rollback`, if that takes this rollout back and the group's earlier target may start.
+fn undo_advice(state: &State, group: &Group, rollout: &Rollout) -> Option<Advice> {
+    let is_taken_back = !state.has(Feature::WayBack) || state.is_taken_back_by_rollback(rollout);
+    let target = state.undo_target(&group.name).filter(|_| is_taken_back)?;
     Some(kept::marking_downgrade(state, group, target, Advice::run(Action::Undo { group: group.name.clone() })))
 }
 
@@ -216,7 +220,7 @@ impl Chain<'_> {
                 let last_target = last.map_or(target, |(last, _)| &last.target);
                 let text = format!("its last rollout, to {last_target}, {how}; no rollout starts automatically");
                 let since = last.map_or(now, |(_, ended)| ended.at);
-                let by = start.or(undo_advice(self.state, group));
+                let by = start.or(undo_of_last_rollout(self.state, group));
                 self.link(0, subject, "not_settled", text, since, by);
             }
         }
