@@ -9,11 +9,13 @@ adopt_options=(--pack rabbitmq)
 cases=''
 traps=follows_the_advice_to_4
 
-# The builds know their own path.
+# The builds know their own path. If the checkout is in /tmp, a machine's own file system there would hide them.
 before_boot() {
     local machine
+    export SYSTEMD_NSPAWN_TMPFS_TMP=0
     for machine in $MEMBERS; do
         create "$machine"
+        ln -s /dev/null "$SITE/$machine/etc/systemd/system/tmp.mount"
         mount --mkdir --bind -o ro "$TRIAL_SERVERS" "$SITE/$machine$TRIAL_SERVERS"
         chmod o+x "$SITE/$machine/root"
     done
