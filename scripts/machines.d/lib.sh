@@ -43,6 +43,7 @@ boot() {
     local machine
     for machine; do
         create "$machine"
+        # shellcheck disable=SC2016 # The inner shell expands it.
         setsid -f flock -n "$SITE/state/$machine" bash -c 'run_machine "$0"' "$machine" </dev/null >>"$SITE/state/$machine/console" 2>&1
     done
     for machine; do

@@ -1,4 +1,7 @@
+# shellcheck shell=sh
+# shellcheck disable=SC3013 # dash and bash have -ef.
 # Functions for the scripts of the .deb and .rpm packages. scripts/package puts them, and $name, in front of each script.
+# shellcheck disable=SC2154 # scripts/package sets $name.
 unit=$name.service
 config=/etc/rollcall/${name#rollcall-}.toml
 template=/usr/share/$name/${name#rollcall-}.toml
@@ -76,6 +79,7 @@ set_up() {
         echo "$name is already set up without $unit, so that unit stays disabled."
         echo "To use it, put your options into $config, stop the old process, and run: systemctl enable --now $unit"
     else
+        # shellcheck disable=SC2034 # The script that follows reads it.
         [ -f "$local_unit" ] || is_new=yes
         # The config is not a conffile: dpkg would stop and ask about an existing one.
         [ -f "$local_unit" ] || [ -e "$config" ] || install -D -m 644 "$template" "$config"

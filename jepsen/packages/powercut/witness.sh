@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Replaces the demo's witness.sh, and adds a journal on the machine's own disk. Sourced, not run.
 #
 # A hook syncs each record to the journal before it sends it to the witness. So the
@@ -9,6 +10,7 @@ while read -r key equals value; do
     [ "$key" = ident ] && [ "$equals" = "=" ] && ident=${value#\"} && ident=${ident%\"} && break
 done <"$ROLLCALL_PKG_PATH/rollcall.toml"
 
+# shellcheck disable=SC2154 # The Redis pack sets $data.
 journal=$data/hooks.journal
 tab=$(printf '\t')
 

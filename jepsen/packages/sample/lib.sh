@@ -1,5 +1,7 @@
+# shellcheck shell=sh
 # Shared code of the sample service's hooks. The hooks are slow on purpose, so that tests can kill them midway.
 set -u
+# shellcheck source=scripts/demo.d/witness/witness.sh
 . "$ROLLCALL_PKG_PATH/witness.sh"
 state=${ROLLCALL_CONFIG_STATE:?}
 up=$state/${ROLLCALL_CONFIG_UP:-up}
@@ -61,7 +63,7 @@ check_health() {
 check_neighbours() {
     [ -n "${ROLLCALL_CONFIG_EXIT_WITHOUT_NEIGHBOUR:-}" ] || return 0
     for marker in "$site"/*.down; do
-        [ -e "$marker" ] && [ "$marker" != "$site/$ROLLCALL_NODE.down" ] || continue
+        { [ -e "$marker" ] && [ "$marker" != "$site/$ROLLCALL_NODE.down" ]; } || continue
         echo "a neighbour is down"
         exit "$ROLLCALL_CONFIG_EXIT_WITHOUT_NEIGHBOUR"
     done

@@ -1,7 +1,8 @@
+# shellcheck shell=bash
 # Installs the packages over programs in /usr/local/bin. Each machine is an open cluster of its own.
 # Its argument is the folder of those programs.
 programs_by_hand=$1
-daemons="rollcall-coordinator rollcall-node"
+daemons=(rollcall-coordinator rollcall-node)
 
 copy_programs() {
     install "$programs_by_hand"/rollcall{,-coordinator,-node} "$SITE/$1/usr/local/bin"
@@ -13,10 +14,10 @@ set_up_by_hand() {
     mkdir "$SITE/$1/etc/rollcall"
     echo 'data_dir = "/var/lib/rollcall-coordinator"' >"$SITE/$1/etc/rollcall/coordinator.toml"
     printf 'name = "%s"\nendpoints = ["127.0.0.1:7400"]\ndata_dir = "/var/lib/rollcall-node"\n' "$1" >"$SITE/$1/etc/rollcall/node.toml"
-    for name in $daemons; do
+    for name in "${daemons[@]}"; do
         sed "$2" "by-hand/$name.service" >"$SITE/$1/etc/systemd/system/$name.service"
     done
-    on "$1" systemctl enable --now $daemons
+    on "$1" systemctl enable --now "${daemons[@]}"
     on "$1" rollcall cluster init --timeout 1m
     supervise_sleeper "$1"
 }
@@ -28,15 +29,16 @@ upgrade() {
     on "$1" cp -r /etc/rollcall configs
     install_packages "$1" 1
     on "$1" diff -r /etc/rollcall configs
+    # shellcheck disable=SC2016 # The machine expands it.
     expect /usr/bin/rollcall on "$1" sh -c 'realpath "$(command -v rollcall)"'
-    for name in $daemons; do
+    for name in "${daemons[@]}"; do
         eventually expect "/usr/bin/$name" on "$1" readlink "/proc/$(property "$1" "$name" MainPID)/exe"
         expect "$2/$name.service" on "$1" realpath -e "/etc/systemd/system/multi-user.target.wants/$name.service"
         on "$1" test -x "/var/backups/rollcall/$name"
     done
     eventually expect "*$1*present* healthy*" on "$1" rollcall node list
     expect '*succeeded*' on "$1" rollcall rollout status sleeper.default
-    on "$1" apt-get remove -qy rollcall $daemons
+    on "$1" apt-get remove -qy rollcall "${daemons[@]}"
     expect "$pid" sleeper_pid "$1"
     expect '' on "$1" ls /usr/local/bin
 }

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions for the tests in this folder, beside those of scripts/machines. $PROGRAMS holds the programs under test.
 set -eEu -o pipefail
 trap '[ $BASH_SUBSHELL != 0 ] || echo "failed at ${BASH_SOURCE[*]:-}, lines $LINENO ${BASH_LINENO[*]}" >&2' ERR
@@ -7,6 +8,7 @@ ALL="m1 m2 m3 m4 m5 m6"
 expect() {
     local output
     output=$("${@:2}" 2>&1 || true)
+    # shellcheck disable=SC2053 # It is a pattern.
     [[ $output = $1 ]] || { printf '%s\nexpected: %s\nprinted:  %s\n' "${*:2}" "$1" "$output" >&2; return 1; }
 }
 
@@ -67,6 +69,7 @@ group_file() {
 }
 
 # supervise_sleeper MACHINE: rolls out a supervised service in the cluster of that machine alone.
+# shellcheck disable=SC2016 # The hooks expand the quoted text.
 supervise_sleeper() {
     make_release sleeper 1
     hook run 'env >"$ROLLCALL_DATA_DIR/run.env"; exec sleep 86400'
@@ -117,6 +120,7 @@ start_redis_cluster() {
 expect_redis() {
     local machine
     for machine in $ALL; do
+        # shellcheck disable=SC2016 # dpkg-query expands it.
         expect "$1" on "$machine" dpkg-query -Wf '${Version}' redis-server
         on "$machine" test /usr/bin/redis-server -ef "/proc/$(property "$machine" redis-server MainPID)/exe"
         expect "$2" grep -c 'Running mode=cluster' "$SITE/$machine/var/log/redis/redis-server.log"
@@ -125,7 +129,7 @@ expect_redis() {
 
 print_journals() {
     local machine
-    for machine in $(ls "$SITE/state"); do
-        on "$machine" journalctl --no-pager -n 8 -u 'rollcall-*' || true
+    for machine in "$SITE"/state/*; do
+        on "${machine##*/}" journalctl --no-pager -n 8 -u 'rollcall-*' || true
     done
 }

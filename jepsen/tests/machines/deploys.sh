@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Tests of `rollcall deploy --unit`: the node refuses a release that its unit would not run. They share one machine.
 . one-node.sh
 LINK=/var/lib/rollcall-node/svc/shop.default/release
@@ -12,7 +13,9 @@ program() {
 init_build() {
     mkdir -p "$BUILD/hooks"
     program 1 | install /dev/stdin "$BUILD/server"
+    # shellcheck disable=SC2034 # `hook` reads it.
     release=$BUILD
+    # shellcheck disable=SC2016 # The hook expands it.
     hook health-check 'grep -qx sleep /proc/$ROLLCALL_PID/comm || exit 2'
     hook drain 'while [ -e /mnt/hold ]; do touch /mnt/held; sleep 0.1; done'
     rollcall package init "$BUILD" --name acme/shop

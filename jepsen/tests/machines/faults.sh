@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Rolls a unit on the cluster of docs/install.md, with a different fault in the install hook of each machine.
 
 web_version() {
@@ -34,8 +35,10 @@ roll_with_faults() {
     local machine job strikes=()
     local -A boots
     make_web_release 2
+    # shellcheck disable=SC2154 # make_release sets $release.
     printf 'reboots = true\n[hooks.install]\nrerun = "probe"\n' >>"$release/rollcall.toml"
     hook probe 'grep -x 2 /etc/web-version'
+    # shellcheck disable=SC2016 # The hook expands it.
     hook install 'echo >>/var/log/installs
         case $ROLLCALL_NODE:$(wc -l </var/log/installs) in
             m[456]:1) : >/mnt/$ROLLCALL_NODE.waits; read -r line </mnt/continue ;;
@@ -53,6 +56,7 @@ roll_with_faults() {
     strike m5 'shut_down m5; boot m5'
     strike m6 'cut_power m6; boot m6'
 
+    # shellcheck disable=SC2154 # make_release sets $ident.
     rollcall rollout start web.default --to "$ident"
     rollcall rollout status web.default --watch --timeout 5m
 

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Restarts, reboots and locks of a unit, on a machine that really reboots.
 . one-node.sh
 
@@ -19,14 +20,17 @@ add_app() {
     make_release app 1
     hook health-check true
     for name in drain install undrain; do
+        # shellcheck disable=SC2016 # The hook expands it.
         hook $name 'echo ${0##*/} $ROLLCALL_REASON $(cat /proc/sys/kernel/random/boot_id) >>/mnt/calls'
     done
+    # shellcheck disable=SC2154 # make_release sets $ident.
     add_service app 'driver = "systemd"' 'unit = "app"' "adopt = '$ident'"
     shows 'feature level [5-9]' cluster status
     restart_agent app
 }
 
 agent_leaves_the_unit_to_the_command() {
+    # shellcheck disable=SC2016 # The machine expands it.
     lock sh -ec 'systemctl stop app; test "$(systemctl is-active app)" = inactive; systemctl start app'
     drained_across lock "$(boot_id m1)"
 }

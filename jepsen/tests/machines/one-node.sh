@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # A cluster for tests of the drivers: an agent on m1, and a peer outside it that stays up when m1 reboots.
 
 rollcall() {

@@ -1,4 +1,6 @@
+# shellcheck shell=bash
 # Runs inside the emulated machine of oom.sh.
+# shellcheck source=/dev/null # oom.sh copies it from scripts/machines.d.
 . ./lib.sh
 . ./common.sh
 # Gives the serial port time to send everything before the power goes off.
@@ -20,5 +22,6 @@ expect "$pids" service_pids
 
 # The new agent supervises the service that it found.
 kill "$(pgrep -fx 'sleep 86400')"
+# shellcheck disable=SC2016 # eval expands it.
 eventually eval 'service_pids && [ "$(service_pids)" != "$pids" ]'
 echo "the services survived"

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Sets up a machine, and boots its files under emulation, because containers may lack the memory controller.
 kernel=/var/cache/rollcall-machines/vmlinuz
 [ -f $kernel ] || { echo "the kernel is missing: scripts/test --full installs it"; exit 1; }

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Tests of driver = "supervise" on a machine with systemd.
 . one-node.sh
 
@@ -13,6 +14,7 @@ wait
 END
     for version in 1 2; do
         make_release app $version
+        # shellcheck disable=SC2154 # make_release sets $release.
         printf '[service]\nstop_signal = "INT"\nstop_timeout = "4s"\n' >>"$release/rollcall.toml"
         hook run 'exec env -i sh /app'
         hook health-check "[ \$(wc -l </mnt/starts) -ge $version ]"

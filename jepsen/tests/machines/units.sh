@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Tests of driver = "systemd". They share one machine and run in the order at the end of this file.
 . one-node.sh
 
@@ -13,6 +14,7 @@ add_app() {
 
 # app_release VERSION: a hook waits while /mnt/hold-HOOK exists.
 app_release() {
+    # shellcheck disable=SC2016 # The hook expands it.
     local wait='while [ -e /mnt/hold-${0##*/} ]; do touch /mnt/held; sleep 0.1; done'
     make_release app "$1"
     hook health-check 'echo status primary=true'

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions for the hidden steps of the pages.
 
 # eventually COMMAND…: repeats the command until it succeeds, for up to a minute.

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Light machines for a page: each has its own network, host name, machine id, home and Rollcall folders. They have no
 # systemd and no sshd, so functions stand for `systemctl`, `ssh` and `sudo`.
 export HOSTS=$HOME

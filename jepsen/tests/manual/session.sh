@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # The shell that runs one page: session.sh FOLDER REPOSITORY PROGRAMS. shell.rs starts it in new namespaces.
 # Reads the name of a script per line, runs it with its output in NAME.out, and prints its exit code.
 set -eE -o pipefail
@@ -38,7 +39,9 @@ trap 'session_code=$?' ERR
 echo ready
 while read -r session_script; do
     session_code=0
+    # shellcheck source=/dev/null
     . "$session_script" >"$session_script.out" 2>&1 </dev/null
+    # shellcheck disable=SC2034 # The pages read it.
     PREVIOUS_OUTPUT=$session_script.out
     echo $session_code
 done

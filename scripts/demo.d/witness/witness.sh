@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # The witness, for hooks. Sourced, not run.
 #
 # It is a recorder outside of Rollcall, there when the service's config names one (`witness = "host:port"`). A hook that

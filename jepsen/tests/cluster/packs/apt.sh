@@ -1,5 +1,7 @@
+# shellcheck shell=bash
 # The packs' apt code, with the real apt and dpkg in a private root. The package `server` needs the same version of
 # `tools`. Release N installs version 1:N.
+# shellcheck disable=SC2034 # lib.sh reads them.
 PACK=redis-cluster SERVICE_USER=redis
 ROOT=$SITE/root
 export APT_CONFIG=$SITE/apt.conf DPKG_ROOT=$ROOT DPKG_ADMINDIR=$ROOT/var/lib/dpkg ROLLCALL_UNIT=server.service
@@ -33,11 +35,11 @@ write_index() {
 }
 
 set_up() {
-    mkdir -p repository $ROOT/{etc/apt/{apt.conf,preferences}.d,var/{lib/{dpkg,apt},cache/apt,log/apt}}
+    mkdir -p repository "$ROOT"/{etc/apt/{apt.conf,preferences}.d,var/{lib/{dpkg,apt},cache/apt,log/apt}}
     : >"$DPKG_ADMINDIR/status"
-    printf 'Dir "%s/";\nDPkg::Options { "--root=%s"; "--log=/dev/null"; };\n' $ROOT $ROOT >apt.conf
+    printf 'Dir "%s/";\nDPkg::Options { "--root=%s"; "--log=/dev/null"; };\n' "$ROOT" "$ROOT" >apt.conf
     # Unlike file:, copy: downloads.
-    echo "deb [trusted=yes] copy:$SITE/repository ./" >$ROOT/etc/apt/sources.list
+    echo "deb [trusted=yes] copy:$SITE/repository ./" >"$ROOT"/etc/apt/sources.list
     publish 1
     build other 1 ""
     write_index
@@ -48,12 +50,13 @@ set_up() {
 
 # assert_installed VERSION: with selection=h, the packages are also held.
 assert_installed() {
+    # shellcheck disable=SC2016 # dpkg-query expands it.
     prints "^${selection:-i}i 1:$1,${selection:-i}i 1:$1,\$" dpkg-query -W -f '${db:Status-Abbrev}${Version},' server tools
 }
 
 upgrades_and_downgrades_without_the_repository() {
     set_up
-    echo edited >$ROOT/etc/server.conf
+    echo edited >"$ROOT"/etc/server.conf
     publish 2
     write_index
     release=2 says 0 "downloaded server=1:2 tools=1:2" 1 preflight
@@ -65,7 +68,7 @@ upgrades_and_downgrades_without_the_repository() {
     apt-get clean
     release=2 prints "server.conf.* has local changes and is kept" hook 1 install
     assert_installed 2
-    prints edited cat $ROOT/etc/server.conf
+    prints edited cat "$ROOT"/etc/server.conf
     release=2 says 0 '^$' 1 install
 
     rm -r repository
@@ -110,9 +113,9 @@ check_lock() {
 }
 
 check_questions() {
-    sed -i s/trusted=yes/allow-insecure=yes/ $ROOT/etc/apt/sources.list
+    sed -i s/trusted=yes/allow-insecure=yes/ "$ROOT"/etc/apt/sources.list
     says 1 "asks whether to trust server" 1 preflight
-    sed -i s/allow-insecure=yes/trusted=yes/ $ROOT/etc/apt/sources.list
+    sed -i s/allow-insecure=yes/trusted=yes/ "$ROOT"/etc/apt/sources.list
     says 0 downloaded 1 preflight
     release=3 says 1 "asks whether to remove other" 1 preflight
 

@@ -1,4 +1,6 @@
+# shellcheck shell=bash
 # Three members that require client certificates.
+# shellcheck disable=SC2034 # lib.sh reads them.
 PACK=etcd SERVICE_USER=etcd
 
 node_config() {
@@ -71,6 +73,7 @@ checks_refuse() {
 check_new_member() {
     says 0 "" 3 undrain
     eventually ctl endpoint health --endpoints https://127.0.0.1:2373
+    # shellcheck disable=SC2154 # lib.sh sets $servers.
     kill -STOP "${servers[1]}"
     eventually prints '^0$' metric 3 has_leader
     says 0 "has no leader.*to reconnect" 3 health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
@@ -80,8 +83,8 @@ check_new_member() {
 check_drain() {
     mkdir full
     mount -t tmpfs -o size=4k tmpfs full
-    eventually says 75 "no snapshot.*4 KiB free" 1 drain ROLLCALL_CONFIG_SNAPSHOT_DIR=$SITE/full
-    eventually says 1 "no snapshot.*permission denied" 1 drain ROLLCALL_CONFIG_SNAPSHOT_DIR=$SITE
+    eventually says 75 "no snapshot.*4 KiB free" 1 drain ROLLCALL_CONFIG_SNAPSHOT_DIR="$SITE"/full
+    eventually says 1 "no snapshot.*permission denied" 1 drain ROLLCALL_CONFIG_SNAPSHOT_DIR="$SITE"
     local leader=1
     for node in 2 3; do
         [ "$(metric $node is_leader)" = 0 ] || leader=$node

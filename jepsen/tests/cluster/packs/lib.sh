@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Helpers for the pack tests. A test file sets PACK and SERVICE_USER, and defines node_config N, which prints one
 # KEY=VALUE per line. Releases and nodes are numbered from 1.
 

@@ -1,4 +1,6 @@
+# shellcheck shell=bash
 # Two members with asynchronous replication, and a REST API with TLS and a password. One etcd is their DCS.
+# shellcheck disable=SC2034 # lib.sh reads them.
 PACK=patroni SERVICE_USER=postgres
 POSTGRESQL=$(printf '%s\n' /usr/lib/postgresql/*/bin | tail -n 1)
 
@@ -10,6 +12,7 @@ set_up() {
     make_certificate
     etcd --data-dir dcs --{listen,advertise}-client-urls=http://127.0.0.1:2379 >dcs.log 2>&1 &
     install -d -o postgres databases
+    # shellcheck disable=SC2153 # lib.sh sets $PASSWORD.
     local password="'${PASSWORD//\'/\'\'}'"
     for node in 1 2; do
         cat >patroni-$node.yml <<CONFIG
@@ -134,6 +137,7 @@ check_replica() {
     eventually says 75 "switchover to node-2: 401" 1 drain "ROLLCALL_CONFIG_OPTIONS=restapi: {authentication: {password: wrong}}"
 
     echo "tags: {nofailover: true, noloadbalance: true}" >>patroni-2.yml
+    # shellcheck disable=SC2154 # lib.sh sets $servers.
     kill -HUP "${servers[2]}"
     eventually prints nofailover api GET /cluster
     eventually says 0 "in sync" 2 health-check

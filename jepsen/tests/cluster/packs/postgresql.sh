@@ -1,4 +1,6 @@
+# shellcheck shell=bash
 # A primary and a streaming standby.
+# shellcheck disable=SC2034 # lib.sh reads them.
 PACK=postgresql SERVICE_USER=postgres
 PATH=$(printf '%s\n' /usr/lib/postgresql/*/bin | tail -n 1):$PATH
 
@@ -20,7 +22,7 @@ sql() {
 create_standby() {
     install -d -o postgres data-2
     as_postgres pg_basebackup -h "$SITE/$1" -c fast -R -D data-2/db
-    printf "port = 5432\nlisten_addresses = ''\nunix_socket_directories = '%s'\n" $SITE/data-2 >>data-2/db/postgresql.conf
+    printf "port = 5432\nlisten_addresses = ''\nunix_socket_directories = '%s'\n" "$SITE"/data-2 >>data-2/db/postgresql.conf
 }
 
 assert_runs() {
@@ -88,7 +90,7 @@ blocks_update() {
 check_sessions() {
     blocks_update "a transaction of postgres" sql data-1 'BEGIN; \! sleep 1000'
     blocks_update "a backup is running" sql data-1 "SELECT pg_backup_start('test', true); \\! sleep 1000"
-    blocks_update "a base backup" as_postgres pg_basebackup -h $SITE/data-1 -c fast -r 32k -X none -F tar -D -
+    blocks_update "a base backup" as_postgres pg_basebackup -h "$SITE"/data-1 -c fast -r 32k -X none -F tar -D -
 }
 
 check_standby() {

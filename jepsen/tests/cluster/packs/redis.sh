@@ -1,4 +1,6 @@
+# shellcheck shell=bash
 # Two shards with AUTH and TLS. Primary 1 has the replicas 3 and 5, and primary 2 has replica 4.
+# shellcheck disable=SC2034 # lib.sh reads them.
 PACK=redis-cluster SERVICE_USER=redis
 tls=(--tls --cacert cert.pem --cert cert.pem --key key.pem)
 
@@ -11,7 +13,7 @@ redis() {
 }
 
 pack_redis() {
-    pack "$@" password_file=$SITE/password tls_{ca,cert}_file=$SITE/cert.pem tls_key_file=$SITE/key.pem \
+    pack "$@" password_file="$SITE"/password tls_{ca,cert}_file="$SITE"/cert.pem tls_key_file="$SITE"/key.pem \
         "options=repl-diskless-sync-delay 0" "options=maxmemory ${1}00000000"
 }
 
@@ -101,8 +103,8 @@ check_settings() {
     says 0 "never healthy" 5 drain ROLLCALL_CONFIG_PASSWORD_FILE= ROLLCALL_REASON=rollback
 
     # A release without settings finds everything in the server's file.
-    pack 3 config_file=$SITE/own.conf
-    printf 'port 1\r\n  INCLUDE "%s"\r\n' $SITE/data-1/etc/*/redis.conf >own.conf
+    pack 3 config_file="$SITE"/own.conf
+    printf 'port 1\r\n  INCLUDE "%s"\r\n' "$SITE"/data-1/etc/*/redis.conf >own.conf
     release=3 says 0 "2 replica" 1 health-check ROLLCALL_CONFIG_PORT=
 }
 
@@ -208,6 +210,7 @@ check_handover() {
 
     # CLUSTER FAILOVER answers OK, but the election needs the vote of primary 2.
     redis 5 config set cluster-replica-no-failover yes
+    # shellcheck disable=SC2154 # lib.sh sets $servers.
     kill -STOP "${servers[2]}"
     says 75 "still the primary" 1 drain
     kill -CONT "${servers[2]}"
@@ -237,11 +240,11 @@ SHARDS=([1]=shard-0 [2]=shard-5000 [0]=shard-10000)
 
 shards_work_side_by_side() {
     tls=()
-    pack 1 password_file=$SITE/password "options=repl-diskless-sync-delay 0" "options=appendonly no"
+    pack 1 password_file="$SITE"/password "options=repl-diskless-sync-delay 0" "options=appendonly no"
     start {1..9}
     form_three_shards
     for node in {1..9}; do
-        reports $node "${SHARDS[node % 3]}" $((node <= 3 ? 3 : 0))
+        reports "$node" "${SHARDS[node % 3]}" $((node <= 3 ? 3 : 0))
     done
     check_handovers_take_turns
     check_shard_without_owner
@@ -251,19 +254,19 @@ shards_work_side_by_side() {
 
 form_three_shards() {
     for node in {1..9}; do
-        eventually redis $node cluster set-config-epoch $node
+        eventually redis "$node" cluster set-config-epoch "$node"
     done
     redis 1 cluster addslotsrange 0 4999 16000 16383
     redis 2 cluster addslotsrange 5000 9999
     redis 3 cluster addslotsrange 10000 15999
     for node in {1..9}; do
-        seq -f 'cluster meet 127.0.0.1 700%g' 9 | redis $node
+        seq -f 'cluster meet 127.0.0.1 700%g' 9 | redis "$node"
     done
     for node in {4..9}; do
-        eventually redis $node cluster replicate "$(redis $(((node - 1) % 3 + 1)) cluster myid)"
+        eventually redis "$node" cluster replicate "$(redis $(((node - 1) % 3 + 1)) cluster myid)"
     done
     for node in {1..9}; do
-        eventually prints "(slave.*){6}" redis $node cluster nodes
+        eventually prints "(slave.*){6}" redis "$node" cluster nodes
     done
     for node in 1 2 3; do
         eventually says 0 "2 replica" $node health-check
@@ -286,7 +289,7 @@ check_handovers_take_turns() {
     ! grep "auth denied\|failover timed out" server-*.log || die "the elections have collided"
     prints '^0$' redis 4 exists "$key"
     for node in {1..9}; do
-        reports $node "${SHARDS[node % 3]}" $((node >= 4 && node <= 6 ? 3 : 0))
+        reports "$node" "${SHARDS[node % 3]}" $((node >= 4 && node <= 6 ? 3 : 0))
     done
 }
 

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Settings stay text, and root opens nothing that others choose. The tests find the packs and their settings by
 # themselves. Release N and node N belong to the Nth pack. The settings of `generic` are commands, and generic.sh
 # shows that the configuration reaches none of them.
@@ -107,6 +108,7 @@ feed_settings() {
         eventually says 0 "" "$release" health-check ROLLCALL_CONFIG_RECONNECT_SECONDS=1000
     fi
     says 0 "" "$release" preflight
+    # shellcheck disable=SC2034 # lib.sh reads it.
     servers=()
     # Lets the variables reach the release's own settings too.
     for key in $(setting_keys); do
@@ -161,6 +163,7 @@ check_agent_refuses() {
         [[ $text = $'\e'* ]] || expected=$(grep -vx options <<<"$expected")
         declare_config "${lines[@]}"
         rollcall rollout start db.default --to "$(ident "$release")" >/dev/null
+        # shellcheck disable=SC2086 # A list.
         eventually is_refused "$(rollcall -o json group get db.default | jq -r .target)" $expected
         rollcall rollout stop db.default >/dev/null
         assert_nothing_happened "$PACK: the agent"
@@ -187,7 +190,9 @@ check_own_release() {
     folder=depot/$(ident 9)
     mkdir -p "$folder/hooks"
     echo "ident = \"$(ident 9)\"" >"$folder/rollcall.toml"
+    # shellcheck disable=SC2016 # The hook expands it.
     printf '#!/bin/sh\necho "$$ $ROLLCALL_CONFIG_PORT" >>%s\nexec sleep 1000\n' "$SITE/starts" | install /dev/stdin "$folder/hooks/run"
+    # shellcheck disable=SC2016 # The hook expands it.
     printf '#!/bin/sh\ngrep -q "^$ROLLCALL_PID " %s || exit 2\n' "$SITE/starts" | install /dev/stdin "$folder/hooks/health-check"
     echo 'port = "number"' >"$folder/rollcall-types.toml"
     exits 1 "rollcall-types.toml:1: port: the types are" rollcall-node check "$folder"
@@ -205,6 +210,7 @@ check_own_release() {
     # The node's own value needs no rollout to reach the hooks.
     kill "$agent"
     wait "$agent" || true
+    # shellcheck disable=SC2317 # lib.sh calls it.
     node_config() { echo "port=$SECRET"; }
     start_agent 1
     eventually prints "could not be started: port must be a port number" describe_members
@@ -236,7 +242,7 @@ check_private_password_is_not_sent() {
     redis-server --port 7009 --save "" >other-server.log &
     eventually redis-cli -p 7009 ping
     use_pack redis-cluster
-    hook "$release" preflight ROLLCALL_CONFIG_{PASSWORD_FILE=$PRIVATE,HOST=127.0.0.1,PORT=7009} >refusal.log 2>&1 || true
+    hook "$release" preflight ROLLCALL_CONFIG_{PASSWORD_FILE="$PRIVATE",HOST=127.0.0.1,PORT=7009} >refusal.log 2>&1 || true
     ! redis-cli -p 7009 info commandstats | grep cmdstat_auth || die "the other server got a password"
     assert_nothing_happened password_file
     prints "password_file is $PRIVATE, which user redis can't read" cat refusal.log
@@ -273,6 +279,7 @@ check_users_programs_do_not_run_as_root() {
     local name program
     mkdir programs
     for program in sed id setpriv sh awk apt-get; do
+        # shellcheck disable=SC2016 # The wrapper expands it.
         printf '#!/bin/sh\n[ "$(/usr/bin/id -u)" != 0 ] || touch %s\nexec %s "$@"\n' "$RAN" "$(command -v $program)" |
             install /dev/stdin programs/$program
     done
@@ -290,6 +297,7 @@ check_links_in_the_data_folder() {
     local name file link_count=0
     for name in "${PACKS[@]}"; do
         use_pack "$name" accept=invalid-config
+        # shellcheck disable=SC2013 # The names have no spaces.
         for file in $(grep -rhoP '(\$\{?data\??\}?/|DATA / "|(remember|forget) )\K[a-z][\w.-]*' "$FOLDER" | sort -u); do
             [ -d "data-$release/$file" ] || ln -sf "$PRIVATE" "data-$release/$file"
             link_count=$((link_count + 1))

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Starts a secure cluster of one peer, a, with the admin anna.
 umask 077
 FAKETIME_LIBRARY=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1)
@@ -48,6 +49,7 @@ roll_out() {
     echo "ident = '$ident'" >depot/$ident/rollcall.toml
     printf '#!/bin/sh\nenv >%s/run.env\nexec sleep infinity\n' "$PWD" >depot/$ident/hooks/run
     printf '#!/bin/sh\nenv >>%s/hook.env\nls -l /proc/self/fd >>%s/hook.files\n' "$PWD" "$PWD" >depot/$ident/hooks/health-check
+    # shellcheck disable=SC2016 # The hook expands it.
     echo 'grep -qx sleep /proc/$ROLLCALL_PID/comm || exit 2' >>depot/$ident/hooks/health-check
     chmod +x depot/$ident/hooks/*
     printf '%s\n' '[group]' 'name = "hello.default"' 'package = "demo/hello"' '[policy]' 'min_healthy_time = "100ms"' |
