@@ -1,9 +1,13 @@
 //! Canaries: the simulator must detect every planted fault.
+//!
+//! `canary-seeds.txt` has a seed that detects each. [`RECORD_COMMAND`] writes that file.
 
 // Release builds have no planted faults.
 #![cfg(debug_assertions)]
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::Write as _;
 use std::path::PathBuf;
 
 use rollcall_sim::campaign::Children;
@@ -18,11 +22,41 @@ fn simulator(arguments: &[&str]) -> Children {
 /// a change has moved the timing of the runs.
 const SEED_COUNT: usize = 200;
 
+/// A canary that has tried this many seeds in vain asks for new ones to be recorded.
+const LONG_SEARCH_SEED_COUNT: u64 = 5;
+
+const RECORD_COMMAND: &str = "RECORD_SEEDS=1 scripts/test --system canaries";
+const SEEDS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/canary-seeds.txt");
+
+/// The recorded seeds by fault. Canaries run side by side, so the file stays locked until the caller drops it.
+fn lock_and_load_seeds() -> (File, BTreeMap<String, u64>) {
+    let file = File::open(SEEDS_FILE).expect("the seeds are in the checkout");
+    file.lock().expect("the file can be locked");
+    let text = std::io::read_to_string(&file).expect("the file has text");
+    let rows = text.lines().map(|row| row.split_once(' ').expect("a row has a fault and a seed"));
+    (file, rows.map(|(fault, seed)| (fault.to_owned(), seed.parse().expect("a seed is a number"))).collect())
+}
+
+fn store_seed(fault: &str, seed: u64) {
+    let (_lock, mut seeds) = lock_and_load_seeds();
+    seeds.insert(fault.to_owned(), seed);
+    seeds.retain(|name, _| ALL.contains(&name.as_str()));
+    let rows: String = seeds.iter().map(|(name, seed)| format!("{name} {seed}\n")).collect();
+    fs::write(SEEDS_FILE, rows).expect("the checkout is writable");
+}
+
 /// Runs seeds with these kinds of faults until one reports a violation that contains `expected`, in which `|`
 /// separates alternatives.
-fn assert_detected(fault: &str, size: &str, kinds: &str, first_seed: u64, expected: &str) {
+fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
     let children = simulator(&["--plant", fault, "--faults", kinds, "--size", size]);
+    let is_recording = std::env::var_os("RECORD_SEEDS").is_some_and(|value| value == "1");
+    let first_seed = lock_and_load_seeds().1.get(fault).copied().unwrap_or(1);
     for seed in (first_seed..).take(SEED_COUNT) {
+        if seed == first_seed + LONG_SEARCH_SEED_COUNT && !is_recording {
+            // `cargo test` would hide what `eprintln!` prints in a test that passes.
+            writeln!(std::io::stderr(), "\nNOTE: the canary {fault} has an outdated seed. Run: {RECORD_COMMAND}")
+                .expect("stderr is open");
+        }
         let result = children.run(seed, &BTreeSet::new()).expect("the simulator runs");
         println!("{}", result.line);
         if result
@@ -30,6 +64,9 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, first_seed: u64, expect
             .split_once("VIOLATED ")
             .is_some_and(|(_, violation)| expected.split('|').any(|text| violation.contains(text)))
         {
+            if is_recording {
+                store_seed(fault, seed);
+            }
             return;
         }
     }
@@ -40,14 +77,14 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, first_seed: u64, expect
 /// and no test depends on the timing of one seed.
 macro_rules! canaries {
     ($(
-        $(#[$attribute:meta])? $fault:ident in $size:ident under $kinds:literal from $seed:literal => $expected:literal
+        $(#[$attribute:meta])? $fault:ident in $size:ident under $kinds:literal => $expected:literal
     ),+ $(,)?) => {
         const ALL: &[&str] = &[$(stringify!($fault)),+];
         $(
             #[test]
             $(#[$attribute])?
             fn $fault() {
-                assert_detected(stringify!($fault), stringify!($size), $kinds, $seed, $expected);
+                assert_detected(stringify!($fault), stringify!($size), $kinds, $expected);
             }
         )+
     };
@@ -56,67 +93,67 @@ macro_rules! canaries {
 canaries! {
     // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
     #[ignore = "needs an optimised simulator"]
-    ack_before_sync in full under "amnesia" from 1 => "",
+    ack_before_sync in full under "amnesia" => "",
     #[ignore = "needs an optimised simulator"]
-    tail_not_synced in full under "amnesia" from 1 => "",
+    tail_not_synced in full under "amnesia" => "",
     #[ignore = "needs an optimised simulator"]
-    requests_forgotten in full under "peer-crash" from 1 => "L4|L6",
+    requests_forgotten in full under "peer-crash" => "L4|L6",
     #[ignore = "needs an optimised simulator"]
-    epoch_reused in full under "peer-crash" from 1 => "I-22",
+    epoch_reused in full under "peer-crash" => "I-22",
     #[ignore = "needs an optimised simulator"]
-    stale_read in full under "stall" from 1 => "L1",
-    no_budget in quick under "service" from 2 => "its group misses",
-    unknown_is_healthy in quick under "node-power" from 3 => "its group misses",
-    no_commit_point in quick under "service" from 10 => "its group misses",
-    grant_unchecked in quick under "planner" from 3 => "R4",
-    hold_ignored in quick under "reboots" from 1 => "R8",
-    pause_forgotten in quick under "service" from 1 => "R8",
-    soak_goes_on in quick under "hooks,service" from 1 => "I-05",
-    silence_counts in quick under "hooks" from 2 => "good samples cover",
-    departed_loses_token in quick under "agent-crash" from 8 => "I-07",
-    no_fence in quick under "repeats,service" from 1 => "I-04",
-    unsynced_mark in quick under "node-power" from 18 => "R6",
-    reboot_unasked in quick under "reboots" from 11 => "its group misses",
-    unhealthy_is_free in quick under "locks,neighbours,service" from 2 => "its group misses",
-    uncovered_is_free in quick under "locks" from 16 => "its group misses",
-    veto_ignored in quick under "reboots,restarts" from 2 => "R16",
-    passive_soak_skipped in quick under "reboots,restarts" from 2 => "good samples cover",
-    drained_is_free in quick under "locks,hooks" from 2 => "its group misses",
-    command_not_awaited in quick under "locks" from 2 => "its group misses|good samples cover",
-    pending_reboot_ignored in quick under "late-reboots,locks" from 5 => "its group misses",
-    turn_not_yielded in quick under "locks,hooks" from 4 => "R17",
-    no_take_over in quick under "locks" from 5 => "R13",
-    majority_ignored in quick under "majority,locks" from 13 => "the majority of the voters",
-    dependents_unasked in quick under "dependents" from 1 => "R16",
-    plan_ignored in quick under "packages" from 1 => "R16",
-    neighbours_unchecked in quick under "packages" from 2 => "I-53",
-    task_unprepared in quick under "patches" from 4 => "has its packages",
-    grown_plan_goes_on in quick under "patches,reboots" from 8 => "R19",
-    unsynced_start in quick under "runs,node-power" from 1 => "R20",
-    no_answer_is_no_alert in quick under "alerts" from 1 => "I-59",
-    drain_before_silence in quick under "alerts" from 1 => "R22",
-    heartbeat_ignored in quick under "bad-releases" from 1 => "R25",
-    other_groups_silences_ignored in quick under "bad-releases" from 1 => "R25",
-    wanted_silences_ignored in quick under "bad-releases" from 1 => "blamed for a planned restart",
-    alert_sources_forgotten in quick under "bad-releases" from 1 => "blamed for an older problem",
-    task_kills_ignored in quick under "runs,patches" from 1 => "R23",
-    finished_machines_unwatched in quick under "runs" from 1 => "goes on, and it has left",
-    other_work_ignored in quick under "locks" from 1 => "a lock has left",
-    run_neighbours_unchecked in quick under "runs,reboots" from 1 => "I-53",
-    undrained_budgets_ignored in quick under "patches,service" from 1 => "its group misses",
-    no_rechecks in quick under "silence" from 1 => "its group misses",
-    drains_unrecorded in quick under "drains,journals" from 1 => "R13|its group misses",
-    units_unchecked in quick under "patches" from 1 => "I-65",
-    outages_unreported in wide under "unattended,sets" from 8 => "does not serve, and nothing needs a person",
-    standstills_unreported in quick under "unattended,runs" from 16 => "stands still, and nothing needs a person",
-    sets_ignored in wide under "sets,moves" from 1 => "its set misses",
-    domains_ignored in wide under "domains" from 1 => "I-44",
-    out_majority_ignored in wide under "out" from 1 => "I-45",
-    unhealthy_counts_only_turns in quick under "neighbours,node-power" from 25 => "as Warning while its group misses",
-    downgrades_unasked in quick under "restores" from 11 => "differs from the restored snapshot",
-    retry_before_replicas in wide under "failovers,hooks" from 4 => "the only advice is to wait",
+    stale_read in full under "stall" => "L1",
+    no_budget in quick under "service" => "its group misses",
+    unknown_is_healthy in quick under "node-power" => "its group misses",
+    no_commit_point in quick under "service" => "its group misses",
+    grant_unchecked in quick under "planner" => "R4",
+    hold_ignored in quick under "reboots" => "R8",
+    pause_forgotten in quick under "service" => "R8",
+    soak_goes_on in quick under "hooks,service" => "I-05",
+    silence_counts in quick under "hooks" => "good samples cover",
+    departed_loses_token in quick under "agent-crash" => "I-07",
+    no_fence in quick under "repeats,service" => "I-04",
+    unsynced_mark in quick under "node-power" => "R6",
+    reboot_unasked in quick under "reboots" => "its group misses",
+    unhealthy_is_free in quick under "locks,neighbours,service" => "its group misses",
+    uncovered_is_free in quick under "locks" => "its group misses",
+    veto_ignored in quick under "reboots,restarts" => "R16",
+    passive_soak_skipped in quick under "reboots,restarts" => "good samples cover",
+    drained_is_free in quick under "locks,hooks" => "its group misses",
+    command_not_awaited in quick under "locks" => "its group misses|good samples cover",
+    pending_reboot_ignored in quick under "late-reboots,locks" => "its group misses",
+    turn_not_yielded in quick under "locks,hooks" => "R17",
+    no_take_over in quick under "locks" => "R13",
+    majority_ignored in quick under "majority,locks" => "the majority of the voters",
+    dependents_unasked in quick under "dependents" => "R16",
+    plan_ignored in quick under "packages" => "R16",
+    neighbours_unchecked in quick under "packages" => "I-53",
+    task_unprepared in quick under "patches" => "has its packages",
+    grown_plan_goes_on in quick under "patches,reboots" => "R19",
+    unsynced_start in quick under "runs,node-power" => "R20",
+    no_answer_is_no_alert in quick under "alerts" => "I-59",
+    drain_before_silence in quick under "alerts" => "R22",
+    heartbeat_ignored in quick under "bad-releases" => "R25",
+    other_groups_silences_ignored in quick under "bad-releases" => "R25",
+    wanted_silences_ignored in quick under "bad-releases" => "blamed for a planned restart",
+    alert_sources_forgotten in quick under "bad-releases" => "blamed for an older problem",
+    task_kills_ignored in quick under "runs,patches" => "R23",
+    finished_machines_unwatched in quick under "runs" => "goes on, and it has left",
+    other_work_ignored in quick under "locks" => "a lock has left",
+    run_neighbours_unchecked in quick under "runs,reboots" => "I-53",
+    undrained_budgets_ignored in quick under "patches,service" => "its group misses",
+    no_rechecks in quick under "silence" => "its group misses",
+    drains_unrecorded in quick under "drains,journals" => "R13|its group misses",
+    units_unchecked in quick under "patches" => "I-65",
+    outages_unreported in wide under "unattended,sets" => "does not serve, and nothing needs a person",
+    standstills_unreported in quick under "unattended,runs" => "stands still, and nothing needs a person",
+    sets_ignored in wide under "sets,moves" => "its set misses",
+    domains_ignored in wide under "domains" => "I-44",
+    out_majority_ignored in wide under "out" => "I-45",
+    unhealthy_counts_only_turns in quick under "neighbours,node-power" => "as Warning while its group misses",
+    downgrades_unasked in quick under "restores" => "differs from the restored snapshot",
+    retry_before_replicas in wide under "failovers,hooks" => "the only advice is to wait",
     #[ignore = "needs an optimised simulator"]
-    role_unchecked in full under "access" from 1 => "S1",
+    role_unchecked in full under "access" => "S1",
 }
 
 #[test]
