@@ -27,7 +27,7 @@ macro_rules! features {
     };
 }
 
-// Version 0.1.0 has level 1, version 0.2.0 has level 5, version 0.3.0 has level 6, and version 0.4.0 has level 7.
+// Version 0.1.0 has level 1, 0.2.0 has level 5, 0.3.0 has level 6, 0.4.0 has level 7, and 0.5.0 has level 8.
 // A released level never changes.
 features! {
     level 2 {
