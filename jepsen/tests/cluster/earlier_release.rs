@@ -9,9 +9,13 @@ use crate::support::{Peers, done};
 
 /// Two voters need each other's vote. With these timeouts, only a hand-over can end the leader's lease.
 #[test]
-#[ignore = "needs an earlier release, which only --full builds"]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
 fn leadership_is_handed_over_in_both_directions_without_a_timeout() {
-    let old = earlier_release::find().unwrap();
+    earlier_release::find_all().unwrap().into_iter().for_each(hand_over_in_both_directions);
+}
+
+fn hand_over_in_both_directions(old: Binaries) {
+    println!("beside {}", old.folder.display());
     let mut peers = Peers::blank(0);
     for programs in [old, peers.programs.clone()] {
         let mut machine = peers.new_machine();

@@ -16,7 +16,7 @@ use crate::support::{Peers, done, eventually};
 use crate::traced_cluster::TracedCluster;
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
-const VERSIONS: [&str; 3] = ["0.1.0", "0.2.0", "0.3.0"];
+const RELEASES: &str = include_str!("../../../scripts/releases.txt");
 
 /// The stored membership fixes these addresses. Only the tests of this file use this part of loopback.
 const PEERS: [&str; 3] = ["127.86.19.1:7400", "127.86.19.2:7400", "127.86.19.3:7400"];
@@ -44,13 +44,16 @@ fn stored_rollout_of_version_0_1_0_continues() {
 }
 
 #[test]
-fn stored_rollout_of_version_0_2_0_continues() {
-    expect_stored_rollout_to_continue("0.2.0", "pause");
+fn stored_rollout_of_each_later_version_continues() {
+    for version in released_versions().skip(1) {
+        println!("version {version}");
+        expect_stored_rollout_to_continue(version, "pause");
+    }
 }
 
-#[test]
-fn stored_rollout_of_version_0_3_0_continues() {
-    expect_stored_rollout_to_continue("0.3.0", "pause");
+/// The oldest comes first.
+fn released_versions() -> impl Iterator<Item = &'static str> {
+    RELEASES.lines().filter(|row| !row.starts_with('#')).filter_map(|row| row.split_whitespace().next())
 }
 
 fn expect_stored_rollout_to_continue(version: &str, kill_action: &str) {
@@ -128,7 +131,7 @@ fn unpack(version: &str, peers: &Peers) {
 
 #[test]
 fn a_snapshot_that_each_version_saved_is_restored() {
-    VERSIONS.into_iter().for_each(expect_snapshot_to_be_restored);
+    released_versions().for_each(expect_snapshot_to_be_restored);
 }
 
 fn expect_snapshot_to_be_restored(version: &str) {

@@ -1,6 +1,7 @@
 //! Source tree rules that the compiler does not check: allowed dependencies, purity, floors, file length and forbidden text.
 
 mod floors;
+mod releases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -228,6 +229,17 @@ fn pure_crates_reach_nothing_impure() {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn plain_cargo_test_runs_the_pure_crates() {
+    let metadata = metadata(&["--no-deps"]);
+    let defaults = metadata["workspace_default_members"].as_array().expect("default members");
+    let packages = metadata["packages"].as_array().expect("packages");
+    for pure in PURE {
+        let package = packages.iter().find(|package| package["name"] == pure).expect("the crate is there");
+        assert!(defaults.contains(&package["id"]), "add {pure} to default-members in Cargo.toml");
     }
 }
 

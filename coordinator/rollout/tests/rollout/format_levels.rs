@@ -98,6 +98,8 @@ fn logs_of_levels_2_to_5_give_the_same_results() {
 fn logs_of_later_levels_give_the_same_results() {
     let level = known_level();
     if std::env::var("RECORD_LEVEL").is_ok_and(|wanted| wanted == level.to_string()) {
+        let mut releases = include_str!("../../../../scripts/releases.txt").lines();
+        assert!(!releases.any(|row| row.ends_with(&format!(" {level}"))), "level {level} is released, and frozen");
         let recorded: Vec<_> = logs(level).into_iter().map(|log| replay::<State>(level, log)).collect();
         std::fs::write(file_of(level), bincode::seal(Kind::SNAPSHOT, &recorded)).unwrap();
     }

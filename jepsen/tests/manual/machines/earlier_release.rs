@@ -4,17 +4,23 @@ use rollcall_harness::earlier_release;
 
 use super::systemd_machines::SystemdMachines;
 
-#[test]
-#[ignore = "needs an earlier release, which only --full builds"]
-fn group_of_an_earlier_release_is_upgraded_and_undone() {
-    let old = earlier_release::find().unwrap().folder;
-    let script = format!(". adoption.sh; . earlier-release.sh; take_over_from_earlier_release '{}'", old.display());
-    println!("{}", SystemdMachines::start().run(&script));
+/// Runs the script on new machines for each earlier release, with that release's folder as its last argument.
+fn run_for_each_release(script: &str) {
+    for old in earlier_release::find_all().unwrap() {
+        let script = format!("{script} '{}'", old.folder.display());
+        // A thread stays in the network of its machines.
+        std::thread::spawn(move || println!("{}", SystemdMachines::start().run(&script))).join().unwrap();
+    }
 }
 
 #[test]
-#[ignore = "needs an earlier release, which only --full builds"]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
+fn group_of_an_earlier_release_is_upgraded_and_undone() {
+    run_for_each_release(". adoption.sh; . earlier-release.sh; take_over_from_earlier_release");
+}
+
+#[test]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
 fn debs_replace_an_earlier_release_that_was_installed_by_hand() {
-    let old = earlier_release::find().unwrap().folder;
-    SystemdMachines::start().run(&format!(". by-hand.sh '{}'", old.display()));
+    run_for_each_release(". by-hand.sh");
 }

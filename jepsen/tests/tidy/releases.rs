@@ -1,0 +1,47 @@
+//! Each released version has its recorded folders, logs and API. "How to release" in CONTRIBUTING.md has the steps.
+
+use std::path::Path;
+
+use crate::{root, text_of};
+
+const TABLE: &str = "scripts/releases.txt";
+
+struct Release {
+    version: String,
+    commit: String,
+    level: u32,
+}
+
+fn releases() -> Vec<Release> {
+    let parse = |row: &str| {
+        let [version, commit, level] = row.split(' ').collect::<Vec<_>>()[..] else {
+            panic!("{TABLE} has a bad row: {row}")
+        };
+        Release { version: version.to_owned(), commit: commit.to_owned(), level: level.parse().expect("a level") }
+    };
+    text_of(Path::new(TABLE)).lines().filter(|row| !row.starts_with('#')).map(parse).collect()
+}
+
+/// Only the version of `Cargo.toml` can be unreleased, so a forgotten mark in the changelog hides no release.
+#[test]
+fn table_has_each_version_that_the_changelog_has_released() {
+    let changelog = text_of(Path::new("CHANGELOG.md"));
+    let unreleased = concat!(env!("CARGO_PKG_VERSION"), " (unreleased)");
+    let headings = changelog.lines().rev().filter_map(|line| line.strip_prefix("## "));
+    let released: Vec<&str> =
+        headings.filter(|heading| *heading != unreleased).filter_map(|heading| heading.split(' ').next()).collect();
+    let listed: Vec<String> = releases().into_iter().map(|release| release.version).collect();
+    assert_eq!(listed, released, "{TABLE} differs from the changelog");
+}
+
+#[test]
+fn each_released_version_has_its_folders_logs_and_api() {
+    for Release { version, commit, level } in releases() {
+        let folders = format!("jepsen/tests/stored/{version}.tar.gz");
+        let api = format!("proto/tests/released_api/record/commit_{}.rs", &commit[..7]);
+        let logs = (2..=level).map(|level| format!("coordinator/rollout/tests/levels/{level}.bin"));
+        for file in [folders, api].into_iter().chain(logs) {
+            assert!(root().join(&file).is_file(), "version {version} is released, and lacks {file}");
+        }
+    }
+}
