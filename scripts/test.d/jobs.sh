@@ -5,6 +5,8 @@
 
 LOGS=$(realpath -m "${ROLLCALL_TEST_OUT:-$TARGET}/test-logs")
 background_jobs=()
+# A function that gets the result, the seconds and the name of each job that ends.
+job_listener=true
 
 # is_one_of WORD WORD…
 is_one_of() {
@@ -25,7 +27,7 @@ begin_run() {
     flock --nonblock 9 || { echo "Another run uses $LOGS. Wait for it, or set ROLLCALL_TEST_OUT to another folder." >&2 && exit 2; }
     rm -rf "$LOGS"
     mkdir -p "$LOGS"
-    touch "$LOGS"/{results,skipped}
+    touch "$LOGS"/{results,skipped,left-out}
     trap kill_background_jobs EXIT
 }
 
@@ -84,6 +86,7 @@ report_jobs() {
     done <<<"$1"
     while IFS=$'\t' read -r result seconds cpu_seconds suite name log; do
         printf '%s\t%s\t%s\t%s\t%s\n' "$result" "$seconds" "$cpu_seconds" "$suite" "$name" >>"$LOGS/results"
+        "$job_listener" "$result" "$seconds" "$name"
         if [ "$result" != ok ]; then
             printf '%s\nFAILED  %s: %s (%d s)\n' "$(<"$log")" "$suite" "$name" "$seconds"
             verdict[$suite]=FAILED
@@ -96,6 +99,11 @@ report_jobs() {
     done
 }
 
+# A test that passes can still ask for attention, with a line that begins with "NOTE: ".
+print_notes() {
+    grep -rhI --include='*.log' '^NOTE: ' "$LOGS" | sort -u || true
+}
+
 # Fails if a job has failed, or if none has run.
 print_result() {
     local passed_count failed_count
@@ -103,6 +111,6 @@ print_result() {
     failed_count=$(grep -c '^FAILED' "$LOGS/results" || true)
     awk -F '\t' '$1 == "FAILED" { print "FAILED  " $4 ": " $5 }' "$LOGS/results"
     [ -s "$LOGS/results" ] || echo "No test matches."
-    echo "$passed_count passed, $failed_count failed, $(wc -l <"$LOGS/skipped") skipped"
+    echo "$passed_count passed, $failed_count failed, $(cat "$LOGS"/{skipped,left-out} | wc -l) skipped"
     [ "$failed_count" = 0 ] && [ "$passed_count" -gt 0 ]
 }

@@ -96,25 +96,24 @@ queue_tests() {
 
 # queue_tests_of_program SUITE CRATE FOLDER FILE
 queue_tests_of_program() {
-    local name suffix='' names ignored_names skipped_names=() runner=() wrapper
-    local -A is_ignored=()
+    local name suffix='' names ignored_names skipped_names=() runner=()
     [ "$1" != units ] || suffix=" ($2)"
     names=$("$4" --list --format terse "${test_filter[@]}" | sed -n 's/: test$//p')
     ignored_names=$("$4" --list --format terse --ignored "${test_filter[@]}" | sed -n 's/: test$//p' | longest_first)
     [ "$(id -u)" = 0 ] || is_one_of "$1" "${COMPUTING_PROGRAMS[@]}" || runner=(sudo -nE env "PATH=$PATH")
     # The ignored tests take longest, so they start first.
     for name in $ignored_names; do
-        is_ignored[$name]=yes
         if runs_ignored_test "$name"; then
-            wrapper=()
-            ! lacks_old_programs "$name" || wrapper=("$PWD/scripts/old-programs")
-            job "$1" "$name$suffix" "$3" "${wrapper[@]}" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
+            job "$1" "$name$suffix" "$3" "${runner[@]}" "$4" --exact "$name" --nocapture --ignored
         else
             skipped_names+=("$name")
         fi
     done
+    [ -z "$only_slow" ] || return 0
+    names=$(grep -vxFf <(echo "$ignored_names") <<<"$names" || true)
+    [ -z "$is_quick" ] || names=$(only_quick_tests "$1" <<<"$names")
     for name in $names; do
-        [ -n "${is_ignored[$name]:-}" ] || job "$1" "$name$suffix" "$3" "$4" --exact "$name" --nocapture
+        job "$1" "$name$suffix" "$3" "$4" --exact "$name" --nocapture
     done
     # Without --ignored, the program only prints what each of them needs.
     [ ${#skipped_names[@]} = 0 ] ||

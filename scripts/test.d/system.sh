@@ -73,20 +73,22 @@ DEBIAN_12_GLIBC=2.36
 
 # Whether this run boots Debian 12, on which the programs that this machine links would not start.
 lacks_portable_programs() {
-    local name word
     [ -z "${ROLLCALL_PORTABLE_BIN_DIR:-}" ] && [ -n "$with_system" ] || return 1
     ! printf '%s\n' "$(getconf GNU_LIBC_VERSION)" "glibc $DEBIAN_12_GLIBC" | sort -VC || return 1
     [ -z "${ROLLCALL_FULL:-}" ] || return 0
-    is_one_of manual "${waiting_programs[@]}" || return 1
-    for name in "${!place_of_test[@]}"; do
-        [[ $name = *debian_12* ]] || continue
-        is_in_this_run "$name" || continue
-        filter_names_tests || return 0
-        for word in "${test_filter[@]}"; do
-            [[ $name != *"$word"* ]] || return 0
-        done
-    done
-    return 1
+    is_one_of manual "${waiting_programs[@]}" && { [[ ${!reason_of_chosen[*]} = *debian_12* ]] || chosen_test_needs qemu; }
+}
+
+# Whether this run has a suite with slow tests.
+has_slow_suite() {
+    [[ " ${waiting_programs[*]} " =~ \ (manual|cluster)\  ]]
+}
+
+# Builds the earlier releases if this run needs them, unless the caller has named some. If that fails, only their tests do.
+provide_old_programs() {
+    [ -z "${ROLLCALL_OLD_PROGRAMS:-}" ] && has_slow_suite && chosen_test_needs old-programs || return 0
+    ROLLCALL_OLD_PROGRAMS=$(scripts/old-programs) || { unset ROLLCALL_OLD_PROGRAMS && return; }
+    export ROLLCALL_OLD_PROGRAMS
 }
 
 build_portable_programs() {
@@ -107,7 +109,7 @@ need_for_ignored_tests() {
     need_tool prometheus-alertmanager prometheus-alertmanager
     need_prometheus
     need_tool python3 python3
-    [ -z "${ROLLCALL_FULL:-}" ] || need_emulator
+    ! chosen_test_needs qemu || need_emulator
 }
 
 # need_for_system_suites SUITE…

@@ -48,6 +48,7 @@ pub fn steps(status: &Value, field: &str) -> Vec<Value> {
 /// Asserts that `text` contains each phrase, ignoring line wrapping.
 #[track_caller]
 pub fn assert_mentions(text: &str, phrases: &[&str]) {
+    assert!(phrases.iter().any(|phrase| !phrase.is_empty()), "any text would match {phrases:?}");
     let unwrapped = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for phrase in phrases {
         assert!(unwrapped.contains(phrase), "{phrase:?} is missing from:\n{text}");
@@ -201,6 +202,23 @@ impl TracedCluster {
         );
         write_script(&program, &script);
         self.start_agent(services, program, |_| {});
+    }
+
+    /// Like [`Self::add_machine`] for any user. Only the agent itself sees the machine's boot id.
+    pub fn add_unprivileged_machine(&mut self, services: &[&str]) {
+        let program = self.path(&format!("boot-{}", self.agents.len() + 1));
+        let library = program.with_extension("so");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/support/boot_id.c");
+        done(&Command::new("cc").args(["-shared", "-fPIC", source, "-o"]).arg(&library).output().unwrap());
+        let script = format!(
+            "export BOOT_ID_FILE=\"$(dirname \"$2\")/boot_id\"\n\
+             [ -e \"$BOOT_ID_FILE\" ] || cat /proc/sys/kernel/random/uuid >\"$BOOT_ID_FILE\"\n\
+             LD_PRELOAD={library:?} exec {:?} \"$@\"",
+            self.peers.programs.node
+        );
+        write_script(&program, &script);
+        self.start_agent(services, program, |_| {});
+        self.await_last_node();
     }
 
     fn start_agent(&mut self, services: &[&str], program: PathBuf, change: impl FnOnce(&mut AgentConfig)) {

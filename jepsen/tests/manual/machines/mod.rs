@@ -1,11 +1,12 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
 mod earlier_release;
+mod expectations;
 mod observer;
 mod patches;
 mod reader;
 mod repositories;
-mod shares;
+mod slow_table;
 mod systemd_machines;
 mod systems;
 mod tasks;

@@ -2,7 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use std::collections::{BTreeMap, BTreeSet};
+mod quick;
+mod slow;
+
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -19,7 +22,6 @@ fn bash(script: &str) -> (i32, String) {
         .env_remove("ROLLCALL_FULL")
         .env_remove("ROLLCALL_OLD_PROGRAMS")
         .env_remove("ROLLCALL_PROFILE")
-        .env_remove("ROLLCALL_SHARE")
         .output()
         .unwrap();
     eprintln!("{}", String::from_utf8_lossy(&output.stderr));
@@ -87,6 +89,17 @@ fn run_passes_only_if_it_has_jobs_and_all_of_them_pass() {
 }
 
 #[test]
+fn note_of_a_passing_job_is_printed() {
+    let output = output_of(
+        r". scripts/needs.sh; . scripts/test.d/jobs.sh
+        begin_run 60
+        job sample noted . printf 'routine\nNOTE: record new seeds\n' | run_jobs 1 normal >/dev/null
+        print_notes",
+    );
+    assert_eq!(output, "NOTE: record new seeds\n");
+}
+
+#[test]
 fn second_run_is_refused_and_keeps_the_failures_of_the_first() {
     let second_run = r#"job sample second . bash -c '. scripts/needs.sh; . scripts/test.d/jobs.sh; begin_run 60'"#;
     let (code, output) = run_jobs(60, &format!("job sample first . false; {second_run}"));
@@ -137,73 +150,10 @@ fn commit_decides_the_demo_and_the_planted_fault() {
     }
 }
 
-/// Queues the suite `manual` of a `--system` run after the `settings`, and returns the tests with their commands. A stand-in
-/// for the program has the table's tests and one that the table lacks.
-fn queued_machine_tests(settings: &str) -> BTreeMap<String, String> {
-    let jobs = output_of(&format!(
-        r#". scripts/needs.sh; for part in jobs programs shares system; do . scripts/test.d/$part.sh; done
-        program() {{ grep -o '[a-z_]*::.*' "$SLOW_TESTS" | sed 's/$/: test/'; echo 'machines::new: test'; }}
-        with_system=yes test_filter=()
-        {settings}
-        begin_run 60
-        choose_shares
-        queue_tests_of_program manual rollcall-jepsen . program"#
-    ));
-    jobs.lines().map(|job| (job.split(' ').nth(1).unwrap().to_owned(), job.to_owned())).collect()
-}
-
-#[test]
-fn shares_cover_all_tests_on_machines_but_those_of_a_full_run() {
-    let full = queued_machine_tests("ROLLCALL_FULL=1 ROLLCALL_SHARE=1");
-    let shares = [1, 2, 3, 4, 5, 6, 7, 8].map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}")));
-    let table = output_of("grep '^[^#]' scripts/test.d/slow-tests.txt");
-    assert_eq!(full.len(), table.lines().count() + 1);
-    for row in table.lines().chain(["0 machines::new"]) {
-        let (cost, test) = row.split_once(' ').unwrap();
-        let expected = cost.parse::<u32>().map_or(0, |seconds| if seconds < 40 { shares.len() } else { 1 });
-        assert_eq!(shares.iter().filter(|share| share.contains_key(test.trim())).count(), expected, "{row}");
-    }
-}
-
-#[test]
-fn commit_decides_the_share() {
-    let of_commit = |commit| queued_machine_tests(&format!("git() {{ echo commit {commit}; }}"));
-    assert_eq!(of_commit(1), of_commit(1));
-    assert_eq!((1..=60).map(of_commit).collect::<BTreeSet<_>>().len(), 8);
-}
-
-#[test]
-fn filter_that_names_tests_reaches_all_shares() {
-    let all: BTreeMap<_, _> =
-        (1..=8).flat_map(|share| queued_machine_tests(&format!("ROLLCALL_SHARE={share}"))).collect();
-    assert_eq!(queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other machines::)"), all);
-    assert_eq!(
-        queued_machine_tests("ROLLCALL_SHARE=1 test_filter=(--skip other)"),
-        queued_machine_tests("ROLLCALL_SHARE=1")
-    );
-}
-
-#[test]
-fn unknown_share_is_refused() {
-    let (code, message) = bash("ROLLCALL_SHARE=9 scripts/test --system manual 2>&1");
-    assert_eq!(code, 2, "{message}");
-    assert!(message.contains("one of 1 2 3 4 5 6 7 8"), "{message}");
-}
-
-#[test]
-fn full_run_builds_old_programs_unless_the_caller_has_some() {
-    let builders = |settings| -> Vec<String> {
-        let jobs = queued_machine_tests(settings).into_iter();
-        jobs.filter(|(_, job)| job.contains("scripts/old-programs")).map(|(test, _)| test).collect()
-    };
-    let tests = builders("ROLLCALL_FULL=1");
-    assert!(!tests.is_empty() && tests.iter().all(|test| test.contains("earlier_release")), "{tests:?}");
-    assert_eq!(builders("ROLLCALL_FULL=1 ROLLCALL_OLD_PROGRAMS=/old"), Vec::<String>::new());
-}
-
 #[test]
 fn test_of_old_programs_does_not_start_without_the_history() {
-    let (code, output) = bash("CARGO_TARGET_DIR=$SCRATCH GIT_DIR=$SCRATCH/none scripts/old-programs echo started 2>&1");
+    let (code, output) =
+        bash("CARGO_TARGET_DIR=$SCRATCH GIT_DIR=$SCRATCH/none scripts/old-programs 2>&1 && echo started");
     assert_eq!(code, 1, "{output}");
     assert!(output.contains("Use a clone with git's history") && !output.contains("started"), "{output}");
 }
