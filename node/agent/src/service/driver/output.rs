@@ -204,12 +204,13 @@ mod tests {
             "echo one; until [ -e {go:?} ]; do sleep 0.02; done; echo two; until grep -q two {log:?}; do sleep 0.02; done"
         );
         let (mut process, writing) = start(&log, &script).await;
-        let pipe = environment_value(process.pid(), PIPE_MARK).unwrap();
         let begun = Instant::now();
         while size(&log) == 0 {
             assert!(begun.elapsed() < LIMIT, "nothing was written");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
+        // ORDER: the kernel shows no environment until the exec has ended.
+        let pipe = environment_value(process.pid(), PIPE_MARK).unwrap();
         crate::host::process::kill_by_environment(WRITER_MARK, |found| found == pipe);
         fs::write(&go, "").unwrap();
         tokio::time::timeout(LIMIT, writing).await.unwrap().unwrap();
