@@ -7,6 +7,10 @@
 SLOW_TESTS=scripts/test.d/slow-tests.txt
 # BOUND: six tests run at a time. With the build and all other suites, CI then stays under 45 minutes on two cores.
 SLOW_BUDGET_SECONDS=2400
+# BOUND: the run waits for its longest test, whatever the sum is.
+LONGEST_TEST_SECONDS=1000
+# The first build on a machine for which the table's times hold.
+USUAL_BUILD_SECONDS=780
 # A quicker test runs on every commit, and uses the budget too.
 SLOW_SECONDS=40
 TRAILER=Slow-Test
@@ -20,6 +24,8 @@ declare -A listed_files_of_test=()
 # Why a test is in this run, and why one that is not had a claim to the budget.
 declare -A reason_of_chosen=() claim_of_test=()
 used_seconds=0
+# How long this machine takes for what the table has 100 s for.
+slowness_percent=100
 unknown_trailers=()
 
 load_slow_tests() {
@@ -85,9 +91,11 @@ latest_change_first() {
 
 # choose_test TEST REASON LIMIT: chooses it if all chosen tests then take at most LIMIT seconds.
 choose_test() {
-    [ -z "${reason_of_chosen[$1]:-}" ] && has_seconds "$1" && [ $((used_seconds + ${cost_of_test[$1]})) -le "$3" ] || return 0
+    [ -z "${reason_of_chosen[$1]:-}" ] && has_seconds "$1" || return 0
+    local seconds=$((${cost_of_test[$1]} * slowness_percent / 100))
+    [ $((used_seconds + seconds)) -le "$3" ] && [[ $seconds -le $LONGEST_TEST_SECONDS || $2 = trailer ]] || return 0
     reason_of_chosen[$1]=$2
-    used_seconds=$((used_seconds + ${cost_of_test[$1]}))
+    used_seconds=$((used_seconds + seconds))
 }
 
 # git itself knows a trailer only in a last paragraph of its own. This takes it from any line, without a remark in parentheses.
@@ -108,9 +116,13 @@ choose_by_trailers() {
     done < <(words_of_trailers)
 }
 
+# fill_budget [TEST…]: chooses from these tests, or from all.
 fill_budget() {
-    local third=$((SLOW_BUDGET_SECONDS / 3)) name shuffled end_of_third
-    mapfile -t shuffled < <(shuffled_tests)
+    local third=$((SLOW_BUDGET_SECONDS / 3)) name shuffled=() end_of_third
+    for name in $(shuffled_tests); do
+        { [ $# -gt 0 ] && ! is_one_of "$name" "$@"; } || shuffled+=("$name")
+    done
+    reason_of_chosen=() unknown_trailers=() used_seconds=0
     for name in "${shuffled[@]}"; do
         ! has_seconds "$name" || [ "${cost_of_test[$name]}" -ge $SLOW_SECONDS ] || choose_test "$name" quick $((2 * third))
     done
@@ -121,6 +133,16 @@ fill_budget() {
     for name in "${shuffled[@]}"; do choose_test "$name" hash $end_of_third; done
     for name in $(latest_change_first "${shuffled[@]}"); do choose_test "$name" changed $SLOW_BUDGET_SECONDS; done
     for name in "${shuffled[@]}"; do choose_test "$name" hash $SLOW_BUDGET_SECONDS; done
+}
+
+# refit_budget BUILD_SECONDS: a long build shows a slower machine, on which fewer of the chosen tests fit. It counts in steps
+# of a half, so that the noise of one machine changes nothing.
+refit_budget() {
+    local half_count=$(($1 * 2 / USUAL_BUILD_SECONDS))
+    [ $half_count -gt 2 ] || return 0
+    slowness_percent=$((half_count * 50))
+    echo "The build took $1 s instead of $USUAL_BUILD_SECONDS s, so each slow test counts with $slowness_percent % of its time."
+    fill_budget "${!reason_of_chosen[@]}"
 }
 
 # Whether the filter names tests. One with only --skip does not.
@@ -219,7 +241,7 @@ print_slow_test_advice() {
             continue
         elif [ "$result" != ok ]; then
             echo "To run this test in CI again, end the fix's commit message with the line: $TRAILER: $name"
-        elif [ "$seconds" -gt $((${cost_of_test[$name]} * 3 / 2 + SLOW_SECONDS)) ]; then
+        elif [ "$seconds" -gt $((${cost_of_test[$name]} * slowness_percent * 3 / 200 + SLOW_SECONDS)) ]; then
             echo "$name took $seconds s. Correct its ${cost_of_test[$name]} s in $SLOW_TESTS."
         fi
     done <"$LOGS/results"

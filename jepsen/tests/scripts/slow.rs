@@ -79,6 +79,18 @@ fn trailers_that_do_not_fit_or_match_nothing_are_named() {
 }
 
 #[test]
+fn slow_build_leaves_room_for_fewer_tests_in_the_same_order() {
+    let plan_after = |build_seconds: u32| {
+        in_repository(&format!(
+            "commit 'Slow-Test: t::a'; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}; print_chosen_tests"
+        ))
+    };
+    assert_eq!(chosen_in(&plan_after(1100)).len(), 6);
+    let plan = plan_after(1600);
+    assert_eq!(["trailer", "changed", "hash"].map(|reason| chosen_for(reason, &plan).len()), [1, 1, 1], "{plan}");
+}
+
+#[test]
 fn old_trailer_has_no_claim() {
     let plan = in_repository("commit 'Slow-Test: t::a'; for _ in {1..50}; do commit; done; scripts/test --slow-plan");
     assert_eq!((chosen_for("trailer", &plan).len(), chosen_in(&plan).len()), (0, 6), "{plan}");
