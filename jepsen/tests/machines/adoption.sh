@@ -21,6 +21,7 @@ start_cluster() {
 # answers CODE PATTERN ARGUMENT…: the exit code and output of `rollcall`. Line breaks and runs of spaces count as one space.
 answers() {
     local output code=0
+    [ "$1" = 0 ] || require_specific_pattern "$2" || return
     output=$(rollcall "${@:3}" 2>&1) || code=$?
     expect "$1: *$2*" echo "$code: $(tr -s ' \n' ' ' <<<"$output")"
 }
@@ -43,12 +44,12 @@ expect_installed() {
 
 stop_agent() {
     on "$1" systemctl stop rollcall-node
-    eventually fails expect "*$1 *present*" eval "rollcall node list | grep '^$1 '"
+    eventually expect_not "*$1 *present*" eval "rollcall node list | sed -n '/^$1 /p'"
 }
 
 start_agent() {
     on "$1" systemctl start rollcall-node
-    eventually expect "*$1 *present*" eval "rollcall node list | grep '^$1 '"
+    eventually expect "*$1 *present*" eval "rollcall node list | sed -n '/^$1 /p'"
 }
 
 adopt_unequal_members() {
@@ -63,8 +64,8 @@ adopt_unequal_members() {
     answers 1 "nothing was changed m4: it accepts no assigned services" "${adopt[@]}" --nodes 'm*'
     stop_agent m3
     answers 1 "nothing was changed m3: its agent is not connected" "${adopt[@]}" --nodes 'm[1-3]'
-    fails rollcall group get cache.default
-    fails expect '*local/cache*' rollcall package list --stored
+    fails unknown_group rollcall group get cache.default
+    expect_not '*local/cache*' rollcall package list --stored
     start_agent m3
 
     answers 1 "port 6380*Connection refused*3 of 3 are not healthy" "${adopt[@]}" --nodes 'm[1-3]' --check 6380
@@ -102,7 +103,7 @@ adopt_with_approval() {
     answers 1 approval_by_same_person adopt keys --approve --yes
     invitation=$(rollcall invite user ben --role approver | grep -o 'rollcall-user-[^ ]*')
     rollcall --context ben login "$invitation"
-    fails test -e "$SITE/shared/checked"
+    is_false test -e "$SITE/shared/checked"
     answers 0 "m2 memcached.service * healthy" --context ben adopt keys --approve --yes
     test -e "$SITE/shared/checked"
 }

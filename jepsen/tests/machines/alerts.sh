@@ -146,7 +146,7 @@ expect_rollback_after_one_member() {
 
 break_a_member() {
     on_each "$ALL" touch /etc/redis/broken
-    fails rollcall rollout restart redis --watch --fail-on-pause && eventually expect '*RedisDown*' pages
+    fails 'rollcall explain ' rollcall rollout restart redis --watch --fail-on-pause && eventually expect '*RedisDown*' pages
 }
 
 # expect_page_for_a_member_that_stays_down [WRAPPER…]
@@ -193,7 +193,7 @@ repeat_with_kills() {
     with_kills m1 rollcall upgrade redis --yes
     expect_alerts_without_a_page
     publish_redis_with_errors
-    with_kills m2 fails rollcall upgrade redis --yes
+    with_kills m2 fails '@(rolled back|RedisErrorRate)' rollcall upgrade redis --yes
     expect_rollback_after_one_member
     expect_page_for_a_member_that_stays_down with_kills m1
 }

@@ -12,11 +12,36 @@ expect() {
     [[ $output = $1 ]] || { printf '%s\nexpected: %s\nprinted:  %s\n' "${*:2}" "$1" "$output" >&2; return 1; }
 }
 
-# `set -e` ignores a command with `!`, but not this function. A command that could not start has shown nothing.
+# require_specific_pattern PATTERN: refuses a glob that is empty, or that any text would match.
+require_specific_pattern() {
+    [[ $1 = *[^*?[:space:]]* ]] || { echo "the pattern '$1' expects nothing; name a part of the message" >&2; return 1; }
+}
+
+# expect_not PATTERN COMMAND…: the command must succeed, and its whole output must not match the glob.
+expect_not() {
+    local output
+    require_specific_pattern "$1" || return
+    output=$("${@:2}" 2>&1) || { printf '%s\nfailed: %s\n' "${*:2}" "$output" >&2; return 1; }
+    # shellcheck disable=SC2053 # It is a pattern.
+    [[ $output != $1 ]] || { printf '%s\nunexpected: %s\nprinted:    %s\n' "${*:2}" "$1" "$output" >&2; return 1; }
+}
+
+# fails PATTERN COMMAND…: the command must start and fail, and a part of its output must match the glob.
+# Line breaks and runs of spaces count as one space.
 fails() {
-    local code=0
-    "$@" || code=$?
-    [[ $code != 0 && $code != 126 && $code != 127 ]]
+    local output code=0
+    require_specific_pattern "$1" || return
+    output=$("${@:2}" 2>&1) || code=$?
+    [[ $code != @(0|126|127) && $(tr -s ' \n' ' ' <<<"$output") = *$1* ]] ||
+        { printf '%s\nexpected a failure with: %s\nexit code %s: %s\n' "${*:2}" "$1" $code "$output" >&2; return 1; }
+}
+
+# is_false COMMAND…: a query such as test, grep or pgrep must answer no, which is exit code 1 without any output.
+is_false() {
+    local output code=0
+    output=$("$@" 2>&1) || code=$?
+    [[ $code = 1 && -z $output ]] ||
+        { printf '%s\nexpected exit code 1 and no output\nexit code %s: %s\n' "$*" $code "$output" >&2; return 1; }
 }
 
 rollcall() {

@@ -100,7 +100,7 @@ connection_during_install_leaves_the_socket_working() {
     adopt demand
     begin_and_hold demand
     on m1 bash -c 'echo >/dev/tcp/127.0.0.1/7070; echo >/dev/tcp/127.0.0.1/7071' || true
-    eventually fails expect active property m1 demand.socket ActiveState
+    eventually expect_not active property m1 demand.socket ActiveState
     release_and_finish
     are active demand.socket proxy.socket demand
     on m1 bash -c 'echo >/dev/tcp/127.0.0.1/7070'

@@ -11,7 +11,7 @@ echo "== a package that is installed under policy-rc.d starts nothing, and a pur
 boot_with_packages m1
 printf '#!/bin/sh\nexit 101\n' | install /dev/stdin "$SITE/m1/usr/sbin/policy-rc.d"
 install_packages m1 1
-fails on m1 systemctl is-active "${daemons[@]}"
+expect $'inactive\ninactive' on m1 systemctl is-active "${daemons[@]}"
 on m1 rm /usr/sbin/policy-rc.d
 on m1 systemctl start "${daemons[@]}"
 on m1 apt-get purge -qy rollcall "${daemons[@]}"
@@ -47,7 +47,7 @@ expect $'0\n0' on m1 grep -chE '^(NOTIFY_SOCKET|WATCHDOG_|JOURNAL_STREAM)' $data
 
 for name in "${daemons[@]}"; do
     echo "== $name: the journal has priorities and no second time stamp"
-    fails on m1 systemd-run --wait "$name" --config /missing.toml
+    fails 'result: exit-code' on m1 systemd-run --wait "$name" --config /missing.toml
     eventually expect "*$name: *missing.toml*" on m1 journalctl -o cat -t "$name" PRIORITY=3
     expect INFO eval "on m1 journalctl -o cat -t $name PRIORITY=6 | awk '{ print \$1 }' | sort -u"
 
@@ -81,7 +81,7 @@ expect "$pids" service_pids
 
 echo "== remove, and install again"
 on m1 apt-get remove -qy rollcall "${daemons[@]}"
-fails on m1 pgrep ^rollcall
+is_false on m1 pgrep ^rollcall
 expect "$pids" service_pids
 install_packages m1 2
 expect $'active\nactive' on m1 systemctl is-active "${daemons[@]}"

@@ -55,7 +55,7 @@ first_deploy_runs_through_the_link_under_a_strict_umask() {
 
 member_that_was_away_refuses_a_unit_that_ignores_the_link() {
     on m1 systemctl stop rollcall-node
-    eventually fails expect '*m1*present*' rollcall node list
+    eventually expect_not '*m1*present*' rollcall node list
     unit_starts /opt/server
     mv "$BUILD/hooks/run" "$SITE"
     expect "*m1: its unit can't be checked now*" deploy 2 --dry-run

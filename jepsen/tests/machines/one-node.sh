@@ -32,7 +32,7 @@ add_service() {
 # restart_agent NAME: returns when the new agent has reported this group.
 restart_agent() {
     on m1 systemctl stop rollcall-node
-    eventually fails expect '*m1*present*' rollcall node list
+    eventually expect_not '*m1*present*' rollcall node list
     on m1 systemctl start rollcall-node
     eventually expect '*m1*present*' rollcall node list --group "$1.default"
 }

@@ -126,7 +126,7 @@ END
     rollcall node release m2
     answers 0 "ends the way back*m1 finalizing*succeeded" finalize hop --yes -o wide
     expect_hooks hop all 1.1
-    fails rollcall rollback hop
+    answers 1 "can't go back (it is finalized" rollback hop
 
     answers 1 "no way back*--to 2.0" upgrade hop --yes
     expect_running m1 hop 1.1

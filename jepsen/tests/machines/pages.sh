@@ -168,7 +168,7 @@ expect_shop() {
     local release=/var/lib/rollcall-node/svc/shop.default/release ask=(curl -fsS --noproxy '*' http://10.0.0.4:8081/)
     expect 'secret 1' "${ask[@]}"
     expect '*Permission denied*' on m4 runuser -u nobody -- cat $release/key
-    fails on m4 runuser -u shop -- test -w $release/key
+    is_false on m4 runuser -u shop -- test -w $release/key
     build_shop 2
     rollcall deploy shop ./shop --yes >/dev/null
     expect 'secret 2' "${ask[@]}"
@@ -287,7 +287,7 @@ run_nightly_job() {
         expect "$version" installed_version "$machine" iproute2
         expect "$nginx" installed_version "$machine" nginx
     done
-    fails has_rebooted m1 "${boots[m1]}"
+    expect "${boots[m1]}" boot_id m1
     rollouts=$(rollcall rollout list)
     on m1 systemctl start nightly-patch
     [ "$rollouts" = "$(rollcall rollout list)" ]

@@ -137,7 +137,7 @@ starts_no_child() {
     agent=$(property m1 rollcall-node MainPID)
     # The page faults of its ended children.
     before=$(on m1 cut -d' ' -f11 "/proc/$agent/stat")
-    fails on m1 timeout 3 sh -c "until pgrep -P $agent; do sleep 0.5; done" &&
+    fails 'sending signal TERM' on m1 timeout --verbose 3 sh -c "until pgrep -P $agent; do sleep 0.5; done" &&
         expect "$before" on m1 cut -d' ' -f11 "/proc/$agent/stat"
 }
 

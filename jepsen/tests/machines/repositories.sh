@@ -107,5 +107,5 @@ rpm_removal_stops_the_programs_and_keeps_the_data() {
 
 programs_that_need_a_newer_glibc_are_refused() {
     expect '*rollcall needs glibc 2.*, which is newer than 2.17: *@GLIBC_2.*' release 4 --key packages@example.org --glibc 2.17
-    fails test -e "$SITE/built/4"
+    is_false test -e "$SITE/built/4"
 }

@@ -45,7 +45,7 @@ on m1 kill -0 "$main" "$daemon"
 
 # A stop leaves no process and no unit behind.
 roll app 2
-eventually fails on m1 kill -0 "$daemon"
+eventually fails 'No such process' on m1 kill -0 "$daemon"
 eventually expect 1 eval 'scopes | wc -l'
 
 # A shutdown uses the service's own signal while the network is up, keeps its output, and restarts nothing.

@@ -70,7 +70,7 @@ stock_valkey_is_adopted_with_the_user_of_its_unit() {
         valkey-cli cluster addslotsrange 0 16383 >/dev/null'
     eventually expect '*cluster_state:ok*' on m2 valkey-cli cluster info
     answers 1 "nothing was changed m2: it has no user redis" adopt cache --nodes m2 --pack redis-cluster --set user=redis --yes
-    fails rollcall group get cache 2>/dev/null
+    fails unknown_group rollcall group get cache
     answers 0 "cache.default is adopted" adopt cache --nodes m2 --pack redis-cluster --yes
     answers 0 "nothing changed" adopt cache --yes
 }
@@ -85,8 +85,8 @@ agent_works_without_pidfds_and_names_what_else_it_lacks() {
     answers 0 succeeded upgrade aged --yes
     expect_hooks aged m1 "drain 1 undrain 2"
     expect "*no pidfd_open*lacks busctl*" agent_log m1
-    answers 1 "" run --now --nodes m1 --timeout 1s --yes -- sleep 4321
-    fails on m1 pgrep -fx 'sleep 4321'
+    answers 1 "m1: failed: command timeout" run --now --nodes m1 --timeout 1s --yes -- sleep 4321
+    is_false on m1 pgrep -fx 'sleep 4321'
 
     # The service is no child of the next agent.
     supervise_sleeper m1

@@ -9,7 +9,7 @@ old=$(redis_versions | sed -n 1p)
 expect_redis_disabled() {
     expect disabled property m1 redis-server UnitFileState
     expect inactive property m1 redis-server ActiveState
-    fails compgen -G "$SITE/m1/etc/rc?.d/S*redis-server"
+    is_false compgen -G "$SITE/m1/etc/rc?.d/S*redis-server"
     test ! -e "$SITE/m1/usr/sbin/policy-rc.d"
 }
 
@@ -30,7 +30,7 @@ expect '*disabled: redis-server*Continue?*Nothing was installed*' answer '' 'nee
 test ! -e "$SITE/m1/usr/bin/redis-cli"
 
 echo "== a failed installation leaves nothing behind"
-fails answer y 'need_packages no-such-package; install_needs'
+fails 'Unable to locate package no-such-package' answer y 'need_packages no-such-package; install_needs'
 test ! -e "$SITE/m1/usr/sbin/policy-rc.d"
 
 echo "== an installed server stays off, also after an upgrade and a boot"

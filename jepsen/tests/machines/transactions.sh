@@ -80,7 +80,12 @@ unit_of_no_group_runs_afterwards() {
     eventually expect "*user.service*" rollcall doctor
     answers 0 "user.service" upgrade first --yes
     on m1 systemctl stop user
-    eventually fails expect "*user.service*" rollcall doctor
+    eventually expect_not "*user.service*" findings
+}
+
+# `doctor` exits with 1 both for a finding and for its own failure. Only the first prints a list.
+findings() {
+    { rollcall doctor -o json || true; } | grep -zF '"findings"' | tr -d '\0'
 }
 
 frozen_group_keeps_its_process_and_is_drained() {
@@ -218,7 +223,7 @@ retry_runs_the_script_again_after_a_refused_way_back() {
     adopt_unit migrates m1 migrates migrates
     daemon migrates 2 'touch /mnt/migrating; [ -e /mnt/repaired ] && touch /mnt/migrated'
     answers 1 "NOT restored" upgrade migrates --yes
-    answers 1 "" rollout retry migrates --watch --fail-on-pause
+    answers 1 "is paused: step_failed" rollout retry migrates --watch --fail-on-pause
     touch "$SITE/shared/repaired"
     answers 0 succeeded rollout retry migrates --watch
     test -e "$SITE/shared/migrated"
@@ -306,12 +311,12 @@ successor_replaces_an_obsolete_package() {
     package successor 2 && name=former && with_daemon && name=successor obsoletes=former && ship && index_packages
     answers 0 "successor*succeeded" upgrade former --yes
     expect_package m1 successor 2
-    fails on m1 rpm -q former
+    fails 'is not installed' on m1 rpm -q former
     rollcall rollout undo former
     finishes former
     expect_package m1 former 1
     expect_running m1 former 1
-    fails on m1 rpm -q successor
+    fails 'is not installed' on m1 rpm -q successor
 }
 
 NEIGHBOUR_CASES="unit_of_no_group_runs_afterwards frozen_group_keeps_its_process_and_is_drained

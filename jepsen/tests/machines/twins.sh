@@ -122,8 +122,8 @@ patch_agrees_after_a_fault() {
         cut_power m2
         boot m2
     else
-        fails dd if=/dev/zero of="$SITE/m2/var/lib/dpkg/filler" bs=64k status=none 2>/dev/null
-        answers 1 "" rollout status "$patch" --watch --fail-on-pause
+        fails 'No space left' env LC_ALL=C dd if=/dev/zero of="$SITE/m2/var/lib/dpkg/filler" bs=64k status=none
+        answers 1 "$patch is @(paused|blocked)" rollout status "$patch" --watch --fail-on-pause
         rm "$SITE/m2/var/lib/dpkg/filler"
     fi
     # A server that has started on half of its files may have failed. One retry must repair that.

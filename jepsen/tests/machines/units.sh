@@ -49,7 +49,7 @@ running_unit_is_adopted_and_drained() {
     rm "$SITE/shared/hold-preflight"
     eventually test -e "$SITE/shared/held"
     shows '"primary": true' node get m1 -o json
-    fails expect '*rollback*' rollcall rollout status "$rollout"
+    expect_not '*rollback*' rollcall rollout status "$rollout"
     started 0
     release_hold
     finish
@@ -91,7 +91,7 @@ restart_gives_a_new_invocation() {
     rollout=$(rollcall rollout restart app.default)
     finish
     started 2
-    fails expect "$before" property m1 app InvocationID
+    expect_not "$before" property m1 app InvocationID
 }
 
 failed_install_is_undone() {
@@ -194,7 +194,7 @@ bad_units_are_named_and_not_stopped() {
         hook health-check true
     done
     restart_agent missing
-    fails "${check[@]}"
+    fails "missing.service ${causes[missing]}" "${check[@]}"
     for name in missing masked oneshot forking; do
         expect "*$name.service ${causes[$name]}*" "${check[@]}"
         begin $name 1

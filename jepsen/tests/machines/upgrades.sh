@@ -91,7 +91,7 @@ staging_decides_for_production() {
     follow web.staging 24h
     answers 0 "web.default has nothing to take: no version has run" upgrade web --yes
     answers 0 "dry run" upgrade web --set install_timeout=9m --dry-run
-    fails answers 0 "tinyd 1 → " upgrade web --set install_timeout=9m --dry-run 2>/dev/null
+    expect_not '*tinyd+([[:space:]])1+([[:space:]])→*' rollcall upgrade web --set install_timeout=9m --dry-run
     follow "" 0s
     answers 0 "tinyd 1 → " upgrade web --set install_timeout=9m --dry-run
     stop_agent m3

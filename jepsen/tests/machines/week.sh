@@ -97,7 +97,7 @@ expect_too_early() {
     local before
     before=$(installed_version m5 "$1")
     [ "$before" != "$(installed_version m4 "$1")" ]
-    fails rollcall "${@:2}" --min-age 1d --yes
+    fails ' 1d' rollcall "${@:2}" --min-age 1d --yes
     expect "$before" installed_version m5 "$1"
     eventually rollcall "${@:2}" --min-age 1s --dry-run
 }
@@ -110,7 +110,7 @@ expect_versions_of_staging() {
         expect "$staged" installed_version "$machine" "$1"
         expect "$staged+1" offered_version "$machine" "$1"
         on "$machine" test /usr/sbin/nginx -ef "/proc/$(property "$machine" nginx MainPID)/exe"
-        fails grep -x nginx.service <(units_on_replaced_libraries "$machine")
+        is_false grep -x nginx.service <(units_on_replaced_libraries "$machine")
     done
 }
 
@@ -124,8 +124,8 @@ expect_no_substitute_for_a_dropped_version() {
     publish_next nginx nginx-common
     rm "$SITE"/apt/nginx*_"$(installed_version m4 nginx)"_*.deb "$SITE/apt/libssl3t64_$(installed_version m4 libssl3t64)"_*.deb
     env -C "$SITE/apt" dpkg-scanpackages --multiversion . >"$SITE/apt/Packages" 2>/dev/null
-    fails rollcall patch --nodes 'm[5-6]' --like "$patch" --yes
-    fails rollcall upgrade web --from web.staging --yes
+    fails 'no source of this machine offers libssl3t64' rollcall patch --nodes 'm[5-6]' --like "$patch" --yes
+    fails 'of nginx is offered to all members' rollcall upgrade web --from web.staging --yes
     expect "$before" on_each "m5 m6" dpkg-query -W nginx libssl3t64
 }
 
@@ -141,7 +141,8 @@ prepare_haproxy() {
 
 # Only the web servers reach the status page, and they can change nothing through it.
 expect_read_only_status() {
-    fails curl -fsS --noproxy '*' http://10.0.0.1:8404/
+    # HAProxy closes the connection. curl's code depends on when it notices that.
+    fails 'curl: [(]@(7|52|55|56)[)]' curl -fsS --noproxy '*' http://10.0.0.1:8404/
     expect '*st=DENY*' on m4 curl -sSi --data 's=m5&action=maint&b=web' http://10.0.0.1:8404/
 }
 
@@ -165,7 +166,7 @@ expect_no_failed_request() {
     eventually test "$SITE/shared/requests" -nt "$SITE/now"
     eventually expect 'm4 m5 m6' servers_in_use
     sort "$SITE/shared/requests" | uniq -c
-    fails grep -qv '^0 200 ' "$SITE/shared/requests"
+    is_false grep -qv '^0 200 ' "$SITE/shared/requests"
 }
 
 # docs/repair.md
@@ -237,9 +238,9 @@ expect_output_to_be_logged() {
 expect_no_rollcall() {
     local machine
     for machine in $ALL; do
-        fails on "$machine" pgrep -l '^rollcall'
+        is_false on "$machine" pgrep -l '^rollcall'
         expect '' on "$machine" find /etc /usr/bin /usr/sbin -name '*rollcall*'
-        fails on "$machine" test -e /var/lib/rollcall-coordinator
+        is_false on "$machine" test -e /var/lib/rollcall-coordinator
     done
 }
 

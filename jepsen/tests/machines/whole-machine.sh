@@ -201,7 +201,7 @@ restart_and_reload_by_the_full_path_are_not_lost() {
     pending_library libdirect m2 '/bin/systemctl reload reread || true; /bin/systemctl restart restarted'
     answers 0 succeeded patch --yes
     expect_hooks reread m2 reload
-    fails expect "$before" process_of restarted m2 2>/dev/null
+    expect_not "$before" process_of restarted m2
     remove_unit m2 restarted reread
 }
 
@@ -465,7 +465,7 @@ old_kernels_are_removed_on_request() {
     done
     answers 0 "nothing to patch" patch --yes
     answers 0 "removes $oldest*succeeded" patch --yes --remove-old-kernels
-    fails on m2 $query $oldest &>/dev/null
+    fails 'is not installed' on m2 $query $oldest
     on m2 $query $newest >/dev/null
     answers 0 "nothing to patch" patch --yes --remove-old-kernels
 }
@@ -479,7 +479,7 @@ obsolete_package_is_replaced_unless_it_is_protected() {
     answers 0 "libformer: excluded*nothing to patch" patch --yes --exclude libformer
     answers 0 "libsuccessor*removes libformer*adopted: adopted*succeeded" patch --yes
     expect_package m2 libsuccessor 2
-    fails on m2 rpm -q libformer
+    fails 'is not installed' on m2 rpm -q libformer
     expect_package m2 adopted 1
     withdraw usurper 2
 }

@@ -32,9 +32,10 @@ prints() {
     exits 0 "$@"
 }
 
-# exits CODE PATTERN COMMAND…
+# exits CODE PATTERN COMMAND…: a failure needs a pattern that names its cause, unless the code names a signal.
 exits() {
-    local output code=0
+    local output code=0 any_error='%'
+    [[ $1 = 0 || $1 -gt 128 || ! $any_error =~ $2 ]] || die "${*:3}: the pattern '$2' expects nothing; name a part of the message"
     output=$("${@:3}" 2>&1) || code=$?
     echo "$output" >>outputs.log
     [[ $code = "$1" && $output =~ $2 ]] || die "${*:3}: expected $1 and '$2', got $code: $output"

@@ -218,5 +218,6 @@ check_broken_replica_fails_its_lock() {
     eventually prints '^2$' count_members '.primary and .health == "healthy"'
     echo 'healthy_deadline = "6s"' >>group.toml
     rollcall group apply -f group.toml >/dev/null
-    exits 5 "" lock 5 "redis 5 config set masterauth wrong; redis 5 client kill type master"
+    exits 5 "healthy_deadline has passed|the lock has ended, but" \
+        lock 5 "redis 5 config set masterauth wrong; redis 5 client kill type master"
 }

@@ -243,7 +243,8 @@ check_private_password_is_not_sent() {
     eventually redis-cli -p 7009 ping
     use_pack redis-cluster
     hook "$release" preflight ROLLCALL_CONFIG_{PASSWORD_FILE="$PRIVATE",HOST=127.0.0.1,PORT=7009} >refusal.log 2>&1 || true
-    ! redis-cli -p 7009 info commandstats | grep cmdstat_auth || die "the other server got a password"
+    redis-cli -p 7009 info commandstats >commands.log
+    ! grep cmdstat_auth commands.log || die "the other server got a password"
     assert_nothing_happened password_file
     prints "password_file is $PRIVATE, which user redis can't read" cat refusal.log
 }
