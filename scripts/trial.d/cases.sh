@@ -91,11 +91,20 @@ case_patch() {
     done
 }
 
+# has_handed_over MACHINE PRIMARY_COUNT: the service has all its primaries on other machines.
+has_handed_over() {
+    ! client is_primary "$(address_of "$1")" && [ "$(count_primaries)" -ge "$2" ]
+}
+
 # A service without failover loses its writes with its primary, so there a replica is drained.
 case_drain() {
-    local machine
+    local machine primary_count
+    primary_count=$(count_primaries)
     machine=$(last_member_that "$([[ $cases = *failover* ]] && echo true || echo false)")
     rollcall node drain "$machine" --yes
+    # After the shutdown, the service's own failover would hide a missing hand-over.
+    [ "$drain_hands_over" = false ] || EVENTUALLY_SECONDS=$recovery_seconds eventually has_handed_over "$machine" "$primary_count" ||
+        fail_case "the drained primary has not handed over"
     shut_down "$machine"
     expect_writes
     boot "$machine"

@@ -8,6 +8,7 @@ cases='upgrade rollback restart patch drain dead silent failover'
 traps=''
 cases_without_failures=''
 max_gap=''
+drain_hands_over=false
 recovery_seconds=40
 adopt_options=()
 
@@ -27,6 +28,7 @@ read_definition() {
     max_gap=${max_gap:+${TRIAL_MAX_GAP:-$max_gap}}
     [ -n "$packages" ] || refuse_definition "$1 must set packages"
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
+    [[ $drain_hands_over = @(true|false) ]] || refuse_definition "$1: drain_hands_over must be true or false"
     for name in set_up write $traps; do
         declare -F "$name" >/dev/null || refuse_definition "$1 must define the function $name"
     done

@@ -59,6 +59,12 @@ note_fault() {
     touch "$SITE/fault-losses"
 }
 
+# fail_case MESSAGE: ends the case with this verdict. Only lost writes replace it.
+fail_case() {
+    tee "$SITE/verdict" <<<"${1:?fail_case needs a message}" >&2
+    return 1
+}
+
 # summarize START END: prints the acknowledged writes, the failed ones, and the longest time without an acknowledgement.
 summarize() {
     sort -n "$WRITES" | awk -v last="$1" -v start="$1" -v end="$2" '
@@ -84,6 +90,7 @@ judge() {
         verdict="FAILED: writes paused for more than $max_gap s"
     fi
     [[ $failed = 0 || " $cases_without_failures " != *" $1 "* ]] || verdict="FAILED: writes have failed"
+    [ ! -s "$SITE/verdict" ] || verdict="FAILED: $(<"$SITE/verdict")"
     lost=$(count_new_losses) || { lost=unknown && [ "$verdict" != passed ]; } || verdict="FAILED: the writes can't be read"
     [[ $lost = 0 || $lost = unknown ]] || verdict="FAILED: acknowledged writes are lost"
     print_row "$1" "$acknowledged" "$failed" "$gap s" "$lost" "$fault_losses" "$((EPOCHSECONDS - ${2%.*})) s" "$verdict"

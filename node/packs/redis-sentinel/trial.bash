@@ -6,6 +6,7 @@ flavor=${TRIAL_FLAVOR:-redis}
 packages="$flavor-server $flavor-sentinel"
 client_packages=$flavor-tools
 max_gap=3
+drain_hands_over=true
 
 set_up() {
     local machine folder common
