@@ -10,7 +10,7 @@ cases_without_failures="upgrade rollback reload $traps"
 max_gap=3
 
 set_up() {
-    on_each "$MEMBERS" sh -ec 'head -c 30M /dev/zero >/var/www/html/large; echo "server { listen 443 ssl; root /var/www/html; limit_rate 1m;
+    on_each "$MEMBERS" sh -ec 'truncate -s 200M /var/www/html/large; echo "server { listen 443 ssl; root /var/www/html;
         index index.nginx-debian.html; ssl_certificate /mnt/tls/tls.crt; ssl_certificate_key /mnt/tls/tls.key; }" >/etc/nginx/conf.d/trial.conf
         systemctl restart nginx'
 }
@@ -19,11 +19,30 @@ write() { curl -fsS --cacert /mnt/tls/ca.crt "https://$1/${3:-}"; }
 
 library_patch() { patch_library_of /usr/sbin/nginx libpcre2-8-0; }
 
-# An old worker finishes a download of 30 s, and the step does not wait for it.
+# Reads slowly until /mnt/upgraded exists. At that rate the file lasts longer than the upgrade's timeout.
+download_until_upgraded() {
+    write "$1" 0 large | {
+        until [ -e /mnt/upgraded ]; do
+            [ "$(head -c 256K | wc -c)" != 0 ] || exit 1
+            touch /mnt/downloading
+            sleep 1
+        done
+        cat >/dev/null
+    }
+}
+
+# An old worker finishes a download that begins before the upgrade and ends after it.
 slow_request_outlasts_upgrade() {
-    client write 10.0.0.1 0 large >/dev/null &
-    case_upgrade
-    wait $!
+    local download
+    rm -f "$SITE"/shared/{downloading,upgraded}
+    publish_next_version :
+    client download_until_upgraded 10.0.0.1 &
+    download=$!
+    eventually test -e "$SITE/shared/downloading"
+    rollcall upgrade "$GROUP" --yes
+    touch "$SITE/shared/upgraded"
+    wait $download || fail_case "the download has not outlasted the upgrade"
+    expect_version "$next_version"
 }
 
 invalid_configuration() { upgrade_with_invalid_line /etc/nginx/conf.d/trial.conf; }
