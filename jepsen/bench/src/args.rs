@@ -13,7 +13,7 @@ use clap::{Parser, ValueEnum};
 Examples:
   rollcall-bench --quick
   rollcall-bench P1 P4
-  rollcall-bench P6 --beside ../earlier/target/release
+  rollcall-bench P3 P8 --beside ../earlier/target/dist
 
 Exit codes: 0 no guard is broken, 1 one is, 3 something couldn't be measured. A missed goal is only reported."
 )]
@@ -24,7 +24,7 @@ pub struct Args {
     /// Run shorter benchmarks, about three minutes in total. They judge only the guards on correctness.
     #[arg(long)]
     pub quick: bool,
-    /// A folder with the programs of another build. P6 then measures both builds in turn, five times each.
+    /// A folder with the programs of another build. Compares the hand-over, the rollout, the store and the sizes with it.
     #[arg(long, value_name = "DIR")]
     pub beside: Option<PathBuf>,
     /// The folder for the report.

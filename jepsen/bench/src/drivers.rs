@@ -8,15 +8,21 @@ use rollcall_harness::binaries::Binaries;
 use serde_json::Value;
 use tokio::process::Command;
 
+use crate::builds::{Builds, SIZE_PAIRS};
 use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::row::Figure;
+use crate::row::{Figure, Row};
 
 /// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
+    let rounds = builds.alternate(SIZE_PAIRS, |binaries| measure_once(binaries, quick)).await?;
+    Ok(Findings { rows: rounds.rows_comparing(&["drivers.memory"])? })
+}
+
+async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
     // A full run covers two rounds of health checks.
     let (rollouts, idle_seconds) = if quick { (5, 5) } else { (31, 60) };
-    let results = run_script(rollouts, idle_seconds).await?;
+    let results = run_script(&binaries, rollouts, idle_seconds).await?;
     let (idle, rollouts) = results.split_first().context("the script printed nothing")?;
     let (memory, cpu) =
         (number(idle, "/memory_kib")? / 1024.0, number(idle, "/cpu_us")? / 1e4 / f64::from(idle_seconds));
@@ -27,26 +33,26 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         Figure::new("drivers.memory", "ten services: memory of the agent", memory, "MiB")
             .goal(AtMost(24.0))
             .note("with its helpers")
-            .guard(AtMost(18.0)),
+            .advise(AtMost(18.0)),
         Figure::new("drivers.cpu", "ten services: CPU of the agent", cpu, "% of a core")
             .goal(AtMost(1.0))
             .note("with its helpers and hooks")
-            .guard(AtMost(0.25)),
+            .advise(AtMost(0.25)),
         Figure::new("drivers.step", "extra time of a step through systemd, p50", systemd - supervise, "ms")
             .goal(AtMost(100.0))
             .note(format!("{systemd:.0} ms, and {supervise:.0} ms with supervise"))
-            .guard(AtMost(60.0)),
+            .advise(AtMost(60.0)),
     ];
-    Ok(Findings { rows })
+    Ok(rows)
 }
 
-async fn run_script(rollouts: u32, idle_seconds: u32) -> Result<Vec<Value>> {
+async fn run_script(binaries: &Binaries, rollouts: u32, idle_seconds: u32) -> Result<Vec<Value>> {
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let output = Command::new(repository.join("scripts/machines"))
         .args(["run", "bash", "-c", include_str!("drivers.sh"), "drivers.sh"])
         .args([rollouts.to_string(), idle_seconds.to_string()])
         .current_dir(repository.join("jepsen/tests/machines"))
-        .env("PROGRAMS", Binaries::find()?.folder.canonicalize()?)
+        .env("PROGRAMS", binaries.folder.canonicalize()?)
         .kill_on_drop(true)
         .output()
         .await

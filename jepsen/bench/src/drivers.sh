@@ -1,3 +1,4 @@
+# shellcheck shell=bash source-path=jepsen/tests/machines
 # The measurements of drivers.rs. Runs in jepsen/tests/machines with the number of rollouts and the idle seconds.
 # Prints one JSON value per result.
 . common.sh
@@ -12,7 +13,7 @@ sleeper_release() {
 }
 
 # The agent's unit with its hooks, and the scopes with the log writers. The services themselves only sleep.
-cgroups=/sys/fs/cgroup/system.slice/rollcall-*
+cgroups='/sys/fs/cgroup/system.slice/rollcall-*'
 
 cpu_us() {
     on m1 sh -c "cat $cgroups/cpu.stat" | awk '$1 == "usage_usec" { sum += $2 } END { printf "%d", sum }'
@@ -20,6 +21,7 @@ cpu_us() {
 
 # The agent counts with its resident memory. The helpers share their code, so they count with their proportional share.
 memory_kib() {
+    # shellcheck disable=SC2016 # The machine expands it.
     on m1 sh -c "for pid in \$(cat $cgroups/cgroup.procs)"'; do
         case $(cat /proc/$pid/comm) in
             sleep) ;;
@@ -31,12 +33,12 @@ memory_kib() {
 
 start_one_node
 for name in app{0..9}; do
-    sleeper_release $name 0
-    add_service $name
+    sleeper_release "$name" 0
+    add_service "$name"
 done
 restart_agent app9
 for name in app{0..9}; do
-    roll $name 0
+    roll "$name" 0
 done
 expect 10 on m1 pgrep -cx sleep
 before=$(cpu_us)
@@ -49,8 +51,8 @@ add_service unit 'driver = "systemd"' 'unit = "sleeper"'
 restart_agent unit
 for version in $(seq "$1"); do
     for name in app0 unit; do
-        sleeper_release $name "$version"
-        roll $name "$version"
+        sleeper_release "$name" "$version"
+        roll "$name" "$version"
         rollcall rollout status "$rollout" -o json >&3
     done
 done

@@ -8,6 +8,7 @@ use rollcall_harness::binaries::Binaries;
 use tokio::sync::mpsc;
 
 use crate::client::Client;
+use crate::comparison::{Baseline, Comparison, Ratio};
 use crate::drive::Acknowledged;
 use crate::etcd::Etcd;
 use crate::limit::Limit::{AtMost, AtMostTimes};
@@ -60,32 +61,33 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         theirs.extend(kill_leaders(&mut etcd, half, kills / 2).await?);
         tuned.extend(kill_leaders(&mut tuned_etcd, half, kills / 2).await?);
     }
-    let (ours, theirs) = (Times::new(ours), Times::new(theirs));
-    let gap = |percent: f64, name: &str| {
-        let figure = Figure::new(
-            format!("P4.gap.{name}"),
-            format!("leader killed: no write acknowledged for, {name}"),
-            ours.percentile_ms(percent),
-            "ms",
-        );
-        figure.beside(theirs.percentile_ms(percent))
+    let beside_etcd = |id: String, what: String, etcd_gaps: &[Duration], percent: f64, most: f64| {
+        let percentile = |gaps: &[Duration]| Times::new(gaps.to_vec()).percentile_ms(percent);
+        let halves = |gaps: &[Duration]| gaps.chunks(kills / 2).map(percentile).collect::<Vec<_>>();
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtMost(most), &halves(&ours), &halves(etcd_gaps));
+        (Figure::new(id, what, percentile(&ours), "ms").beside(percentile(etcd_gaps)), comparison)
     };
-    let tuned = Times::new(tuned);
-    let same_timeout = |percent: f64, name: &str| {
+    let gap = |percent: f64, name: &str, most: f64, note: &str| {
+        let what = format!("leader killed: no write acknowledged for, {name}");
+        let (figure, comparison) = beside_etcd(format!("P4.gap.{name}"), what, &theirs, percent, most);
+        figure.goal(AtMostTimes(0.5)).note(note).guard(comparison)
+    };
+    let same_timeout = |percent: f64, name: &str, most: f64| {
         let what = format!("the same {name}, beside etcd with a timeout of 450 ms too");
-        Figure::new(format!("P4.same_timeout.{name}"), what, ours.percentile_ms(percent), "ms")
-            .beside(tuned.percentile_ms(percent))
+        let (figure, comparison) = beside_etcd(format!("P4.same_timeout.{name}"), what, &tuned, percent, most);
+        figure.guard(comparison)
     };
-    let of = format!("of {} kills each; default timeouts: 450 ms, and etcd's 1,000 ms", ours.count());
+    let of = format!("of {} kills each; default timeouts: 450 ms, and etcd's 1,000 ms", ours.len());
+    let with_tls = Times::new(ours.clone()).percentile_ms(50.0);
     let rows = vec![
-        gap(50.0, "p50").goal(AtMostTimes(0.5)).note(of).guard(AtMostTimes(0.5)),
-        gap(100.0, "max").goal(AtMostTimes(0.5)).guard(AtMostTimes(0.4)),
-        same_timeout(50.0, "p50").guard(AtMostTimes(1.05)),
-        same_timeout(100.0, "max").guard(AtMostTimes(0.85)),
-        Figure::new("P4.tls", "the same p50, beside an open cluster", ours.percentile_ms(50.0), "ms")
+        gap(50.0, "p50", 0.5, &of),
+        gap(100.0, "max", 0.4, ""),
+        same_timeout(50.0, "p50", 1.05),
+        same_timeout(100.0, "max", 0.85),
+        Figure::new("P4.tls", "the same p50, beside an open cluster", with_tls, "ms")
             .beside(Times::new(without_tls).percentile_ms(50.0))
             .goal(AtMostTimes(1.1))
-            .guard(AtMostTimes(1.05)),
+            .advise(AtMostTimes(1.05)),
         Figure::new("P4.departed", "nodes declared departed meanwhile", departed as f64, "").require(AtMost(0.0)),
     ];
     Ok(Findings { rows })

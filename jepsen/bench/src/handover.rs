@@ -11,9 +11,11 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_harness::depot::Depot;
 use rollcall_proto::v1;
 
+use crate::builds::Builds;
 use crate::limit::Limit::{AtMost, AtMostTimes};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
+use crate::rounds::ALLOWED_GROWTH;
 use crate::row::Figure;
 use crate::times::Times;
 
@@ -22,32 +24,52 @@ const PACKAGE: &str = "acme/bench";
 const NODES: usize = 5;
 pub const ROLLOUTS: usize = 50;
 
+/// How often each build runs when two are compared.
+const PAIRS: usize = 12;
+
+const ROLLOUTS_PER_ROUND: usize = 5;
+
 /// BOUND: timeout of one rollout.
 const ENDS_WITHIN: Duration = Duration::from_secs(120);
 
-/// Runs the benchmark on a secure and an open cluster in turn.
-pub async fn measure(quick: bool) -> Result<Findings> {
+/// Runs the benchmark on a secure and an open cluster in turn, and then on both builds in turn.
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
     let rollouts = if quick { 5 } else { ROLLOUTS };
-    let secure = AgentGroup::start(Binaries::find()?, Mode::Secure, rollouts).await?;
-    let open = AgentGroup::start(Binaries::find()?, Mode::Open, rollouts).await?;
+    let secure = AgentGroup::start(builds.ours.clone(), Mode::Secure, rollouts).await?;
+    let open = AgentGroup::start(builds.ours.clone(), Mode::Open, rollouts).await?;
     let (mut with_tls, mut without_tls) = (Vec::new(), Vec::new());
     for number in 1..=rollouts {
         with_tls.extend(secure.hand_overs(number).await?);
         without_tls.extend(open.hand_overs(number).await?);
     }
+    drop((secure, open));
     let count = with_tls.len();
     let [with_tls, without_tls] = [with_tls, without_tls].map(|times| Times::new(times).percentile_ms(50.0));
-    let rows = vec![
+    let mut rows = vec![
         Figure::new("P3.p50", "hand-over, p50", with_tls, "ms")
             .goal(AtMost(10.0))
             .note(format!("of {count}"))
-            .guard(AtMost(19.0)),
+            .advise(AtMost(19.0)),
         Figure::new("P3.tls", "the same, beside an open cluster", with_tls, "ms")
             .beside(without_tls)
             .goal(AtMostTimes(1.1))
-            .guard(AtMostTimes(1.25)),
+            .advise(AtMostTimes(1.25)),
     ];
+    if builds.has_other() {
+        let medians = builds.alternate(PAIRS, median_in_new_cluster_ms).await?;
+        rows.extend(medians.compare("P3", "hand-over, p50", "ms", ALLOWED_GROWTH));
+    }
     Ok(Findings { rows })
+}
+
+/// Each round has its own cluster, so that differences between two clusters of one build count as noise.
+async fn median_in_new_cluster_ms(binaries: Binaries) -> Result<f64> {
+    let group = AgentGroup::start(binaries, Mode::Secure, ROLLOUTS_PER_ROUND).await?;
+    let mut times = Vec::new();
+    for number in 1..=ROLLOUTS_PER_ROUND {
+        times.extend(group.hand_overs(number).await?);
+    }
+    Ok(Times::new(times).percentile_ms(50.0))
 }
 
 /// A cluster whose nodes run the first of `releases`.

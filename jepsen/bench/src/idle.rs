@@ -1,17 +1,19 @@
-//! Measures the CPU, memory and log growth of an idle cluster.
+//! Measures the CPU, memory and log growth of an idle cluster, and compares the sizes of the programs.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::depot::Depot;
 use rollcall_harness::procfs;
 use rollcall_proto::v1;
 
+use crate::builds::{Builds, SIZE_PAIRS};
 use crate::handover::{GROUP, add_release, agent, roll};
 use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::rollcall::Rollcall;
-use crate::row::Figure;
+use crate::rollcall::{Mode, Rollcall};
+use crate::row::{Figure, Row};
 use crate::system::System;
 
 const NODES: usize = 3;
@@ -23,9 +25,20 @@ const QUIET: Duration = Duration::from_secs(3);
 const QUIET_WITHIN: Duration = Duration::from_secs(60);
 
 /// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
+    let rounds = builds.alternate(SIZE_PAIRS, |binaries| measure_once(binaries, quick)).await?;
+    let mut rows = rounds.rows_comparing(&["P8.memory.peer", "P8.memory.agent"])?;
+    for (role, program) in [("peer", "rollcall-coordinator"), ("agent", "rollcall-node"), ("cli", "rollcall")] {
+        let file_size = |binaries: Binaries| async move { anyhow::Ok(binaries.other(program)?.metadata()?.len()) };
+        let sizes = builds.alternate(1, file_size).await?;
+        rows.extend(sizes.compare_bytes(&format!("P8.file.{role}"), &format!("file size of `{program}`")));
+    }
+    Ok(Findings { rows })
+}
+
+async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
     let duration = Duration::from_secs(if quick { 5 } else { 30 });
-    let mut rollcall = Rollcall::start().await?;
+    let mut rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
     let depot = Depot::create(rollcall.run.folder("depot")?)?;
     let marks = rollcall.run.path().join("marks");
     let release = add_release(&depot, rollcall.run.path(), &marks, 0)?;
@@ -64,18 +77,18 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         Figure::new("P8.cpu.peer", "idle: CPU of a peer", peer_share, "% of a core")
             .goal(AtMost(1.0))
             .note("the busiest, with its share of the sessions")
-            .guard(AtMost(1.3)),
+            .advise(AtMost(1.3)),
         Figure::new("P8.cpu.agent", "idle: CPU of an agent", agent_share, "% of a core")
             .goal(AtMost(1.0))
-            .guard(AtMost(0.2)),
+            .advise(AtMost(0.2)),
         Figure::new("P8.memory.peer", "idle: memory of a peer", most_memory_mib(&peers)?, "MiB")
             .goal(AtMost(64.0))
-            .guard(AtMost(62.0)),
+            .advise(AtMost(62.0)),
         Figure::new("P8.memory.agent", "idle: memory of an agent", most_memory_mib(&agents)?, "MiB")
             .goal(AtMost(16.0))
-            .guard(AtMost(14.5)),
+            .advise(AtMost(14.5)),
     ];
-    Ok(Findings { rows })
+    Ok(rows)
 }
 
 async fn revision(rollcall: &Rollcall) -> Result<u64> {

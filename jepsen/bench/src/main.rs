@@ -7,7 +7,9 @@
 
 mod ansible;
 mod args;
+mod builds;
 mod client;
+mod comparison;
 mod conditions;
 mod connection;
 mod drive;
@@ -24,6 +26,7 @@ mod reads;
 mod report;
 mod rollcall;
 mod rollout;
+mod rounds;
 mod row;
 mod sessions;
 mod shards;
@@ -37,16 +40,15 @@ mod updates;
 mod web;
 mod writes;
 
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
-use rollcall_harness::binaries::Binaries;
 use rollcall_harness::interrupt::interrupted;
 
 use args::{Args, Part};
+use builds::Builds;
 use conditions::Conditions;
 use machine_info::MachineInfo;
 use report::Findings;
@@ -59,13 +61,14 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[tokio::main]
 async fn main() -> ExitCode {
     let (args, began) = (Args::parse(), Instant::now());
-    let conditions = match Binaries::find() {
-        Ok(binaries) => Conditions::of(args.quick, &binaries.folder),
+    let builds = match Builds::find(args.beside.as_deref(), args.quick) {
+        Ok(builds) => builds,
         Err(error) => {
             eprintln!("{error:#}");
             return ExitCode::from(NOT_MEASURED);
         }
     };
+    let conditions = Conditions::of(args.quick, &builds.ours.folder);
     let mut machine = MachineInfo::detect();
     println!("{}", machine.line());
     let (mut found, mut failed) = (Findings::default(), Vec::new());
@@ -78,7 +81,7 @@ async fn main() -> ExitCode {
         }
         eprintln!("{:5.0} s  {name}", began.elapsed().as_secs_f64());
         let measured = tokio::select! {
-            measured = measure(part, conditions, args.beside.as_deref()) => measured,
+            measured = measure(part, conditions, &builds) => measured,
             // Dropping the running benchmark stops its processes.
             () = interrupted() => return ExitCode::from(NOT_MEASURED),
         };
@@ -104,27 +107,30 @@ async fn main() -> ExitCode {
     for name in &left_out {
         println!("not measured: {name} needs root");
     }
+    if !conditions.is_standard() {
+        println!("not judged: speed and size need the profile dist, without --quick");
+    }
     let summary = Summary::of(&found.rows, conditions);
     println!("{}", summary.line());
     ExitCode::from(summary.exit_code(&failed))
 }
 
-async fn measure(part: Part, conditions: Conditions, other_build: Option<&Path>) -> Result<Findings> {
+async fn measure(part: Part, conditions: Conditions, builds: &Builds) -> Result<Findings> {
     let quick = conditions.quick;
     match part {
         Part::Writes => writes::measure(quick).await,
         Part::Reads => reads::measure(quick).await,
-        Part::HandOver => handover::measure(quick).await,
+        Part::HandOver => handover::measure(builds, quick).await,
         Part::Failover => failover::measure(quick).await,
-        Part::Sessions => sessions::measure(quick).await,
-        Part::Rollout => rollout::measure(quick, other_build).await,
+        Part::Sessions => sessions::measure(builds, quick).await,
+        Part::Rollout => rollout::measure(builds, quick).await,
         Part::Start => start::measure(quick).await,
-        Part::Drivers => drivers::measure(quick).await,
+        Part::Drivers => drivers::measure(builds, quick).await,
         Part::Ansible => ansible::measure(quick).await,
-        Part::Idle => idle::measure(quick).await,
-        Part::Store => store::measure(quick).await,
+        Part::Idle => idle::measure(builds, quick).await,
+        Part::Store => store::measure(builds, quick).await,
         Part::Shards => shards::measure(conditions).await,
-        Part::Updates => updates::measure().await,
-        Part::Web => web::measure(quick).await,
+        Part::Updates => updates::measure(builds).await,
+        Part::Web => web::measure(builds, quick).await,
     }
 }

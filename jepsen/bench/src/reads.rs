@@ -7,7 +7,8 @@ use prost::Message as _;
 use rollcall_proto::v1;
 
 use crate::client::GROUP;
-use crate::drive::{Measurement, read_for};
+use crate::comparison::{Baseline, Comparison, Ratio};
+use crate::drive::read_for;
 use crate::etcd::Etcd;
 use crate::limit::Limit::AtLeastTimes;
 use crate::report::Findings;
@@ -31,17 +32,17 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     for (clients, guard) in CLOSED_LOOPS {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..rounds {
-            ours.push(read_for(rollcall.clients(clients).await?, duration).await?);
-            theirs.push(read_for(etcd.clients(clients).await?, duration).await?);
+            ours.push(read_for(rollcall.clients(clients).await?, duration).await?.rate());
+            theirs.push(read_for(etcd.clients(clients).await?, duration).await?.rate());
         }
-        let rate = |measurements: &[Measurement]| median(measurements.iter().map(Measurement::rate).collect());
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtLeast(guard), &ours, &theirs);
         let figure = Figure::new(
             format!("P2.reads.{clients}"),
             format!("linearizable reads, {clients} clients"),
-            rate(&ours),
+            median(ours),
             "/s",
         );
-        found.rows.push(figure.beside(rate(&theirs)).goal(AtLeastTimes(2.0)).guard(AtLeastTimes(guard)));
+        found.rows.push(figure.beside(median(theirs)).goal(AtLeastTimes(2.0)).guard(comparison));
     }
     Ok(found)
 }

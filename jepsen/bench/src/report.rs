@@ -7,9 +7,10 @@ use anyhow::{Context, Result};
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 
+use crate::comparison::Comparison;
 use crate::conditions::Conditions;
 use crate::machine_info::MachineInfo;
-use crate::row::{Figure, Row, Verdict, number};
+use crate::row::{Figure, Guard, Row, Verdict, number};
 use crate::summary::Summary;
 
 /// The results of one or more benchmarks.
@@ -42,17 +43,31 @@ struct JudgedRow<'a> {
     #[serde(flatten)]
     figure: &'a Figure,
     guard: String,
+    guard_kind: &'static str,
+    #[serde(flatten)]
+    comparison: Option<&'a Comparison>,
     verdict: Verdict,
 }
 
 impl<'a> JudgedRow<'a> {
     fn of(row: &'a Row, conditions: Conditions) -> Self {
-        Self { figure: &row.figure, guard: row.describe_guard(), verdict: row.verdict(conditions) }
+        let (guard_kind, comparison) = match &row.guard {
+            Guard::Correctness(_) => ("correctness", None),
+            Guard::Relative(comparison) => ("relative", Some(comparison)),
+            Guard::Advisory(_) => ("advisory", None),
+        };
+        Self {
+            figure: &row.figure,
+            guard: row.describe_guard(),
+            guard_kind,
+            comparison,
+            verdict: row.verdict(conditions),
+        }
     }
 
     /// The cells below [`HEADER`].
     fn cells(self) -> [String; HEADER.len()] {
-        let Self { figure, guard, verdict } = self;
+        let Self { figure, guard, verdict, .. } = self;
         let what =
             if figure.note.is_empty() { figure.what.clone() } else { format!("{} ({})", figure.what, figure.note) };
         let goal_mark = match figure.met {
@@ -64,6 +79,8 @@ impl<'a> JudgedRow<'a> {
             Verdict::Held => "held",
             Verdict::Broken => "BROKEN",
             Verdict::NotJudged => "not judged",
+            Verdict::WithinNoise => "within noise",
+            Verdict::OutsideAdvisory => "outside, advisory",
         };
         [
             figure.id.clone(),
@@ -130,12 +147,14 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::comparison::{Baseline, Ratio};
     use crate::limit::Limit::AtLeastTimes;
 
     const STANDARD: Conditions = Conditions { quick: false, dist: true };
 
     fn writes(value: f64) -> Row {
-        Figure::new("P1", "writes", value, "/s").beside(10.0).goal(AtLeastTimes(3.0)).guard(AtLeastTimes(1.0))
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtLeast(1.0), &[value], &[10.0]);
+        Figure::new("P1", "writes", value, "/s").beside(10.0).goal(AtLeastTimes(3.0)).guard(comparison)
     }
 
     #[test]
@@ -152,11 +171,22 @@ mod tests {
             "rows": [{
                 "id": "P1", "what": "writes", "value": 20.0, "unit": "/s", "beside": 10.0, "ratio": 2.0, "note": "",
                 "goal": "≥ 3 ×", "met": false, "guard": "≥ 1 ×", "verdict": "held",
+                "guard_kind": "relative", "baseline": "etcd", "round_ratios": [2.0],
             }],
             "failed": ["P2: no"],
-            "summary": { "held": ["P1"], "broken": [], "not_judged": [], "missed_goals": ["P1"] },
+            "summary": {
+                "held": ["P1"], "broken": [], "not_judged": [], "missed_goals": ["P1"],
+                "within_noise": [], "outside_advisory": [],
+            },
         });
         assert_eq!(read, expected);
+    }
+
+    #[test]
+    fn verdicts_that_do_not_decide_have_one_name_in_the_report() {
+        for verdict in [Verdict::NotJudged, Verdict::WithinNoise, Verdict::OutsideAdvisory] {
+            assert_eq!(json!(verdict), "not_judged");
+        }
     }
 
     #[test]

@@ -1,18 +1,19 @@
 //! Measures the step throughput of a rollout over many simulated nodes.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 
+use crate::builds::Builds;
+use crate::comparison::Ratio;
 use crate::fleet::{FIRST, Fleet, PACKAGE, SECOND};
 use crate::limit::Limit::{AtLeast, AtLeastTimes};
 use crate::report::Findings;
 use crate::rollcall::{Mode, Rollcall};
-use crate::row::Figure;
+use crate::row::{Figure, Row};
 use crate::times::median;
 
 pub const GROUP: &str = "bench.rollout";
@@ -24,27 +25,15 @@ const ENDS_WITHIN: Duration = Duration::from_secs(120);
 /// How often each build runs when two are compared. One rollout can differ from the next by a quarter.
 const PAIRS: usize = 5;
 
-/// Runs the benchmark, in turn with the programs in `other_build` if that is given.
-pub async fn measure(quick: bool, other_build: Option<&Path>) -> Result<Findings> {
+/// Runs the benchmark.
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
     let nodes = if quick { 1_000 } else { NODES };
     let what = format!("rollout over {nodes} simulated nodes");
-    let figure = |rate: f64| Figure::new("P6.steps", &what, rate, "steps/s").goal(AtLeast(1_000.0));
-    let Some(other_build) = other_build else {
-        let rate = steps_per_second(Binaries::find()?, nodes).await?;
-        return Ok(Findings { rows: vec![figure(rate).guard(AtLeast(550.0))] });
-    };
-    let builds = [Binaries::find()?, Binaries::in_folder(other_build)?];
-    let mut rates = [Vec::new(), Vec::new()];
-    for _ in 0..if quick { 1 } else { PAIRS } {
-        for (build, rates) in builds.iter().zip(&mut rates) {
-            let rate = steps_per_second(build.clone(), nodes).await?;
-            eprintln!("         {rate:.0} steps/s with {}", build.folder.display());
-            rates.push(rate);
-        }
-    }
-    let [ours, theirs] = rates.map(median);
-    let compared = Figure::new("P6.beside", "the same, beside the other build", ours, "steps/s").beside(theirs);
-    let rows = vec![figure(ours).guard(AtLeast(550.0)), compared.goal(AtLeastTimes(0.95)).guard(AtLeastTimes(0.5))];
+    let rates = builds.alternate(PAIRS, |binaries| steps_per_second(binaries, nodes)).await?;
+    let compared = rates.compare("P6", "the same", "steps/s", Ratio::AtLeast(0.5));
+    let figure = Figure::new("P6.steps", what, median(rates.ours), "steps/s");
+    let mut rows = vec![figure.goal(AtLeast(1_000.0)).advise(AtLeast(550.0))];
+    rows.extend(compared.map(|row| Row { figure: row.figure.goal(AtLeastTimes(0.95)), ..row }));
     Ok(Findings { rows })
 }
 

@@ -5,6 +5,7 @@
 
 use serde::Serialize;
 
+use crate::comparison::Comparison;
 use crate::conditions::Conditions;
 use crate::limit::Limit;
 
@@ -12,8 +13,27 @@ use crate::limit::Limit;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Row {
     pub figure: Figure,
-    guard: Limit,
-    is_always_judged: bool,
+    pub guard: Guard,
+}
+
+/// A limit on a figure. Its kind says in which runs it decides the exit code.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Guard {
+    /// Decides in every run, and has no margin.
+    Correctness(Limit),
+    /// Speed or size beside a baseline. Decides in a [standard](Conditions::is_standard) run.
+    Relative(Comparison),
+    /// Any other limit on speed or size. It depends on the machine, so it never decides.
+    Advisory(Limit),
+}
+
+impl Guard {
+    fn limit(&self) -> Limit {
+        match self {
+            Self::Correctness(limit) | Self::Advisory(limit) => *limit,
+            Self::Relative(comparison) => comparison.limit(),
+        }
+    }
 }
 
 /// What a run says about a guard.
@@ -22,23 +42,44 @@ pub struct Row {
 pub enum Verdict {
     Held,
     Broken,
+    /// The guard is advisory, or the run is not standard.
     NotJudged,
+    /// The ratio is outside its limit, but too few of the rounds are.
+    #[serde(rename = "not_judged")]
+    WithinNoise,
+    /// The figure of a standard run is outside an advisory limit.
+    #[serde(rename = "not_judged")]
+    OutsideAdvisory,
 }
 
 impl Row {
     /// Judges the guard. A figure that is missing or not finite breaks it in any run.
     pub fn verdict(&self, conditions: Conditions) -> Verdict {
-        let is_judged = self.is_always_judged || conditions.is_standard();
-        match self.guard.check(self.figure.value, self.figure.ratio) {
-            Some(_) if !is_judged => Verdict::NotJudged,
-            Some(true) => Verdict::Held,
-            Some(false) | None => Verdict::Broken,
+        let Some(is_within) = self.is_within_limit() else { return Verdict::Broken };
+        match &self.guard {
+            Guard::Correctness(_) if is_within => Verdict::Held,
+            Guard::Correctness(_) => Verdict::Broken,
+            Guard::Relative(_) | Guard::Advisory(_) if !conditions.is_standard() => Verdict::NotJudged,
+            Guard::Relative(_) if is_within => Verdict::Held,
+            Guard::Relative(comparison) if comparison.is_beyond_noise() => Verdict::Broken,
+            Guard::Relative(_) => Verdict::WithinNoise,
+            Guard::Advisory(_) if is_within => Verdict::NotJudged,
+            Guard::Advisory(_) => Verdict::OutsideAdvisory,
         }
+    }
+
+    /// Whether the figure is missing, or breaks a guard on correctness.
+    pub fn is_broken_in_every_run(&self) -> bool {
+        self.is_within_limit().is_none_or(|is_within| !is_within && matches!(self.guard, Guard::Correctness(_)))
+    }
+
+    fn is_within_limit(&self) -> Option<bool> {
+        self.guard.limit().check(self.figure.value, self.figure.ratio)
     }
 
     /// The guard as text.
     pub fn describe_guard(&self) -> String {
-        self.guard.describe(self.figure.unit)
+        self.guard.limit().describe(self.figure.unit)
     }
 }
 
@@ -103,13 +144,18 @@ impl Figure {
     }
 
     /// Adds a guard on speed or size. Only a [standard](Conditions::is_standard) run judges it.
-    pub fn guard(self, guard: Limit) -> Row {
-        Row { figure: self, guard, is_always_judged: false }
+    pub fn guard(self, comparison: Comparison) -> Row {
+        Row { figure: self, guard: Guard::Relative(comparison) }
+    }
+
+    /// Adds a limit on speed or size that is only reported.
+    pub fn advise(self, limit: Limit) -> Row {
+        Row { figure: self, guard: Guard::Advisory(limit) }
     }
 
     /// Adds a guard on correctness, which has no margin. Every run judges it.
     pub fn guard_always(self, guard: Limit) -> Row {
-        Row { figure: self, guard, is_always_judged: true }
+        Row { figure: self, guard: Guard::Correctness(guard) }
     }
 
     /// Makes `limit` both the goal and a guard on correctness.
@@ -133,12 +179,19 @@ fn trimmed(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::Verdict::{Broken, Held, NotJudged};
+    use super::Verdict::{Broken, Held, NotJudged, OutsideAdvisory, WithinNoise};
     use super::*;
+    use crate::comparison::{Baseline, Ratio};
     use crate::limit::Limit::{AtLeast, AtLeastTimes, AtMost, AtMostTimes};
+    use crate::times::median;
 
     fn figure(value: f64) -> Figure {
         Figure::new("P0", "something", value, "/s")
+    }
+
+    fn beside_etcd(ours: [f64; 3]) -> Row {
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtLeast(0.9), &ours, &[10.0; 3]);
+        figure(median(ours.to_vec())).beside(10.0).guard(comparison)
     }
 
     /// The verdicts of a standard run, a quick one, and one with another profile.
@@ -155,12 +208,27 @@ mod tests {
 
     #[test]
     fn only_a_standard_run_judges_speed() {
-        assert_eq!(verdicts(&figure(9.0).beside(10.0).guard(AtLeastTimes(0.9))), [Held, NotJudged, NotJudged]);
-        assert_eq!(verdicts(&figure(8.0).beside(10.0).guard(AtLeastTimes(0.9))), [Broken, NotJudged, NotJudged]);
+        assert_eq!(verdicts(&beside_etcd([9.0; 3])), [Held, NotJudged, NotJudged]);
+        assert_eq!(verdicts(&beside_etcd([8.0; 3])), [Broken, NotJudged, NotJudged]);
+    }
+
+    #[test]
+    fn ratio_within_the_noise_breaks_no_guard() {
+        assert_eq!(verdicts(&beside_etcd([8.0, 10.0, 8.0])), [WithinNoise, NotJudged, NotJudged]);
+    }
+
+    #[test]
+    fn no_run_judges_an_advisory_limit() {
+        for limit in [AtMost(1.0), AtMostTimes(1.0)] {
+            assert_eq!(verdicts(&figure(1.0).beside(1.0).advise(limit)), [NotJudged; 3]);
+            assert_eq!(verdicts(&figure(99.0).beside(1.0).advise(limit)), [OutsideAdvisory, NotJudged, NotJudged]);
+        }
     }
 
     #[test]
     fn every_run_judges_correctness() {
+        let quick_and_light = Conditions { quick: true, dist: false };
+        assert_eq!(figure(2.0).require(AtMost(1.0)).verdict(quick_and_light), Broken);
         assert_eq!(verdicts(&figure(1.0).require(AtMost(1.0))), [Held; 3]);
         assert_eq!(verdicts(&figure(2.0).require(AtMost(1.0))), [Broken; 3]);
     }
@@ -168,8 +236,9 @@ mod tests {
     #[test]
     fn value_that_is_not_finite_never_passes() {
         for value in [f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
+            assert_eq!(verdicts(&beside_etcd([value; 3])), [Broken; 3]);
             for limit in [AtMost(1.0), AtLeast(1.0), AtMostTimes(1.0), AtLeastTimes(1.0)] {
-                let row = figure(value).beside(1.0).goal(limit).guard(limit);
+                let row = figure(value).beside(1.0).goal(limit).advise(limit);
                 assert_eq!(verdicts(&row), [Broken; 3], "{row:?}");
                 assert_eq!(row.figure.met, Some(false), "{row:?}");
             }
@@ -181,7 +250,7 @@ mod tests {
         let unusable = [0.0, f64::NAN, f64::INFINITY].map(|baseline| figure(1.0).beside(baseline));
         for figure in unusable.into_iter().chain([figure(1.0)]) {
             for limit in [AtMostTimes(1.0), AtLeastTimes(1.0)] {
-                let row = figure.clone().goal(limit).guard(limit);
+                let row = figure.clone().goal(limit).advise(limit);
                 assert_eq!(verdicts(&row), [Broken; 3], "{row:?}");
                 assert_eq!(row.figure.met, Some(false), "{row:?}");
             }

@@ -4,14 +4,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rand::Rng;
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::procfs;
 use rollcall_proto::v1;
 
+use crate::builds::{Builds, SIZE_PAIRS};
 use crate::fleet::{Fleet, Instruction, PACKAGE};
 use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::rollcall::Rollcall;
-use crate::row::Figure;
+use crate::rollcall::{Mode, Rollcall};
+use crate::row::{Figure, Row};
 use crate::system::System;
 
 const GROUP: &str = "bench.sessions";
@@ -20,11 +22,16 @@ const GROUP: &str = "bench.sessions";
 const NODES_PER_CHANGE: usize = 100;
 
 /// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
+    let rounds = builds.alternate(SIZE_PAIRS, |binaries| measure_once(binaries, quick)).await?;
+    Ok(Findings { rows: rounds.rows_comparing(&["P5.memory"])? })
+}
+
+async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
     // The warm-up lets the peers recover from opening the sessions.
     let (count, warm_up, duration) = if quick { (2_000, 2, 6) } else { (10_000, 5, 20) };
     let [warm_up, duration] = [warm_up, duration].map(Duration::from_secs);
-    let mut rollcall = Rollcall::start().await?;
+    let mut rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
     let spec = v1::GroupSpec { name: GROUP.to_owned(), package: Some(PACKAGE.to_owned()), ..Default::default() };
     rollcall.api.apply_group(spec).await?;
     let empty = memory(&rollcall)?;
@@ -47,10 +54,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
         Figure::new("P5.cpu", format!("{count} simulated agents: CPU of all peers together"), cores, "cores")
             .goal(AtMost(1.0))
             .note(format!("{changes:.0} changes of health a second"))
-            .guard(AtMost(0.8)),
+            .advise(AtMost(0.8)),
         Figure::new("P5.memory", "memory of all peers together, per session", per_session, "KiB")
             .goal(AtMost(64.0))
-            .guard(AtMost(72.0)),
+            .advise(AtMost(72.0)),
         Figure::new(
             "P5.served",
             "leader killed: a report of each node is answered within",
@@ -58,10 +65,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
             "ms",
         )
         .goal(AtMost(3_000.0))
-        .guard(AtMost(5_000.0)),
+        .advise(AtMost(5_000.0)),
         Figure::new("P5.departed", "nodes declared departed meanwhile", departed as f64, "").require(AtMost(0.0)),
     ];
-    Ok(Findings { rows })
+    Ok(rows)
 }
 
 /// Toggles the health of random nodes at a fixed rate.

@@ -44,7 +44,7 @@ pub async fn measure(quick: bool) -> Result<Findings> {
     let row = Figure::new("P7.start", what, Times::new(applied).percentile_ms(100.0), "ms")
         .goal(AtMost(2_000.0))
         .note(format!("the slowest of {starts}"))
-        .guard(AtMost(500.0));
+        .advise(AtMost(500.0));
     Ok(Findings { rows: vec![row] })
 }
 

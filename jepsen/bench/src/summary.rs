@@ -17,6 +17,10 @@ pub struct Summary<'a> {
     held: Vec<&'a str>,
     broken: Vec<&'a str>,
     not_judged: Vec<&'a str>,
+    /// Part of `not_judged`.
+    within_noise: Vec<&'a str>,
+    /// Part of `not_judged`.
+    outside_advisory: Vec<&'a str>,
     missed_goals: Vec<&'a str>,
 }
 
@@ -30,6 +34,14 @@ impl<'a> Summary<'a> {
                 Verdict::Held => summary.held.push(id),
                 Verdict::Broken => summary.broken.push(id),
                 Verdict::NotJudged => summary.not_judged.push(id),
+                Verdict::WithinNoise => {
+                    summary.not_judged.push(id);
+                    summary.within_noise.push(id);
+                }
+                Verdict::OutsideAdvisory => {
+                    summary.not_judged.push(id);
+                    summary.outside_advisory.push(id);
+                }
             }
             if row.figure.met == Some(false) {
                 summary.missed_goals.push(id);
@@ -54,12 +66,16 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// One line that counts the verdicts, and names the broken guards and the missed goals.
+    /// One line that counts the verdicts, and names the figures that are outside a limit or miss a goal.
     pub fn line(&self) -> String {
         let named = |ids: &[&str]| if ids.is_empty() { String::new() } else { format!(" ({})", ids.join(", ")) };
-        let why = if self.not_judged.is_empty() { "" } else { " (they need the profile dist, without --quick)" };
+        let listed = |title: &str, ids: &[&str]| {
+            if ids.is_empty() { String::new() } else { format!(" {title}: {}.", ids.join(", ")) }
+        };
+        let noisy = listed("Outside the guard, but within the noise", &self.within_noise);
+        let advisory = listed("Outside an advisory limit", &self.outside_advisory);
         format!(
-            "Guards: {} held, {} broken{}, {} not judged{why}. Goals: {} missed{}.",
+            "Guards: {} held, {} broken{}, {} not judged.{noisy}{advisory} Goals: {} missed{}.",
             self.held.len(),
             self.broken.len(),
             named(&self.broken),
@@ -73,6 +89,7 @@ impl<'a> Summary<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::comparison::{Baseline, Comparison, Ratio};
     use crate::limit::Limit::AtMost;
     use crate::row::Figure;
 
@@ -80,7 +97,24 @@ mod tests {
     const QUICK: Conditions = Conditions { quick: true, dist: true };
 
     fn row(id: &str, value: f64) -> Row {
-        Figure::new(id, "something", value, "ms").goal(AtMost(10.0)).guard(AtMost(20.0))
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtMost(2.0), &[value], &[10.0]);
+        Figure::new(id, "something", value, "ms").beside(10.0).goal(AtMost(10.0)).guard(comparison)
+    }
+
+    #[test]
+    fn noise_and_advisory_limits_are_named_and_do_not_fail_the_run() {
+        let noisy = Comparison::new(Baseline::Etcd, Ratio::AtMost(2.0), &[25.0, 15.0, 25.0], &[10.0; 3]);
+        let rows = [
+            Figure::new("noisy", "something", 25.0, "ms").beside(10.0).guard(noisy),
+            Figure::new("large", "something", 99.0, "MiB").advise(AtMost(1.0)),
+        ];
+        let summary = Summary::of(&rows, STANDARD);
+        assert_eq!(summary.exit_code(&[]), 0);
+        assert_eq!(
+            summary.line(),
+            "Guards: 0 held, 0 broken, 2 not judged. Outside the guard, but within the noise: noisy. \
+             Outside an advisory limit: large. Goals: 0 missed."
+        );
     }
 
     #[test]
@@ -104,7 +138,7 @@ mod tests {
         let rows = [row("fast", 5.0), row("slower", 25.0)];
         let summary = Summary::of(&rows, QUICK);
         assert_eq!(summary.exit_code(&[]), 0);
-        assert!(summary.line().starts_with("Guards: 0 held, 0 broken, 2 not judged ("), "{}", summary.line());
+        assert!(summary.line().starts_with("Guards: 0 held, 0 broken, 2 not judged."), "{}", summary.line());
     }
 
     #[test]

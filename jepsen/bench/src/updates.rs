@@ -4,16 +4,18 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::procfs;
 use rollcall_proto::v1;
 use serde_json::Value;
 use tokio::io::AsyncReadExt as _;
 
+use crate::builds::{Builds, SIZE_PAIRS};
 use crate::fleet::{Instruction, PACKAGE, node_name};
 use crate::limit::Limit::AtMost;
 use crate::report::Findings;
-use crate::rollcall::Rollcall;
-use crate::row::Figure;
+use crate::rollcall::{Mode, Rollcall};
+use crate::row::{Figure, Row};
 
 const GROUP: &str = "bench.updates";
 
@@ -31,8 +33,16 @@ const VARIANT_COUNT: usize = 10;
 const MIB: f64 = 1_024.0 * 1_024.0;
 
 /// Runs the benchmark.
-pub async fn measure() -> Result<Findings> {
-    let rollcall = Rollcall::start().await?;
+pub async fn measure(builds: &Builds) -> Result<Findings> {
+    let rounds = builds.alternate(SIZE_PAIRS, measure_once).await?;
+    let mut rows = rounds.map(|(rows, _)| rows.clone()).rows_comparing(&["updates.cli"])?;
+    rows.extend(rounds.map(|(_, peak)| *peak).compare_bytes("updates.peak", "peak memory of all peers"));
+    Ok(Findings { rows })
+}
+
+/// Also returns the peak memory of all peers, in bytes.
+async fn measure_once(binaries: Binaries) -> Result<(Vec<Row>, u64)> {
+    let rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
     let spec = v1::GroupSpec { name: GROUP.to_owned(), package: Some(PACKAGE.to_owned()), ..Default::default() };
     rollcall.api.apply_group(spec).await?;
     let fleet = rollcall.start_fleet(MACHINE_COUNT, GROUP).await?;
@@ -49,7 +59,8 @@ pub async fn measure() -> Result<Findings> {
     let (peers_before, began) = (peak_of_peers(&rollcall)?, Instant::now());
     let (answer, own_peak) = ask(&rollcall).await?;
     let took = began.elapsed().as_secs_f64();
-    let growth = peak_of_peers(&rollcall)?.saturating_sub(peers_before) as f64 / MIB;
+    let peers_peak = peak_of_peers(&rollcall)?;
+    let growth = peers_peak.saturating_sub(peers_before) as f64 / MIB;
 
     let items = |key: &str| answer[key].as_array().into_iter().flatten();
     let unanswered = items("machines").filter(|it| it["answer"] != "named").map(|it| it["node_name"].clone());
@@ -64,11 +75,11 @@ pub async fn measure() -> Result<Findings> {
         Figure::new("updates.time", what, took, "s")
             .goal(AtMost(10.0))
             .note(format!("{} machines never answer", silent.len()))
-            .guard(AtMost(10.0)),
-        Figure::new("updates.cli", "peak memory of the command", own_peak as f64 / MIB, "MiB").guard(AtMost(64.0)),
-        Figure::new("updates.peers", "growth of the peak memory of all peers", growth, "MiB").guard(AtMost(256.0)),
+            .advise(AtMost(10.0)),
+        Figure::new("updates.cli", "peak memory of the command", own_peak as f64 / MIB, "MiB").advise(AtMost(64.0)),
+        Figure::new("updates.peers", "growth of the peak memory of all peers", growth, "MiB").advise(AtMost(256.0)),
     ];
-    Ok(Findings { rows })
+    Ok((rows, peers_peak))
 }
 
 fn list_of(variant: usize) -> v1::UpdateList {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 
+use crate::comparison::{Baseline, Comparison, Ratio};
 use crate::drive::{Measurement, write_at_rate, write_for};
 use crate::etcd::Etcd;
-use crate::limit::Limit::{AtLeastTimes, AtMost, AtMostTimes};
+use crate::limit::Limit::{AtLeastTimes, AtMost};
 use crate::report::Findings;
 use crate::rollcall::Rollcall;
 use crate::row::Figure;
@@ -35,9 +36,10 @@ pub async fn measure(quick: bool) -> Result<Findings> {
             ours.push(write_in_closed_loops(&rollcall, &run, clients, duration).await?.rate());
             theirs.push(write_in_closed_loops(&etcd, &run, clients, duration).await?.rate());
         }
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtLeast(guard), &ours, &theirs);
         let what = format!("writes, {clients} client{}", if clients == 1 { "" } else { "s" });
         let figure = Figure::new(format!("P1.unary.{clients}"), what, median(ours), "/s");
-        found.rows.push(figure.beside(median(theirs)).goal(AtLeastTimes(goal)).guard(AtLeastTimes(guard)));
+        found.rows.push(figure.beside(median(theirs)).goal(AtLeastTimes(goal)).guard(comparison));
     }
     for (rate, guard) in ARRIVALS {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
@@ -46,13 +48,14 @@ pub async fn measure(quick: bool) -> Result<Findings> {
             ours.push(write_at_fixed_rate(&rollcall, &run, rate, duration).await?.times.percentile_ms(50.0));
             theirs.push(write_at_fixed_rate(&etcd, &run, rate, duration).await?.times.percentile_ms(50.0));
         }
+        let comparison = Comparison::new(Baseline::Etcd, Ratio::AtMost(guard), &ours, &theirs);
         let figure = Figure::new(
             format!("P1.rate.{rate}"),
             format!("latency of {rate} writes a second, p50"),
             median(ours),
             "ms",
         );
-        found.rows.push(figure.beside(median(theirs)).goal(AtMost(2.0)).guard(AtMostTimes(guard)));
+        found.rows.push(figure.beside(median(theirs)).goal(AtMost(2.0)).guard(comparison));
     }
     Ok(found)
 }

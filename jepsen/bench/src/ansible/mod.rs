@@ -10,7 +10,8 @@ use anyhow::{Context, Result, ensure};
 use rollcall_harness::machines::{Machines, Suite, download};
 use serde_json::Value;
 
-use crate::limit::Limit::{self, AtLeast, AtMost, AtMostTimes};
+use crate::comparison::{Baseline, Comparison, Ratio};
+use crate::limit::Limit::{AtLeast, AtMost, AtMostTimes};
 use crate::report::Findings;
 use crate::row::{Figure, Row};
 use crate::times::median;
@@ -55,8 +56,8 @@ async fn compare(site: &Site, downloads: &str, quick: bool) -> Result<Findings> 
     let step = site.median_step_seconds().await?;
     let parallel = site.alternate(numbers.take(2 * pairs), "9", &format!("'{WAVES:?}' {soak_seconds}")).await?;
 
-    let mut rows = serial.rows("serial", "--parallel 1, beside Ansible's serial: 1", AtMostTimes(1.03));
-    rows.extend(parallel.rows("parallel", "--parallel 9, beside Ansible's batches", AtMostTimes(1.08)));
+    let mut rows = serial.rows("serial", "--parallel 1, beside Ansible's serial: 1", Ratio::AtMost(1.03));
+    rows.extend(parallel.rows("parallel", "--parallel 9, beside Ansible's batches", Ratio::AtMost(1.08)));
     let parallel_seconds = median_seconds(&parallel.rollcall);
     let waves =
         Figure::new("ansible.waves", "--parallel 9, beside its waves times a serial step", parallel_seconds, "s")
@@ -64,7 +65,7 @@ async fn compare(site: &Site, downloads: &str, quick: bool) -> Result<Findings> 
             .note(format!("{} waves of {step:.1} s", WAVES.len()));
     // With a short soak, the time before the first step outweighs the waves.
     let waves = if quick { waves } else { waves.goal(AtMostTimes(1.35)) };
-    rows.push(waves.guard(AtMostTimes(1.3)));
+    rows.push(waves.advise(AtMostTimes(1.3)));
     Ok(Findings { rows })
 }
 
@@ -77,32 +78,38 @@ struct Pairs {
 
 impl Pairs {
     /// A time is the median of a tool's patches, and a count is the highest.
-    fn rows(&self, id: &str, what: &str, time_guard: Limit) -> Vec<Row> {
+    fn rows(&self, id: &str, what: &str, time_guard: Ratio) -> Vec<Row> {
         let count = |name: &str, what: &str, of: fn(&Patched) -> usize| {
             let highest = |patches: &[Patched]| patches.iter().map(of).max().map_or(f64::NAN, |count| count as f64);
             Figure::new(format!("ansible.{id}.{name}"), what, highest(&self.rollcall), "")
                 .beside(highest(&self.ansible))
         };
         let what = format!("patch of nine machines: {what}");
+        let comparison =
+            Comparison::new(Baseline::Ansible, time_guard, &seconds(&self.rollcall), &seconds(&self.ansible));
         vec![
             Figure::new(format!("ansible.{id}"), what, median_seconds(&self.rollcall), "s")
                 .beside(median_seconds(&self.ansible))
                 .goal(AtMostTimes(0.92))
-                .guard(time_guard),
+                .guard(comparison),
             count("restarts", "restarts of services", |it| it.restarts).guard_always(AtMostTimes(1.0)),
             count("shard", "most members of one shard down at once", |it| it.seen.most_down_in_a_shard)
                 .require(AtMost(1.0)),
             count("writes", "acknowledged writes, all read back", |it| it.seen.acknowledged_writes)
                 .guard_always(AtLeast(1.0)),
-            // These counts are too small for a ratio.
-            count("redis", "failed Redis writes", |it| it.seen.failed_writes).guard(AtMost(15.0)),
+            // These counts depend on the speed of a handover, and are too small for a ratio.
+            count("redis", "failed Redis writes", |it| it.seen.failed_writes).advise(AtMost(15.0)),
             count("web", "failed web requests", |it| it.seen.failed_web_requests).require(AtMost(0.0)),
         ]
     }
 }
 
 fn median_seconds(patches: &[Patched]) -> f64 {
-    median(patches.iter().map(|patch| patch.seconds).collect())
+    median(seconds(patches))
+}
+
+fn seconds(patches: &[Patched]) -> Vec<f64> {
+    patches.iter().map(|patch| patch.seconds).collect()
 }
 
 /// The machines, with the functions of `site.sh`.

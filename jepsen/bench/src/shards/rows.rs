@@ -32,11 +32,11 @@ pub fn times(scale: Scale, serial: &Rolled, parallel: &Rolled, quick: bool) -> R
     let time = if quick { time } else { time.goal(AtMostTimes(0.2)) };
     let limit = if quick { limit } else { limit.goal(AtMostTimes(1.15)) };
     Ok(vec![
-        time.guard(AtMostTimes(0.19)),
-        limit.guard(AtMostTimes(1.35)),
+        time.advise(AtMostTimes(0.19)),
+        limit.advise(AtMostTimes(1.35)),
         Figure::new("P10.step", "the median step of each", step(parallel)?, "s")
             .beside(step(serial)?)
-            .guard(AtMostTimes(1.35)),
+            .advise(AtMostTimes(1.35)),
     ])
 }
 
@@ -66,11 +66,11 @@ pub fn plan(shards: &Shards, rolled: &Rolled) -> Result<Vec<Row>> {
     Ok(vec![
         Figure::new("P10.plan.time", "the plan's estimate, beside the rollout", estimate, "s")
             .beside(seconds(rolled))
-            .guard(BetweenTimes(0.85, 1.45)),
+            .advise(BetweenTimes(0.85, 1.45)),
         Figure::new("P10.plan.waves", "steps that ran in their planned wave, beside all", as_planned as f64, "")
             .beside(ran.len() as f64)
             .note(format!("planned {}, ran {}", sizes(&planned), sizes(&ran)))
-            .guard(AtLeastTimes(0.7)),
+            .advise(AtLeastTimes(0.7)),
         Figure::new("P10.plan.order", "shards that ran in another order than planned", reordered.count() as f64, "")
             .require(AtMost(0.0)),
     ])
@@ -112,7 +112,7 @@ pub async fn writes(cluster: &ShardedCluster, serial: &Rolled, parallel: &Rolled
     Ok(vec![
         Figure::new("P10.pause", "longest write pause of a shard, beside the serial rollout", pause(parallel), "ms")
             .beside(pause(serial))
-            .guard(AtMostTimes(1.6)),
+            .advise(AtMostTimes(1.6)),
         Figure::new("P10.writes", "acknowledged writes, all read back", acknowledged as f64, "")
             .note(format!("{} others have an unknown outcome", writes.len() - acknowledged))
             .guard_always(AtLeast(1.0)),

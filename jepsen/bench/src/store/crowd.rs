@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::peer::Peer;
 use rollcall_proto::v1;
 use rollcall_proto::v1::download_response::Kind;
@@ -19,7 +20,7 @@ use super::delivery::Memory;
 use super::payload::Payload;
 use crate::fleet::PACKAGE;
 use crate::limit::Limit::AtMost;
-use crate::rollcall::Rollcall;
+use crate::rollcall::{Mode, Rollcall};
 use crate::row::{Figure, Row};
 use crate::times::Times;
 
@@ -40,9 +41,9 @@ struct Totals {
     breaks: AtomicU64,
 }
 
-/// Runs the benchmark with `count` nodes.
-pub async fn measure(payload: &Payload, count: usize) -> Result<Vec<Row>> {
-    let rollcall = Rollcall::start().await?;
+/// Runs the benchmark with `count` nodes. Also returns the largest peak memory of a peer, in bytes.
+pub async fn measure(binaries: Binaries, payload: &Payload, count: usize) -> Result<(Vec<Row>, u64)> {
+    let rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
     // The first step outlasts the benchmark, so the rollout can be paused at any time.
     let policy = v1::Policy { min_healthy_time_ms: Some(290_000), ..Default::default() };
     let package = Some(PACKAGE.to_owned());
@@ -82,17 +83,18 @@ pub async fn measure(payload: &Payload, count: usize) -> Result<Vec<Row>> {
     let has_moved = rollcall.api.cluster(false).await?.leader_peer_id != before.leader_peer_id;
     let changes = events.iter().filter(|event| event.kind == "leader_changed").count().max(usize::from(has_moved));
     let what = |what: &str| format!("{what} while {count} simulated nodes download");
-    Ok(vec![
+    let rows = vec![
         Figure::new("P9.pause", what("slowest `rollout pause`"), Times::new(times).percentile_ms(100.0), "ms")
             .goal(AtMost(1_000.0))
             .note(format!("{rate:.0} MiB/s in all"))
-            .guard(AtMost(250.0)),
+            .advise(AtMost(250.0)),
         Figure::new("P9.breaks", what("broken connections"), totals.breaks.load(Ordering::Relaxed) as f64, "")
             .require(AtMost(0.0)),
         Figure::new("P9.leader", what("leader changes"), changes as f64, "changes").require(AtMost(0.0)),
         Figure::new("P9.crowd.growth", what("growth of a peer"), peers.growth()? as f64 / MIB as f64, "MiB")
-            .guard(AtMost(20.0)),
-    ])
+            .advise(AtMost(20.0)),
+    ];
+    Ok((rows, peers.peak()?))
 }
 
 /// Downloads a release over and over, and drops `has_begun` at its first bytes. Like an agent, it connects again after a

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rollcall_harness::agent::{Agent, AgentConfig, ServiceConfig};
+use rollcall_harness::binaries::Binaries;
 use rollcall_harness::peer::Peer;
 use rollcall_harness::procfs::{peak_memory, resident_memory};
 use rollcall_proto::v1;
@@ -13,7 +14,7 @@ use tokio::time::sleep;
 
 use super::payload::Payload;
 use crate::fleet::PACKAGE;
-use crate::rollcall::Rollcall;
+use crate::rollcall::{Mode, Rollcall};
 
 const GROUP: &str = "bench.store";
 
@@ -23,18 +24,22 @@ const ENDS_WITHIN: Duration = Duration::from_secs(300);
 /// The time between two looks at the CLI's memory or at the disks.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What one delivery took. Growth is in bytes, of the process of each kind that grew most.
+/// What one delivery took. Growths and peaks of memory are in bytes, and the largest of each kind of process.
+#[derive(Clone, Copy)]
 pub struct Delivery {
     pub took: Duration,
     pub upload_took: Duration,
     pub cli_growth: u64,
     pub peer_growth: u64,
     pub agent_growth: u64,
+    pub cli_peak: u64,
+    pub peer_peak: u64,
+    pub agent_peak: u64,
 }
 
 /// Delivers `payload` to agents that run an empty release.
-pub async fn measure(payload: &Payload, agent_count: usize) -> Result<Delivery> {
-    let mut rollcall = Rollcall::start().await?;
+pub async fn measure(binaries: Binaries, payload: &Payload, agent_count: usize) -> Result<Delivery> {
+    let mut rollcall = Rollcall::start_with(binaries, Mode::Secure).await?;
     let all = Some("100%".to_owned());
     let policy = v1::Policy {
         max_parallel: all.clone(),
@@ -74,7 +79,16 @@ pub async fn measure(payload: &Payload, agent_count: usize) -> Result<Delivery> 
     }
     let (took, cli_growth) = (began.elapsed(), cli_peak.saturating_sub(cli_before));
     rollcall.admin()?.run(&["rollout", "status", GROUP, "--watch"]).await?;
-    Ok(Delivery { took, upload_took, cli_growth, peer_growth: peers.growth()?, agent_growth: agents.growth()? })
+    Ok(Delivery {
+        took,
+        upload_took,
+        cli_growth,
+        peer_growth: peers.growth()?,
+        agent_growth: agents.growth()?,
+        cli_peak,
+        peer_peak: peers.peak()?,
+        agent_peak: agents.peak()?,
+    })
 }
 
 fn agent_config(number: usize) -> AgentConfig {
@@ -113,6 +127,14 @@ impl Memory {
     pub fn of(pids: impl Iterator<Item = Option<u32>>) -> Result<Self> {
         let sizes: Option<_> = pids.map(|pid| Some((pid?, resident_memory(pid?)?))).collect();
         sizes.map(Self).context("a process has ended")
+    }
+
+    /// The largest size that any of the processes has had.
+    pub fn peak(&self) -> Result<u64> {
+        self.0
+            .iter()
+            .try_fold(0, |most: u64, (pid, _)| Some(most.max(peak_memory(*pid)?)))
+            .context("a process has ended")
     }
 
     /// The most by which the peak of a process is above that size.

@@ -52,7 +52,7 @@ impl Operator {
         Ok(Figure::new("P12.change", what, delays.percentile_ms(100.0), "ms")
             .goal(AtMost(1_000.0))
             .note(format!("median of {PAUSE_COUNT}: {} ms", number(delays.percentile_ms(50.0))))
-            .guard(AtMost(800.0)))
+            .advise(AtMost(800.0)))
     }
 
     /// Returns the time from the answer to the pause until all overview and rollout pages have the reason.

@@ -15,6 +15,7 @@ use rollcall_harness::binaries::Binaries;
 use rollcall_proto::v1;
 use tokio::time::sleep;
 
+use crate::builds::{Builds, SIZE_PAIRS};
 use crate::fleet::{FIRST, Instruction, PACKAGE, SECOND};
 use crate::limit::Limit::Between;
 use crate::report::Findings;
@@ -33,21 +34,26 @@ const SETTLE_TIME: Duration = Duration::from_secs(2);
 const LATE_MESSAGE_TIME: Duration = Duration::from_secs(10);
 
 /// Runs the benchmark.
-pub async fn measure(quick: bool) -> Result<Findings> {
+pub async fn measure(builds: &Builds, quick: bool) -> Result<Findings> {
+    let rounds = builds.alternate(SIZE_PAIRS, |binaries| measure_once(binaries, quick)).await?;
+    Ok(Findings { rows: rounds.rows_comparing(&["P12.size"])? })
+}
+
+async fn measure_once(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
     // The low limit makes the small rollout last for all samples.
     let (nodes, limit) = if quick { (1_000, 5) } else { (NODES, 100) };
-    let mut group = start_in_sets(nodes, limit).await?;
+    let mut group = start_in_sets(binaries, nodes, limit).await?;
     group.fleet.expect_pauses();
     let mut rows = sample_first_rollout(&mut group).await.context("the views and the changes")?;
     rows.push(count_messages(&mut group).await.context("the rollout with a receiver")?);
-    Ok(Findings { rows })
+    Ok(rows)
 }
 
 /// Starts a group in sets of three, with `limit` for the group and one member for each set.
 ///
 /// Neighbours in the order share a set, so most steps that come next are blocked.
-async fn start_in_sets(nodes: usize, limit: usize) -> Result<SimulatedGroup> {
-    let group = SimulatedGroup::start(Binaries::find()?, nodes, "1").await?;
+async fn start_in_sets(binaries: Binaries, nodes: usize, limit: usize) -> Result<SimulatedGroup> {
+    let group = SimulatedGroup::start(binaries, nodes, "1").await?;
     for number in 0..nodes {
         group.fleet.order(number, Instruction::JoinSets(vec![format!("orders-{}", number / 3)]));
     }

@@ -54,11 +54,11 @@ pub async fn measure(dashboard: &Dashboard, nodes: usize) -> Result<Vec<Row>> {
         Figure::new("P12.size", format!("largest view of {nodes} nodes"), largest.most_bytes as f64 / 1024.0, "KiB")
             .goal(AtMost(200.0))
             .note(format!("/{}", largest.path))
-            .guard(AtMost(60.0)),
+            .advise(AtMost(60.0)),
         Figure::new("P12.time", format!("slowest view of {nodes} nodes, p50"), slowest.times.percentile_ms(50.0), "ms")
             .goal(AtMost(200.0))
             .note(format!("/{}; slowest sample {worst_ms} ms, /{}", slowest.path, worst.path))
-            .guard(AtMost(200.0)),
+            .advise(AtMost(200.0)),
     ])
 }
 
