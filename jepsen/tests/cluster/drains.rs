@@ -73,7 +73,7 @@ fn drain_that_was_skipped_exits_with_1() {
     cluster.touch("stuck");
     let started = cluster.json("node drain node-2 --yes --waive-majority --no-watch");
     let id = started["rollout"]["rollout_id"].as_str().unwrap();
-    fails(&cluster.run(&["rollout", "status", id, "--watch", "--fail-on-pause"]), 1);
+    assert_mentions(&fails(&cluster.run(&["rollout", "status", id, "--watch", "--fail-on-pause"]), 1), &["is paused"]);
     let skipped = cluster.run(&["rollout", "retry", id, "--skip-drain", "--reason", "broken hook", "--watch"]);
     assert_mentions(&fails(&skipped, 1), &["node-2 is not drained"]);
 }
@@ -99,7 +99,9 @@ fn drained_member_that_becomes_a_primary_needs_a_person_and_can_be_drained_again
     drain(&cluster);
     cluster.touch("primary-node-2");
     until_concern(&mut cluster, "node-2 is out, but is not drained any more");
-    assert_eq!(cluster.run(&["status"]).status.code(), Some(1));
+    let status = cluster.run(&["status"]);
+    assert_eq!(status.status.code(), Some(1));
+    assert_mentions(&String::from_utf8_lossy(&status.stdout), &["not drained any more"]);
 
     assert_mentions(&cluster.cli("node drain node-2 --yes"), &["you can switch it off"]);
     assert_eq!(hooks_of_drained(&cluster), ["drain"]);

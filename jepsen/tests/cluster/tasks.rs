@@ -271,7 +271,7 @@ fn hash_of_a_script_is_in_json_and_in_no_headline() {
 #[test]
 fn stop_of_a_failed_run_and_status_name_what_is_left() {
     let mut cluster = with_web(TracedCluster::new(), 3, "");
-    fails(&run(&cluster, "--group web", "exit 3"), 1);
+    assert_mentions(&fails(&run(&cluster, "--group web", "exit 3"), 1), &["is paused: step_failed"]);
     let id = cluster.items("rollout list")[0]["rollout_id"].as_str().unwrap().to_owned();
     assert_mentions(&fails(&cluster.run(&["rollout", "stop", "web"]), 1), &[&format!("active now: {id}")]);
     let stopped = String::from_utf8(cluster.run(&["rollout", "stop", &id]).stderr).unwrap();

@@ -96,7 +96,8 @@ fn own_program_is_uploaded_once_rolled_out_downloaded_and_removed() {
         cluster.items("package list --stored web.default").iter().map(|it| &it["ident"]).collect::<Vec<_>>(),
         [second]
     );
-    fails(&cluster.run(&["package", "download", first, cluster.path("gone").to_str().unwrap()]), 1);
+    let download = cluster.run(&["package", "download", first, cluster.path("gone").to_str().unwrap()]);
+    assert_mentions(&fails(&download, 1), &["not_stored"]);
 
     assert_eq!(cluster.json("package limits --max-release 1kB")["max_release_bytes"], 1000);
     fs::copy("/bin/sh", build.join("large")).unwrap();

@@ -111,6 +111,19 @@ pub fn is_query(command: &str) -> bool {
         )
 }
 
+/// Many errors share the exit codes 1 and 2, so the code alone does not show which one has occurred.
+#[test]
+fn each_failing_command_shows_its_error() {
+    let scenarios = crate::tree::files("jepsen/tests/manual").into_iter().filter(|path| path.ends_with(".md"));
+    for page in scenarios.map(|path| Page::load(&path)).chain(Page::manual()) {
+        for (line, action) in page.actions.iter().chain(&page.packaged_actions) {
+            let Action::Command { text, output } = action else { continue };
+            let fails = matches!(text.split_once("  # exit code "), Some((_, "1" | "2")));
+            assert!(!fails || !output::matches(output, ""), "{}:{line}: show a part of the error", page.path);
+        }
+    }
+}
+
 #[test]
 #[ignore = "needs root and the manual's tools"]
 fn broken_example_fails_with_its_line() {

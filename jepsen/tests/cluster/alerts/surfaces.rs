@@ -68,7 +68,8 @@ fn heartbeat_is_asked_for_set_tested_and_removed() {
 
     cluster.cli("alertmanager set --heartbeat Watchdog");
     cluster.cli("alertmanager set --grace 1m");
-    assert!(!cluster.run(&["alertmanager", "set", "--heartbeat", "node=\"{{node}}\""]).status.success());
+    let refusal = printed(&cluster, "alertmanager set --heartbeat node=\"{{node}}\"", 1);
+    assert_mentions(&refusal, &["the heartbeat is the same for all nodes"]);
     assert_eq!(cluster.json("alertmanager status")["heartbeat"], "Watchdog");
     alertmanager.answer(firing(&["Other"]));
     assert_mentions(&printed(&cluster, "alertmanager test", 1), &["lacks the heartbeat Watchdog"]);

@@ -163,6 +163,7 @@ impl Peers {
 /// Asserts that a command failed with all of `words` in its message.
 #[track_caller]
 pub fn assert_refused(output: &Output, words: &[&str]) {
+    assert!(!words.is_empty() && !words.contains(&""), "any error would match {words:?}");
     let message = super::stderr(output);
     assert!(!output.status.success(), "it succeeded: {message}");
     assert!(words.iter().all(|word| message.contains(word)), "{words:?} aren't all in: {message}");

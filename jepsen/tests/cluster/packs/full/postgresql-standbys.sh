@@ -153,5 +153,5 @@ test_two_primaries_are_not_healthy() {
     sql data-2 "SELECT pg_promote()"
     eventually prints '^2$' count_members '.health == "critical"'
     rollcall rollout start db.default --to "$(ident 2)"
-    ! rollcall rollout status db.default --watch --timeout 30s || die "the rollout succeeded with two primaries"
+    exits 4 "after 30s" rollcall rollout status db.default --watch --timeout 30s
 }
