@@ -32,11 +32,28 @@ read_all() {
         jq -r '.[].payload' >>/var/tmp/read && cat /var/tmp/read
 }
 
-# Such a queue needs both members, so their steps wait until it has a third.
+# Changes when m1 or m2 stops or starts.
+queue_processes() {
+    local machine
+    for machine in m1 m2; do on $machine systemctl show -p ActiveState,InvocationID rabbitmq-server; done
+}
+
+# has_stopped_or_waits PROCESSES
+has_stopped_or_waits() {
+    [ "$(queue_processes)" != "$1" ] || expect '*would lose its quorum*' rollcall rollout status "$GROUP"
+}
+
+# Such a queue needs both members, so their steps wait until it has a third. A restart pauses it only briefly, so the
+# trap compares the processes.
 queue_with_two_members() {
+    local before
     on m1 rabbitmq-queues delete_member trial rabbit@m3
+    before=$(queue_processes)
     rollcall rollout restart "$GROUP"
-    eventually expect '@(*would lose its quorum*|*succeeded*)' rollcall rollout status "$GROUP"
+    eventually has_stopped_or_waits "$before"
+    # A pack might name the risk and go on.
+    sleep "$FAULT_SECONDS"
+    [ "$(queue_processes)" = "$before" ] || fail_case "a member has stopped while the queue needed it"
     expect '*0 of 3 done*' rollcall rollout status "$GROUP"
     on m1 rabbitmq-queues add_member trial rabbit@m3
     finish_rollout

@@ -12,7 +12,7 @@ fn trial(line: &str) -> (bool, String) {
         .args(["-c", &format!("{line} 2>&1")])
         .current_dir(tree::root())
         .env("PROGRAMS", Binaries::find().unwrap().folder.canonicalize().unwrap())
-        // Other tests share the processors, so only a gap that means an outage counts.
+        // Other tests share the processors, so only a gap that means an outage counts. No trap relies on it.
         .env("TRIAL_MAX_GAP", "15")
         .output()
         .unwrap();
@@ -54,6 +54,7 @@ macro_rules! fails {
         #[test]
         #[ignore = "needs root and machines with systemd"]
         fn $test() {
+            const { assert!(!$verdict.is_empty(), "any error would match an empty verdict") };
             let (has_passed, output) = trial($line);
             assert!(!has_passed && output.contains(concat!("FAILED: ", $verdict)), "{output}");
         }
@@ -68,10 +69,9 @@ fails! {
         "scripts/trial redis-sentinel restart -- --package redis-server --check 'redis-cli role | grep -Ex \"master|connected\"' \
          --drain 'redis-cli role | grep -x slave || { redis-cli -p 26379 sentinel failover main; sleep 3; }'"
         => "acknowledged writes are lost",
-    // The pause of the writes fails this case, or else the trap itself.
     rabbitmq_loses_a_queue_without_its_pack:
         "scripts/trial rabbitmq queue_with_two_members -- --package rabbitmq-server --check 5672"
-        => "",
+        => "a member has stopped while the queue needed it",
     galera_loses_its_quorum_without_its_pack:
         "scripts/trial galera silent -- --package mariadb-server --unit mariadb --check 'mariadb-admin ping'"
         => "the service has taken no writes",
