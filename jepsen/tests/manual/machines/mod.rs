@@ -130,7 +130,7 @@ fn rpms_have_their_files_scripts_and_dependencies() {
 }
 
 #[test]
-#[ignore = "needs QEMU, which only --full installs"]
+#[ignore = "needs QEMU, which only --slow and --full install"]
 fn oom_kill_of_the_agent_leaves_services_running() {
     SystemdMachines::offering(Suite::Debian12, &[]).run(". oom.sh");
 }

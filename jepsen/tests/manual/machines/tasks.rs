@@ -267,7 +267,7 @@ fn two_kernels() -> [String; 2] {
 }
 
 #[test]
-#[ignore = "needs QEMU, which only --full installs"]
+#[ignore = "needs QEMU, which only --slow and --full install"]
 fn patch_boots_a_new_kernel_and_pauses_where_the_old_one_boots() {
     let [old, new] = two_kernels();
     let images = [&old, &new].map(|release| format!("linux-image-{release}"));
