@@ -13,3 +13,5 @@ mod commit_72ce1d5;
 mod commit_b7e72c6;
 #[rustfmt::skip]
 mod commit_1d5ae79;
+#[rustfmt::skip]
+mod commit_ad26af6;
