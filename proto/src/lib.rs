@@ -22,6 +22,10 @@ pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/roll
 /// The request header in which a client states the largest answer that it accepts, in bytes. The default is gRPC's 4 MiB.
 pub const ANSWER_LIMIT_HEADER: &str = "rollcall-max-answer-bytes";
 
+/// The response header in which a peer with a leader tells a caller with a certificate the addresses of all peers,
+/// separated by commas.
+pub const PEERS_HEADER: &str = "rollcall-peers";
+
 /// A phase for people, in a rollout of this kind. A run installs nothing, and a reload or a finalization stops nothing.
 #[must_use]
 pub fn phase_word<'a>(kind: &str, phase: &'a str) -> &'a str {

@@ -36,7 +36,8 @@ pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
 pub use derived::doctor::{
-    CHECKS_OF_CONCERNS, Finding, LastingErrors, STATE_CHECKS, Severity, diagnose, heartbeat_warning,
+    CHECKS_OF_CONCERNS, Finding, LastingErrors, REFUSED_AGENT_RETRY, STATE_CHECKS, Severity, copy_advice, diagnose,
+    heartbeat_warning,
 };
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};

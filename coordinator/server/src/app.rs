@@ -270,6 +270,9 @@ async fn start_peer(config: &Config, grpc: SocketAddr) -> Result<(Peer, Metrics)
     if config.advertise.as_deref() == Some(advertise::AUTO) {
         advertise::remember(peer.address(), &config.data_dir);
     }
+    if let Some(consensus) = peer.consensus().filter(|_| !config.find_peers.is_empty()) {
+        consensus.find_moved_peers(config.find_peers.iter().map(ToString::to_string).collect());
+    }
     Ok((peer, metrics))
 }
 

@@ -38,6 +38,9 @@ pub struct Args {
     /// The address at which other peers and agents reach it, or `auto` [default: the address of --grpc].
     #[arg(long, global = true, value_name = "HOST:PORT", env = "ROLLCALL_ADVERTISE")]
     pub advertise: Option<String>,
+    /// The new addresses of the peers, if all of them have moved.
+    #[arg(long, value_name = "HOST:PORT,...", env = "ROLLCALL_FIND_PEERS")]
+    pub find_peers: Vec<String>,
     /// Where to listen for HTTP: status page, metrics, probes [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_HTTP")]
     pub http: Option<String>,
@@ -113,6 +116,8 @@ pub struct Config {
     pub grpc: String,
     /// The advertised address; `None` means the gRPC address.
     pub advertise: Option<String>,
+    /// Where to look for the other peers after this one has moved.
+    pub find_peers: Vec<Endpoint>,
     /// Where it listens for HTTP.
     pub http: String,
     /// The machine it runs on.
@@ -132,6 +137,8 @@ struct File {
     data_dir: Option<PathBuf>,
     grpc: Option<String>,
     advertise: Option<String>,
+    #[serde(default)]
+    find_peers: Vec<String>,
     http: Option<String>,
     adopt: Option<Adopt>,
     #[serde(default)]
@@ -205,7 +212,9 @@ impl Config {
         let security = security(args, &file)?;
         let pick = |flag: &Option<String>, file: Option<String>| flag.clone().or(file);
         let address = |flag, file| pick(flag, file).map(|text| text.trim().to_owned());
+        let find_peers = if args.find_peers.is_empty() { &file.find_peers } else { &args.find_peers };
         Ok(Self {
+            find_peers: Endpoint::parse_list(find_peers).expect("the flag and the file were checked"),
             data_dir: args.data_dir.clone().or(file.data_dir).unwrap_or_else(|| DEFAULT_DATA_DIR.into()),
             grpc: address(&args.grpc, file.grpc).unwrap_or_else(|| DEFAULT_GRPC.to_owned()),
             advertise: address(&args.advertise, file.advertise)
@@ -320,6 +329,7 @@ impl Args {
         for (option, checked) in [
             ("--grpc (ROLLCALL_GRPC)", check_listen(&self.grpc)),
             ("--advertise (ROLLCALL_ADVERTISE)", check_advertise(&self.advertise)),
+            ("--find-peers (ROLLCALL_FIND_PEERS)", Endpoint::parse_list(&self.find_peers).map(drop)),
             ("--http (ROLLCALL_HTTP)", check_listen(&self.http)),
         ] {
             checked.map_err(|error| invalid(option)(error.to_string()))?;
@@ -363,6 +373,7 @@ impl File {
         for (key, checked) in [
             ("grpc", check_listen(&file.grpc)),
             ("advertise", check_advertise(&file.advertise)),
+            ("find_peers", Endpoint::parse_list(&file.find_peers).map(drop)),
             ("http", check_listen(&file.http)),
         ] {
             checked.map_err(|what| invalid(format!("`{key}`: {what}")))?;

@@ -46,6 +46,7 @@ pub async fn run(
         data_dir,
         grpc: address(&name),
         advertise: Some(address(&name)),
+        find_peers: Vec::new(),
         http: String::new(),
         tuning,
         security: Default::default(),

@@ -7,7 +7,7 @@ use rollcall_jepsen::agent::{Agent, AgentConfig};
 use serde_json::Value;
 
 use crate::support::{Peers, eventually};
-use crate::traced_cluster::TracedCluster;
+use crate::traced_cluster::{TracedCluster, assert_mentions};
 
 /// Waits until the node has this presence, and returns it.
 fn node(peers: &Peers, name: &str, presence: &str) -> Value {
@@ -67,6 +67,49 @@ fn copied_disk_is_refused_while_the_original_is_connected() {
         log_of(&original).matches("rollcall_node::program::session::client: session").nth(1).map(|_| ())
     });
     assert!(!log_of(&twin).contains("rollcall_node::program::session::client: session"), "{}", log_of(&twin));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn disk_copy_with_another_name_stays_refused_until_it_joins_as_a_new_node() {
+    let mut cluster = TracedCluster::new();
+    cluster.group("web", "stale_after = '2s'\nlost_after = '4s'");
+    cluster.add_machine(&["web"], "");
+    let original = cluster.json("node get node-1");
+    cluster.start_machine(&[], "[ -e aside ] || ln ../node-1/data/identity ../node-1/data/identity.copy data");
+    cluster.until("a concern names the copy", |cluster| cluster.concerns().contains("refuses node-2"));
+    assert_mentions(&cluster.concerns(), &["move its data_dir aside", "joins as a new node"]);
+    assert_eq!(cluster.json("node get node-1")["session_epoch"], original["session_epoch"]);
+
+    // The original takes longer than `stale_after` to reboot.
+    cluster.agent(1).cut_power().unwrap();
+    cluster.until("the original departs", |cluster| cluster.json("node get node-1")["presence"] == "departed");
+    let before = cluster.doctor();
+    let copy_address =
+        |doctor: &str| doctor.split("refuses node-2 at ").nth(1).unwrap().split(',').next().map(str::to_owned);
+    cluster.until("the copy is refused again", |cluster| copy_address(&cluster.doctor()) != copy_address(&before));
+    cluster.remove("node-1/boot_id");
+    cluster.agent(1).start().unwrap();
+    assert_eq!(node(&cluster.peers, "node-1", "present")["node_id"], original["node_id"]);
+
+    cluster.agent(2).kill().unwrap();
+    fs::rename(cluster.path("node-2/data"), cluster.path("node-2/aside")).unwrap();
+    cluster.agent(2).start().unwrap();
+    assert_ne!(node(&cluster.peers, "node-2", "present")["node_id"], original["node_id"]);
+    cluster.until("the concern ends", |cluster| !cluster.concerns().contains("node-2"));
+}
+
+#[test]
+fn renamed_machine_keeps_its_identity_and_is_no_copy() {
+    let mut cluster = TracedCluster::new();
+    cluster.group("web", "stale_after = '2s'");
+    cluster.add_node(&["web"]);
+    let id = cluster.json("node get node-1")["node_id"].clone();
+    let config = cluster.path("node-1/agent.toml");
+    fs::write(&config, fs::read_to_string(&config).unwrap().replace("\"node-1\"", "\"renamed\"")).unwrap();
+    cluster.restart_agent(1);
+    assert_eq!(node(&cluster.peers, "renamed", "present")["node_id"], id);
+    assert!(!cluster.doctor().contains("cloned_node"), "{}", cluster.doctor());
 }
 
 #[test]

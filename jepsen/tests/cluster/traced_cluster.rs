@@ -304,6 +304,12 @@ impl TracedCluster {
         String::from_utf8(self.run(&["-o", "json", "doctor"]).stdout).unwrap()
     }
 
+    /// The concerns of `status`, whatever its exit code is.
+    pub fn concerns(&self) -> String {
+        let status: Value = serde_json::from_slice(&self.run(&["-o", "json", "status"]).stdout).unwrap();
+        status["concerns"].to_string()
+    }
+
     pub fn events(&self, kind: &str) -> Vec<Value> {
         self.items("events --limit 1000").into_iter().filter(|event| event["kind"] == kind).collect()
     }

@@ -215,6 +215,20 @@ features! {
         /// A notice names a run without the hash of its script.
         TitlesWithoutHashes,
     }
+    level 9 {
+        /// Peers with one machine id and different hosts are apart. A node that can't be matched may host any one of them.
+        UnmatchedHosts,
+        /// A live node keeps its name, and a copy of it under another name stays refused.
+        NodeCopies,
+        /// A node remembers that the peer on its machine was removed.
+        LostPeers,
+        /// The cluster records an agent that knows a later revision than the log.
+        RevertedLog,
+        /// Whoever has set or shortened `finalize_after` can't approve the finalization that it starts.
+        DelayAuthors,
+        /// After `node drain`, an agent before 0.5 must show that `undrain` has run.
+        ProvenUndrains,
+    }
 }
 
 impl Feature {

@@ -16,17 +16,19 @@ use super::{Client, Transport};
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A connection on which one request may be sent.
-pub struct Attempt {
+pub struct Attempt<'a> {
+    client: &'a Client,
+    peer_index: usize,
     channel: Channel,
     /// The request's timeout, bearer key and limit for the answer.
     metadata: MetadataMap,
     time_limit: Duration,
 }
 
-impl Attempt {
+impl<'a> Attempt<'a> {
     /// Connects to the client's peer at `index`.
     pub async fn connect(
-        client: &Client,
+        client: &'a Client,
         index: usize,
         remaining: Duration,
         request: &dyn ApiRequest,
@@ -48,7 +50,7 @@ impl Attempt {
         }
         headers.metadata_mut().insert(ANSWER_LIMIT_HEADER, LARGEST_ANSWER.into());
         let (metadata, ..) = headers.into_parts();
-        Ok(Self { channel, metadata, time_limit })
+        Ok(Self { client, peer_index: index, channel, metadata, time_limit })
     }
 
     /// Sends the request and waits for its response.
@@ -58,10 +60,9 @@ impl Attempt {
         send: &impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
     ) -> Result<Res, Setback> {
         let request = Request::from_parts(self.metadata, Extensions::new(), message);
-        match tokio::time::timeout(self.time_limit, send(self.channel, request)).await {
-            Ok(Ok(response)) => Ok(response.into_inner()),
-            Ok(Err(status)) => Err(classify(status)),
-            Err(_) => Err(Setback::Retry(AttemptError::Silent)),
-        }
+        let answer = tokio::time::timeout(self.time_limit, send(self.channel, request)).await;
+        let answer = answer.map_err(|_| Setback::Retry(AttemptError::Silent))?;
+        self.client.learn_peers(self.peer_index, answer.as_ref().map_or_else(Status::metadata, Response::metadata));
+        answer.map(Response::into_inner).map_err(classify)
     }
 }

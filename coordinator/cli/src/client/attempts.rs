@@ -31,6 +31,8 @@ impl Attempts {
 
     /// Records why a peer did not answer. If the deadline cut the attempt short, the peer's earlier error is kept.
     pub fn note(&mut self, index: usize, error: AttemptError) {
+        // The client may have learnt this peer during the call.
+        self.last.resize_with(self.last.len().max(index + 1), || None);
         self.may_have_applied |= matches!(error, AttemptError::Silent | AttemptError::OutcomeUnknown(_));
         let is_cut_short = matches!(error, AttemptError::Silent) && self.remaining() < DEADLINE_TOLERANCE;
         if self.last[index].is_none() || !is_cut_short {

@@ -5,6 +5,7 @@
 
 mod attempt;
 mod attempts;
+mod known_peers;
 mod peer;
 mod renewal;
 mod request;
@@ -18,9 +19,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use rollcall_ident::Endpoint;
-use rollcall_proto::v1;
+use rollcall_proto::{PEERS_HEADER, v1};
+use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
+use tonic_types::StatusExt as _;
 use tracing::debug;
 
 pub use services::{
@@ -36,7 +39,7 @@ use crate::contexts::Context;
 use crate::failure::Failure;
 use attempt::Attempt;
 use attempts::Attempts;
-use peer::Peer;
+use known_peers::KnownPeers;
 use request::ApiRequest;
 use retries::{LONGEST_BACKOFF, Retries};
 use status::{AttemptError, COMPACTED, Setback, classify};
@@ -49,7 +52,9 @@ pub const WATCH_GRACE: Duration = Duration::from_millis(250);
 
 /// A client of the cluster.
 pub struct Client {
-    peers: Vec<Peer>,
+    peers: KnownPeers,
+    /// The user has named the endpoints, so no other peer is tried.
+    has_fixed_peers: bool,
     transport: Transport,
     timeout: Duration,
     /// Whether to keep trying when every endpoint refuses the connection.
@@ -67,6 +72,7 @@ impl Client {
         let count = if matches!(config.transport, Transport::Local(_)) { 1 } else { config.endpoints.len() };
         Self {
             transport: config.transport.clone(),
+            has_fixed_peers: !config.given_endpoints.is_empty(),
             wait_for_peers: config.wait_for_peers,
             has_request_id: config.has_request_id,
             lacks_cluster: !config.names_cluster && matches!(config.transport, Transport::Plain),
@@ -77,7 +83,8 @@ impl Client {
     /// Creates a client for the peers of an open cluster. It waits for peers that are still starting.
     pub fn with_endpoints(endpoints: &[Endpoint], timeout: Duration) -> Self {
         Self {
-            peers: endpoints.iter().map(Peer::new).collect(),
+            peers: KnownPeers::new(endpoints),
+            has_fixed_peers: true,
             transport: Transport::Plain,
             timeout,
             wait_for_peers: true,
@@ -186,7 +193,35 @@ impl Client {
 
     /// Makes the next call start with the next peer.
     pub fn prefer_another(&self) {
+        // Another command may have stored new peers while this one's stream was open.
+        self.add_peers_of_login();
         self.prefer((self.preferred() + 1) % self.peers.len());
+    }
+
+    /// Stores the peers that an answer names with the login that has asked. A read-only login works all the same.
+    fn learn_peers(&self, index: usize, headers: &MetadataMap) {
+        let Some(context) = self.peers[index].connection().and_then(|connection| connection.context.as_ref()) else {
+            return;
+        };
+        let Some(named) = headers.get(PEERS_HEADER).and_then(|value| value.to_str().ok()) else { return };
+        let peers: Vec<Endpoint> = named.split(',').filter_map(|address| address.parse().ok()).collect();
+        let addresses: Vec<String> = peers.iter().map(ToString::to_string).collect();
+        if let Err(error) = context.folder.save_endpoints(&addresses) {
+            debug!(%error, "can't store the peers' addresses");
+        }
+        self.add_peers(&peers);
+    }
+
+    fn add_peers_of_login(&self) {
+        if let Transport::Context(context) = &self.transport {
+            self.add_peers(&context.endpoints());
+        }
+    }
+
+    fn add_peers(&self, addresses: &[Endpoint]) {
+        if !self.has_fixed_peers {
+            addresses.iter().for_each(|address| self.peers.add(address));
+        }
     }
 
     fn preferred(&self) -> usize {
@@ -207,6 +242,11 @@ pub fn read_options(args: &ReadArgs) -> Option<v1::ReadOptions> {
 /// Whether the peer has compacted the requested revisions. Another peer may still have them.
 pub fn is_compacted(failure: &Failure) -> bool {
     failure.is_refusal(COMPACTED)
+}
+
+/// Whether a stream has ended because its peer reaches no leader.
+pub fn has_no_leader(status: &Status) -> bool {
+    status.get_details_error_info().is_some_and(|info| info.reason.eq_ignore_ascii_case("no_leader"))
 }
 
 /// Classifies a stream error. A refusal is final; `Ok` means that another peer should be tried.

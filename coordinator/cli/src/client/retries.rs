@@ -44,7 +44,7 @@ impl<'a> Retries<'a> {
     }
 
     /// Connects to the next peer that accepts a connection.
-    pub async fn connect(&mut self, request: &mut dyn ApiRequest) -> Result<Attempt, Failure> {
+    pub async fn connect(&mut self, request: &mut dyn ApiRequest) -> Result<Attempt<'a>, Failure> {
         loop {
             self.attempt_started_at = Instant::now();
             match Attempt::connect(self.client, self.peer_index, self.attempts.remaining(), request).await {

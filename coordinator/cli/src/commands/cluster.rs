@@ -147,6 +147,7 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
     if view.item.condition == "serving" && view.item.security_mode.as_ref().is_some_and(|mode| mode != "open") {
         let warn = |failure: &Failure| app.output.note(&format!("can't list the callers without a key: {failure}"));
         view.item.security = authority::fetch_status(read, app).await.inspect_err(warn).ok();
+        // Peers before 0.6 name their addresses only in this answer.
         let addresses: Vec<_> = view.item.peers.iter().map(|peer| peer.address.clone()).collect();
         if let Some(context) = app.client.context()
             && let Err(error) = context.folder.save_endpoints(&addresses)

@@ -12,7 +12,7 @@ use tracing::debug;
 
 use crate::app::App;
 use crate::args::Format;
-use crate::client::{WATCH_GRACE, clusters, events, is_compacted};
+use crate::client::{WATCH_GRACE, clusters, events, has_no_leader, is_compacted};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{EventView, List};
 use crate::when::Since;
@@ -172,17 +172,19 @@ fn truncate(list: &mut List<EventView>, limit: usize, format: Format) {
 /// Prints events as they arrive. If a stream breaks, it resumes at another peer from the last complete revision, so no
 /// event is lost or repeated. It skips peers that have compacted that revision.
 pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
-    let peer_count = app.client.addresses().count();
     let mut refused_in_a_row = 0;
+    let mut awaits_leader = false;
     loop {
-        match follow_one(&mut since, &filter, app).await {
+        match follow_one(&mut since, &mut awaits_leader, &filter, app).await {
             Ok(()) => refused_in_a_row = 0,
             Err(failure) if is_compacted(&failure) => {
                 refused_in_a_row += 1;
-                if refused_in_a_row >= peer_count {
+                if refused_in_a_row >= app.client.addresses().count() {
                     return Err(failure);
                 }
             }
+            // A secure peer that has had no leader for long refuses a new stream.
+            Err(Failure::Unreachable(_) | Failure::TimedOut(_)) if awaits_leader => {}
             Err(failure) => return Err(failure),
         }
         debug!(since, "the stream of events ended; going on at another peer");
@@ -191,16 +193,23 @@ pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
     }
 }
 
-/// Follows one peer until its stream breaks, and advances `since`.
-async fn follow_one(since: &mut u64, filter: &Filter, app: &App) -> Result<(), Failure> {
+/// Follows one peer until its stream breaks, and advances `since`. `awaits_leader` is set from the loss of the leader until
+/// the next news.
+async fn follow_one(since: &mut u64, awaits_leader: &mut bool, filter: &Filter, app: &App) -> Result<(), Failure> {
     let request = v1::WatchEventsRequest { since_revision: *since, group: filter.group.clone() };
     let mut stream: Streaming<v1::WatchEventsResponse> =
         app.client.call(request, async |channel, request| events(channel).watch(request).await).await?;
     while let Some(message) = stream.next().await {
         let message = match message {
             Ok(message) => message,
-            Err(status) => return crate::client::refusal_of_stream(status),
+            Err(status) => {
+                if has_no_leader(&status) && !std::mem::replace(awaits_leader, true) {
+                    app.output.note("the peer reaches no leader; the events go on at one that does");
+                }
+                return crate::client::refusal_of_stream(status);
+            }
         };
+        *awaits_leader &= message.revision <= *since;
         for event in message.events.into_iter().filter(|event| filter.accepts(event)) {
             app.output.show_next(&EventView::from(event))?;
         }

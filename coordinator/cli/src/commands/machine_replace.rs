@@ -3,6 +3,7 @@
 //! The peer is removed first, because that rotates the CA and the invitations must pin the new one. Repeating the command
 //! after that step only makes new invitations.
 
+use rollcall_ident::Feature;
 use rollcall_proto::v1;
 use rollcall_tls::InvitationKind;
 use serde::Serialize;
@@ -40,7 +41,7 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
         ));
     }
     let node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
-    let lost_peer = lost_peer(&node, &status.peers)?;
+    let lost_peer = lost_peer(&node, &status)?;
     let tokens = token::fetch_all(&ReadArgs::default(), app).await?.items;
     // A lock that still waits has no fence.
     let has_turn = tokens.iter().any(|token| token.node_id == node.node_id && token.fence != 0);
@@ -60,7 +61,10 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
         note(&format!("Peer {id} on {} is removed. {}", node.name, if rotates_ca { ROTATION_NOTE } else { "" }));
     } else {
         let name = &node.name;
-        note(&format!("The cluster knows of no peer on {name}, and lacks a voter. The line below adds one."));
+        note(&match &node.lost_peer_id {
+            Some(id) => format!("Peer {id} on {name} was removed earlier. The line below adds a new one."),
+            None => format!("The cluster knows of no peer on {name}, and lacks a voter. The line below adds one."),
+        });
         note(
             "If an earlier attempt has removed the peer, save the new CA key with `rollcall cluster export-ca-key FILE`.",
         );
@@ -106,8 +110,9 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
     Ok(Exit::Done)
 }
 
-/// The peer to remove. `None` if an earlier attempt has removed it, which has left an even number of voters.
-fn lost_peer(node: &NodeView, peers: &[v1::Peer]) -> Result<Option<u64>, Failure> {
+/// The peer to remove. `None` if an earlier attempt, `cluster remove-peer` or a recovery has removed it.
+fn lost_peer(node: &NodeView, status: &v1::ClusterStatusResponse) -> Result<Option<u64>, Failure> {
+    let peers = &status.peers;
     let name = &node.name;
     let refusal = |reason: &str, message: String, hint: String| {
         Err(Failure::Refused { reason: reason.to_owned(), message, hint: Some(hint) })
@@ -125,7 +130,9 @@ fn lost_peer(node: &NodeView, peers: &[v1::Peer]) -> Result<Option<u64>, Failure
             "to replace only a peer, run `rollcall cluster remove-peer ID` and `rollcall invite peer`".to_owned(),
         ),
         [peer] => Ok(Some(peer.peer_id)),
-        [] if peers.len().is_multiple_of(2) => Ok(None),
+        [] if node.lost_peer_id.is_some() => Ok(None),
+        // Older peers don't remember a removal. It leaves an even number of voters.
+        [] if !Feature::LostPeers.is_in(status.feature_level) && peers.len().is_multiple_of(2) => Ok(None),
         [] => refusal(
             "no_peer_on_node",
             format!("the cluster knows of no peer on the machine of {name}"),

@@ -103,9 +103,14 @@ async fn await_undrained(
             return Err(Failure::Failed(format!("{} was taken out again, and stays drained", node.name)));
         }
         let subject = format!("node {}", node.name);
-        if let Some(blocked) = chain.iter().find(|link| link.reason == "missed_work" && link.subject == subject) {
+        for blocked in chain.iter().filter(|link| link.subject == subject) {
+            let outcome = match blocked.reason.as_str() {
+                "missed_work" => "stays out",
+                "undrain_unknown" => "is in, but may still be drained",
+                _ => continue,
+            };
             let advice: String = blocked.advice.iter().map(|advice| format!("\n  {}", advice.text)).collect();
-            return Err(Failure::Failed(format!("{} stays out: {}{advice}", node.name, blocked.text)));
+            return Err(Failure::Failed(format!("{} {outcome}: {}{advice}", node.name, blocked.text)));
         }
         let is_open = |link: &&v1::Explanation| link.advice.iter().all(|advice| advice.action != "none");
         if let Some(cause) = chain.iter().rfind(is_open).filter(|cause| cause.text != told) {

@@ -31,6 +31,9 @@ pub struct NodeView {
     pub services: Vec<NodeServiceView>,
     /// The peers that run on its machine and go down with it.
     pub hosted_peer_ids: Vec<String>,
+    /// The peer that ran on its machine until a removal or a recovery.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_peer_id: Option<String>,
     /// Set while an operator holds the node.
     pub hold: Option<HoldView>,
     /// Set while an operator overrides the node's health.
@@ -115,6 +118,7 @@ impl From<v1::Node> for NodeView {
                     discounted: service.discounted,
                 })
                 .collect(),
+            lost_peer_id: (node.lost_peer_id != 0).then(|| node.lost_peer_id.to_string()),
             hosted_peer_ids: node.hosted_peer_ids.iter().map(ToString::to_string).collect(),
             hold: node.hold.map(HoldView::from),
             health_override: node.health_override.map(HealthOverrideView::from),

@@ -52,7 +52,7 @@ impl Transition<'_> {
             self.state.locks.clone().keys().for_each(|node| self.refresh_lock(*node));
             self.widen_budgets_of_tasks();
         }
-        if legacy::migrate(self.state) {
+        if legacy::migrate(self.state) || level == Feature::UnmatchedHosts.level() {
             self.find_hosts();
         }
         self.migrate_releases();
@@ -100,6 +100,7 @@ impl Transition<'_> {
     }
 
     pub(super) fn remove_peer(&mut self, peer: PeerId) -> Result<Reply, Rejection> {
+        self.state.note_lost_peer(peer);
         if self.state.peers.remove(&peer).is_none() {
             return Err(Rejection::UnknownPeer(peer));
         }

@@ -1,10 +1,10 @@
 //! Finalizations: rollouts with one step, in which a member runs the hook `finalize` and keeps its process.
 
-use rollcall_ident::{GroupName, RolloutId};
+use rollcall_ident::{Feature, GroupName, Millis, RolloutId};
 
 use super::Transition;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
-use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutKind, Source, Step};
+use crate::model::state::{DeadlineKey, Group, Phase, Rollout, RolloutKind, Source, Step};
 use crate::rules::finalization;
 
 impl Transition<'_> {
@@ -26,7 +26,17 @@ impl Transition<'_> {
         let step = Step { skips_hooks: true, ..Step::queued(node, Some(release.clone()), self.now) };
         let tried = Some(release.bare());
         self.state.groups.get_mut(name).expect("looked up above").finalize_tried_for = tried;
-        Ok(self.begin_restart(Rollout { limit, ..rollout }, vec![step]))
+        let reply = self.begin_restart(Rollout { limit, ..rollout }, vec![step]);
+        self.add_delay_author(name);
+        Ok(reply)
+    }
+
+    /// Runs before the group gets this `finalize_after`. A delay of 0 starts nothing.
+    pub(super) fn note_delay_author(&self, group: &mut Group, delay: Millis) {
+        let before = group.policy.finalize_after;
+        if delay.0 > 0 && (before.0 == 0 || delay < before) && self.state.has(Feature::DelayAuthors) {
+            group.delay_author = Some(self.actor.clone());
+        }
     }
 
     /// Follows a step into `phase`. From commit point B on the hook may have run, whatever becomes of the step.

@@ -58,6 +58,7 @@ impl Transition<'_> {
         policy.validate().map_err(|(field, problem)| invalid(field, problem))?;
         self.check_followed(&patch.name, &policy).map_err(|problem| invalid("upgrade_from", problem.into()))?;
         group.places = policy.inventory.iter().cloned().zip(0..).collect();
+        self.note_delay_author(&mut group, policy.finalize_after);
         group.policy = Arc::new(policy);
         group.modified_revision = self.revision;
         group.has_limited_author = !self.limit.allow_all();
@@ -168,6 +169,7 @@ impl Transition<'_> {
             outage_ended_at: None,
             finalized: None,
             finalize_tried_for: None,
+            delay_author: None,
             updated_while_out: Map::default(),
             voters: Map::default(),
             contents: None,

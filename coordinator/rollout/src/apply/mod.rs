@@ -9,7 +9,8 @@
 //!
 //! # Invariants
 //! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
-//!   outcome. The one exception is the alarm for a second key (`access/migration.rs`).
+//!   outcome. The exceptions are the alarm for a second key (`access/migration.rs`) and the record of a node's copy
+//!   (`identity.rs`).
 //! - The state, events and outcomes hold a [`Reason`], never text that `apply` has rendered.
 //! - After every entry the state passes the linter ([`crate::check()`]); debug builds assert it.
 //!
@@ -29,6 +30,7 @@ mod deadline;
 mod digests;
 mod finalization;
 mod group;
+mod identity;
 mod index;
 mod installations;
 mod kept_placement;
@@ -166,7 +168,10 @@ impl State {
         transition.fire_deadlines();
         let (decided_at, outcome) = match &proved_actor {
             Ok(_) => transition.run_once(proposal),
-            Err(refusal) => (revision, Err(refusal.clone())),
+            Err(refusal) => {
+                transition.note_claimant(&proposal.command, refusal);
+                (revision, Err(refusal.clone()))
+            }
         };
         transition.fire_deadlines();
         transition.reconcile();
@@ -234,6 +239,7 @@ impl Transition<'_> {
             self.touched_members = touched_members;
             self.unsorted = unsorted;
             self.note_second_key(command, rejection);
+            self.note_claimant(command, rejection);
         } else {
             self.note_clear_writer();
         }

@@ -9,7 +9,20 @@ use crate::model::access::SecurityMode;
 use crate::model::answer::{Cause, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{Group, Node, PeerFacts, PeerStanding, State};
-use crate::rules::quorum::{awaits_confirmation, hosts, nodes_of};
+use crate::rules::quorum::{awaits_confirmation, has_unmatched_peer, hosts, may_host_a_peer, nodes_of};
+
+impl State {
+    /// Marks the nodes on the machine of a peer that is about to leave.
+    pub(super) fn note_lost_peer(&mut self, peer: PeerId) {
+        if !self.has(Feature::LostPeers) {
+            return;
+        }
+        let hosts = nodes_of(self, peer).filter(|id| self.peers_on(&self.nodes[id]).contains(&peer));
+        for id in hosts.collect::<Vec<NodeId>>() {
+            self.nodes.get_mut(&id).expect("the index has only nodes").lost_peer = Some(peer);
+        }
+    }
+}
 
 impl Transition<'_> {
     pub(super) fn describe_peer(&mut self, id: PeerId, facts: &PeerFacts) -> Result<Reply, Rejection> {
@@ -99,7 +112,16 @@ impl Transition<'_> {
             .filter(|(peer, is_host)| self.state.hosts.contains_key(&(*peer, id)) != *is_host)
             .collect();
         for (peer, is_host) in found {
+            // The match decides whether other nodes may host the peer.
+            if has_unmatched_peer(self.state) {
+                self.touch_hosts();
+            }
             self.state.hosts.put((peer, id), is_host.then_some(()));
+            // The only peer after a recovery has the machine id of all its clones, which says nothing about them.
+            let hosts_again = is_host && self.state.peers_on(&self.state.nodes[&id]).contains(&peer);
+            if hosts_again && let Some(node) = self.state.nodes.get_mut(&id) {
+                node.lost_peer = None;
+            }
         }
     }
 
@@ -113,6 +135,11 @@ impl Transition<'_> {
         }
         let nodes: Vec<NodeId> = self.state.nodes.keys().copied().collect();
         nodes.into_iter().for_each(|node| self.find_hosted(node));
+        // The index lacks the nodes that can't be matched, and their locks have queues of their own too.
+        if self.state.has(Feature::UnmatchedHosts) {
+            self.state.locks.clone().keys().for_each(|node| self.refresh_lock(*node));
+            self.touch_hosts();
+        }
         // Former hosts are touched too, because they may move up in the queue.
         for node in before.into_iter().chain(self.all_hosts()).collect::<BTreeSet<_>>() {
             self.touch_services(node);
@@ -134,12 +161,16 @@ impl Transition<'_> {
                 group.members.keys().any(|node| is_host(state, *node))
             }
         };
-        self.touched.extend(state.groups.values().filter(has_host).map(|group| group.name.clone()));
+        let is_unknown = has_unmatched_peer(state);
+        let groups = state.groups.values().filter(|group| is_unknown || has_host(group));
+        self.touched.extend(groups.map(|group| group.name.clone()));
     }
 
     /// Calls `touch_hosts` if `node` hosts a peer. Used when the node's step begins or ends.
     pub(super) fn touch_other_hosts(&mut self, node: NodeId) {
-        if is_host(self.state, node) {
+        if is_host(self.state, node)
+            || self.state.nodes.get(&node).is_some_and(|node| may_host_a_peer(self.state, node))
+        {
             self.touch_hosts();
         }
     }

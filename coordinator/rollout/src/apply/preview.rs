@@ -123,7 +123,8 @@ impl Transition<'_> {
                 self.state.leader = successor;
                 self.find_hosts();
             }
-            WaitingOn::QuorumGuard { missing, .. } => {
+            WaitingOn::QuorumGuard { node, missing, .. } => {
+                nodes.extend(quorum::unmatched_at_risk(self.state, self.state.node_names[node]).map(|other| other.id));
                 for peer in missing {
                     nodes.extend(quorum::nodes_of(self.state, *peer));
                     if let Some(peer) = self.state.peers.get_mut(peer) {

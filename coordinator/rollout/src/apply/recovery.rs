@@ -74,6 +74,13 @@ impl State {
         fence.0 / RECOVERY_STEP < self.revision.0 / RECOVERY_STEP
     }
 
+    /// The new cluster begins above every revision that an agent knows.
+    fn forget_reverts(&mut self) {
+        for (id, _) in self.nodes.clone().iter().filter(|(_, node)| node.forgotten_revision.is_some()) {
+            self.nodes.get_mut(id).expect("the id is from this map").forgotten_revision = None;
+        }
+    }
+
     /// Turns this into the state of a new cluster. `last` is the last entry of the old cluster that it includes.
     pub fn recover(
         &mut self,
@@ -104,6 +111,8 @@ impl State {
         (self.now, self.revision, self.cluster_id) = (now, revision, Some(recovery.cluster_id));
         let peer = recovery.peer.unwrap_or(PeerId(revision.0));
         let given_up: Vec<PeerId> = self.peers.keys().copied().filter(|id| *id != peer).collect();
+        given_up.iter().for_each(|id| self.note_lost_peer(*id));
+        self.forget_reverts();
         given_up.iter().for_each(|id| {
             self.peers.remove(id);
             self.peer_names.remove(id);

@@ -83,6 +83,8 @@ impl Transition<'_> {
             drain: before.as_ref().and_then(|before| before.drain.clone()),
             has_unrecorded_drain: before.as_ref().is_some_and(|before| before.has_unrecorded_drain),
             installations: before.as_ref().and_then(|before| before.installations.clone()),
+            lost_peer: before.as_ref().and_then(|before| before.lost_peer),
+            forgotten_revision: before.as_ref().and_then(|before| before.forgotten_revision),
         };
         if before.as_ref().is_some_and(|before| before.boot_id != hello.boot_id) {
             node.drain.iter_mut().for_each(|drain| drain.booted_at = self.revision);
@@ -92,6 +94,7 @@ impl Transition<'_> {
         }
         self.state.nodes.insert(id, node);
         before.iter().for_each(|before| self.keep_labelled_placement(before));
+        self.settle_claims(hello, before.as_ref());
         self.note_session_proof(hello);
         self.note_peer_claim(id, before.as_ref())?;
         self.find_hosted(id);
@@ -122,35 +125,6 @@ impl Transition<'_> {
         self.refresh_lock(id);
         self.verify(id);
         Ok(Reply::SessionOpened(epoch))
-    }
-
-    /// Rejects a removed node, a name that another node has, and a copy of a live node's identity.
-    fn check_identity(&self, hello: &Hello) -> Result<(), Rejection> {
-        if self.state.removed_nodes.contains_key(&hello.node) {
-            return Err(Rejection::NodeRemoved(hello.node));
-        }
-        if let Some(owner) = self.state.node_names.get(&hello.name).filter(|owner| **owner != hello.node) {
-            return Err(Rejection::NameTaken { name: hello.name.clone(), node: *owner, claimant: hello.node });
-        }
-        // A node counts as live until `stale_after`, so a copy can't take over while the original's agent restarts.
-        let is_there = |node: &Node| {
-            node.session().is_some() || self.state.deadlines.get(&DeadlineKey::StaleAfter(node.id)).is_some()
-        };
-        // Cloned disks have the same locus, but each machine has its own boot id.
-        let is_clone = |node: &Node| node.boot_id != hello.boot_id && node.former_boots.contains(&hello.boot_id);
-        match self.state.nodes.get(&hello.node) {
-            // A hello from the same disk is accepted: the disk's lock admits one agent, so the older session is dead.
-            Some(node) if is_there(node) && (node.identity_locus != hello.identity_locus || is_clone(node)) => {
-                Err(Rejection::IdentityInUse {
-                    node: node.id,
-                    name: node.name.clone(),
-                    address: node.address.clone(),
-                    other_name: hello.name.clone(),
-                    other_address: hello.address.clone(),
-                })
-            }
-            _ => Ok(()),
-        }
     }
 
     fn update_memberships(&mut self, hello: &Hello, before: Option<&Node>) -> Result<(), Rejection> {
@@ -246,6 +220,7 @@ impl Transition<'_> {
         self.close_disruption(id);
         self.state.group_names_of(id).iter().for_each(|group| self.remove_member(id, group));
         self.state.nodes.remove(&id);
+        self.state.claimants.remove(&id);
         self.revoke_node(id);
         self.find_hosted(id);
         self.state.node_names.remove(&name);

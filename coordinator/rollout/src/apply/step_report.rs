@@ -57,6 +57,13 @@ impl Transition<'_> {
             }
             Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
             Report::Installed(installation) => self.note_installation(report.node, installation),
+            Report::HeardAfter(revision) => {
+                self.note_copies(report.node, |claimant| claimant.first_refusal <= *revision);
+                Ok(())
+            }
+            Report::AheadOfLog(revision) => {
+                self.node_mut(report.node).map(|node| node.forgotten_revision = Some(*revision))
+            }
             Report::LeftBehind(groups) => {
                 self.node_mut(report.node)?.left_behind.clone_from(groups);
                 Ok(())

@@ -11,6 +11,7 @@ use crate::derived::status::lock_waits_for;
 use crate::model::concern::ConcernKind;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
+use crate::rules::drains::unknown_undrain;
 use crate::rules::task_turns::task_waiting_on;
 use crate::rules::waiting::waiting_on;
 
@@ -97,7 +98,9 @@ impl Notice {
                 (format!("{node} has had no contact with a peer for {lasts}"), advice, node.to_string())
             }
             Topic::Drain { node, problem } => {
-                let drained = state.node_named(node).filter(|node| node.drain.is_some() || node.has_unrecorded_drain);
+                let drained = state.node_named(node).filter(|node| {
+                    node.drain.is_some() || node.has_unrecorded_drain || unknown_undrain(state, node).is_some()
+                });
                 let advice = drained.map_or_else(has_ended, |node| drain_advice(state, node, problem));
                 (problem.to_string(), advice, node.to_string())
             }

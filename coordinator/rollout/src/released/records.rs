@@ -158,7 +158,7 @@ released! {
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
         guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases,
         down, broken_by_packages, set_members, former_hooks, absences, outage_ended_at, finalized,
-        finalize_tried_for
+        finalize_tried_for, delay_author
     ]
 }
 
@@ -210,7 +210,7 @@ released! {
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
         is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending, agent_level, drain,
-        has_unrecorded_drain, installations
+        has_unrecorded_drain, installations, lost_peer, forgotten_revision
     ]
 }
 

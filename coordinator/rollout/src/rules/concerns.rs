@@ -25,7 +25,7 @@ use crate::model::state::{
 use crate::model::task::Task;
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::provisioned_in;
-use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
+use crate::rules::drains::{blocked_return, drain_mismatch, runs_again, unknown_undrain};
 use crate::rules::outage::outage_of;
 
 /// BOUND: a pause stands for a group that is down if it explains this many of the members that are down, or all of them.
@@ -133,7 +133,12 @@ impl<'a> Assessment<'a> {
         let groups = self.state.groups.values();
         let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout);
         let rollouts = rollouts.chain(self.state.open_tasks.keys().copied()).map(Subject::Rollout);
-        let is_unusual = |node: &&Node| node.is_departed() || node.drain.is_some() || node.has_unrecorded_drain;
+        let is_unusual = |node: &&Node| {
+            node.is_departed()
+                || node.drain.is_some()
+                || node.has_unrecorded_drain
+                || unknown_undrain(self.state, node).is_some()
+        };
         let unusual = self.state.nodes.values().filter(is_unusual).map(|node| node.id);
         let nodes = unusual.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
         let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
@@ -248,8 +253,9 @@ impl<'a> Assessment<'a> {
     }
 
     fn of_drain(&self, node: &Node) -> Option<(ConcernKind, ConcernSeverity)> {
-        let mismatch = drain_mismatch(node).map(|_| (ConcernKind::DrainMismatch, ConcernSeverity::Error));
+        let mismatch = drain_mismatch(node).or_else(|| unknown_undrain(self.state, node));
         mismatch
+            .map(|_| (ConcernKind::DrainMismatch, ConcernSeverity::Error))
             .or_else(|| blocked_return(self.state, node).map(|_| (ConcernKind::MissedWork, ConcernSeverity::Decision)))
             .or_else(|| runs_again(node).then_some((ConcernKind::StillDrained, ConcernSeverity::Decision)))
     }

@@ -43,6 +43,9 @@ impl Disruption {
         let detail = node.services.get(group).map(|it| it.health_detail.causes());
         match service.soak {
             Soak::NotBegun => Cause::NotHealthyYet { group: group.clone() }.because(detail.unwrap_or_default()),
+            Soak::NotNeeded | Soak::Complete if service.lacks_undrain_proof() => {
+                Cause::UndrainUnconfirmed { group: group.clone() }.into()
+            }
             Soak::NotNeeded | Soak::Complete => hook_of(group, Stage::Undrain, &service.undrain_says),
             Soak::FirstCheck(_) | Soak::Running(_) | Soak::LastCheck(_) => Cause::Soaks { group: group.clone() }.into(),
         }

@@ -25,6 +25,13 @@ pub(crate) fn drain_mismatch(node: &Node) -> Option<DrainProblem> {
     })
 }
 
+/// A service that may still be drained after `node in`, unless a new turn runs its hooks.
+pub(crate) fn unknown_undrain(state: &State, node: &Node) -> Option<DrainProblem> {
+    let open = state.disruptions.get(&node.id).filter(|open| open.is_work_over() && node.drain.is_none())?;
+    let (group, _) = open.services.iter().find(|(_, service)| service.lacks_undrain_proof())?;
+    Some(DrainProblem::UndrainUnknown { group: group.clone() })
+}
+
 impl Node {
     /// Why it may serve, although `node drain` has taken it out.
     #[must_use]

@@ -127,6 +127,8 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Units(_) => Some(Feature::UnitChecks),
         Report::Installed(_) => Some(Feature::UpdateEvidence),
+        Report::HeardAfter(_) => Some(Feature::NodeCopies),
+        Report::AheadOfLog(_) => Some(Feature::RevertedLog),
         Report::Pending(_) => Some(Feature::PendingUpdates),
     }
 }

@@ -33,6 +33,7 @@ impl QueuePlace {
             || (state.has(Feature::DrainFacts) && node.services.values().any(|service| lacks_hooks(node, service)))
             || node.services.values().any(|service| service.missed_recheck.is_some())
             || state.disruptions.contains_key(&node.id)
+            || quorum::unmatched_peers(state, node).next().is_some()
             || !quorum::hosted(state, node).is_empty();
         let queue = Queue {
             groups: groups.collect(),

@@ -22,6 +22,7 @@ pub(crate) mod finalization;
 pub(crate) mod follow;
 pub(crate) mod gate;
 pub(crate) mod hooks;
+mod host_address;
 pub(crate) mod invariants;
 pub(crate) mod lanes;
 pub(crate) mod layout;

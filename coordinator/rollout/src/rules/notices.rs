@@ -11,7 +11,7 @@ use crate::model::state::{
 use crate::model::task::Task;
 use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::concerns::Assessment;
-use crate::rules::drains::{blocked_return, drain_mismatch};
+use crate::rules::drains::{blocked_return, drain_mismatch, unknown_undrain};
 use crate::rules::outage::{fails_undrain, outage_of};
 use crate::rules::pace::refusal_of_hook;
 use crate::rules::task_turns::task_wait_after_resume;
@@ -45,7 +45,8 @@ pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
         }
         Subject::Node(id) if concern.kind.is_of_drain() => {
             let node = &state.nodes[id];
-            let mismatch = drain_mismatch(node).map(|problem| (NoticeKind::DrainMismatch, problem));
+            let mismatch = drain_mismatch(node).or_else(|| unknown_undrain(state, node));
+            let mismatch = mismatch.map(|problem| (NoticeKind::DrainMismatch, problem));
             let found = mismatch.or_else(|| Some((NoticeKind::MissedWork, blocked_return(state, node)?)));
             let (kind, problem) = found.unwrap_or((NoticeKind::StillDrained, DrainProblem::RunsAgain));
             notice(kind, Topic::Drain { node: node.name.clone(), problem: Box::new(problem) })

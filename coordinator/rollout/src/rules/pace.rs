@@ -6,6 +6,7 @@ use crate::model::alerts::AlertWait;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutOf, State, Step};
+use crate::rules::quorum::may_host_a_peer;
 
 /// BOUND: the least time that the machines get to plan and download a patch. They report no progress meanwhile.
 const PLANNING_TIME: Millis = Millis::from_secs(3600);
@@ -121,7 +122,10 @@ pub(crate) fn pace_of_wait(state: &State, on: &WaitingOn) -> Pace {
         _ => {
             let has_turn = |name: &NodeName| state.node_named(name).is_some_and(|node| state.has_running_turn(node.id));
             let is_behind_turn = match on {
-                WaitingOn::QuorumGuard { .. } => state.hosts.keys().any(|(_, node)| state.has_running_turn(*node)),
+                WaitingOn::QuorumGuard { .. } => {
+                    let unmatched = state.disruptions.keys().filter(|id| may_host_a_peer(state, &state.nodes[id]));
+                    state.hosts.keys().map(|(_, node)| node).chain(unmatched).any(|node| state.has_running_turn(*node))
+                }
                 _ => on.nodes().iter().any(has_turn),
             };
             if is_behind_turn { Pace::Moves } else { Pace::Stands }

@@ -10,6 +10,7 @@ use crate::model::state::{Group, Node, Phase, RolloutStatus, Service, SkipCause,
 use crate::model::task::{Duty, Job, JobKind, MachineKind, PatchPlan, Readiness, RunJob, Task, TaskPlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
+use crate::rules::quorum::may_reach_a_peers_key;
 use crate::rules::turn_rules::TurnRule;
 
 /// A task's step with everything that the gates read.
@@ -273,7 +274,7 @@ impl State {
     #[must_use]
     pub fn needs_admin(&self, node: &Node) -> bool {
         let hosts_peer = self.peers.keys().any(|peer| self.hosts.contains_key(&(*peer, node.id)));
-        hosts_peer || node.hosts_peer.is_some() || is_uncovered(self, node)
+        hosts_peer || node.hosts_peer.is_some() || may_reach_a_peers_key(self, node) || is_uncovered(self, node)
     }
 
     /// Why the node can take part in no task.

@@ -16,7 +16,8 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 28] = [
+const NOT_OF_THE_MODEL: [Planted; 29] = [
+    Planted::PeersOnlyInWelcome,
     Planted::RequestsForgotten,
     Planted::EpochReused,
     Planted::AckBeforeSync,

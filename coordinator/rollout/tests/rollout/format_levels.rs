@@ -122,7 +122,8 @@ fn logs(level: u32) -> Vec<Log> {
         .chain(scripts)
         .chain(crate::maintenance::logs())
         .chain(crate::access::logs())
-        .chain([reboots(false), reboots(true), requests(level)])
+        .chain([crate::maintenance::old_undrains::with_unknown_undrain().world.log])
+        .chain([reboots(false), reboots(true), requests(level), crate::cloned_hosts::log(), crate::identity::log()])
         .collect()
 }
 

@@ -9,6 +9,7 @@ mod support;
 
 mod access;
 mod advice;
+mod cloned_hosts;
 mod doctor;
 mod downgrades;
 mod expected_revision;

@@ -15,6 +15,8 @@ pub struct Machine {
     pub boot: u8,
     pub zone: Option<String>,
     pub hosts_peer: Option<String>,
+    /// Its address, if it has the machine id `template`.
+    pub clone_at: Option<String>,
     pub connected: bool,
     pub services: BTreeMap<GroupName, Service>,
     pub(super) next_pid: u32,

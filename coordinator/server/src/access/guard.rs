@@ -20,7 +20,7 @@ use crate::convert;
 use crate::raft::{Consensus, Peer, View};
 use crate::security::ConnectionInfo;
 use crate::services::ClusterClock;
-use crate::sessions::LeaderContact;
+use crate::sessions::{LeaderContact, addresses_of_peers};
 use crate::task::spawn;
 
 /// BOUND: the read that confirms a refusal. It allows for an election.
@@ -157,6 +157,12 @@ impl Guard {
         };
         state.access().mode == SecurityMode::Secure
             && self.0.contact.missing_for().is_some_and(|time| time > lost_after())
+    }
+
+    /// The peers' addresses for a login. A peer without a leader may have been removed, and would name the wrong ones.
+    pub(super) fn peers_header(&self) -> Option<tonic::codegen::http::HeaderValue> {
+        let consensus = self.0.peer.consensus().filter(|consensus| consensus.active_leader().is_some())?;
+        addresses_of_peers(&consensus.state().state).join(",").try_into().ok()
     }
 
     /// The time by which keys expire. It advances even without a leader.

@@ -9,7 +9,8 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, Limited};
-use rollcall_rollout::SecurityMode;
+use rollcall_proto::PEERS_HEADER;
+use rollcall_rollout::{Proof, SecurityMode};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
@@ -89,7 +90,12 @@ async fn serve(guard: &Guard, routes: Routes, mut request: Request<Body>) -> Res
             let caller = guard.admit(CallerKind::User, rule, connection, request.headers()).await?;
             let (proof, checked_at) = (caller.credential.proof, Some(guard.wall_time()));
             request.extensions_mut().insert(Permission { proof, rule: Some(rule), checked_at });
-            let Ok(response) = routes.oneshot(request).await;
+            let Ok(mut response) = routes.oneshot(request).await;
+            if matches!(proof, Proof::Key(_))
+                && let Some(peers) = guard.peers_header()
+            {
+                response.headers_mut().insert(PEERS_HEADER, peers);
+            }
             // Only a failed call has its status in the headers.
             if response.headers().contains_key(Status::GRPC_STATUS) {
                 return Ok(response);

@@ -39,6 +39,10 @@ pub struct Greeting {
     pub hello: Hello,
     /// Services that were taken out of its config, but not retired.
     pub left_behind: Vec<GroupName>,
+    /// It takes a further welcome when the peers change.
+    pub follows_peers: bool,
+    /// The highest revision that it has from its cluster: of a session, a grant or its orders.
+    pub known_revision: Revision,
 }
 
 /// Parses an agent's hello. `address` is where it connected from.
@@ -60,6 +64,8 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         cluster_id,
         hosts_peer,
         left_behind,
+        follows_peers,
+        orders_revision,
     } = hello;
     at_most("labels", labels.len(), MAX_LABELS)?;
     at_most("services", services.len(), MAX_SERVICES)?;
@@ -85,7 +91,15 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
     };
     at_most("left_behind", left_behind.len(), MAX_SERVICES)?;
     let left_behind = left_behind.iter().map(|group| required("left_behind", group)).collect::<Result<_, _>>()?;
-    Ok(Greeting { cluster: optional("cluster_id", &cluster_id)?, last: SessionEpoch(last_epoch), hello, left_behind })
+    let known_revision = Revision(last_epoch.max(highest_fence).max(orders_revision));
+    Ok(Greeting {
+        cluster: optional("cluster_id", &cluster_id)?,
+        last: SessionEpoch(last_epoch),
+        hello,
+        left_behind,
+        follows_peers,
+        known_revision,
+    })
 }
 
 /// Converts a report to the form that the log accepts at the cluster's feature level.

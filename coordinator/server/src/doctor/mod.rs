@@ -13,7 +13,7 @@ mod releases;
 use std::collections::BTreeMap;
 
 use rollcall_ident::Revision;
-use rollcall_rollout::{Finding, STATE_CHECKS, Stamp, State, diagnose};
+use rollcall_rollout::{Finding, REFUSED_AGENT_RETRY, STATE_CHECKS, Stamp, State, copy_advice, diagnose};
 use tokio::time::Instant;
 
 use crate::environment::{run_blocking, wall_clock};
@@ -61,15 +61,34 @@ pub async fn examine(
         .map(|leadership| leadership.peer);
     let now = Stamp { cluster_time: clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
     let (revision, me) = (view.revision, consensus.peer_id());
-    let refused_clone =
-        consensus.refused_clone().map(|(at, message)| (now.cluster_time.since(at), message.to_string()));
+    let refused_clone = consensus.refused_clone().filter(|(at, _)| now.cluster_time.since(*at) < REFUSED_AGENT_RETRY);
+    let refused_clone = refused_clone.map(|(_, message)| (message.to_string(), copy_advice(&view.state)));
+    // ORDER: after the queries, whose refusals say it.
+    let is_removed = consensus.is_removed();
+    let has_moved = members.iter().any(|member| member.peer == me && member.address != consensus.advertised_address());
+    let unrecorded_address = has_moved.then(|| consensus.advertised_address().to_owned());
     // The checks visit every node, so they must not block the runtime.
     let began_at = Instant::now();
     let looked = run_blocking(move || {
         let sessions = sessions_by_host(&view.state, &members);
         let hosts = members.iter().filter_map(|it| Some((it.peer, Host::of(&view.state, it.peer)?))).collect();
-        let evidence = Evidence { me, leader, is_confirmed, revision, members, peers, sessions, refused_clone, hosts };
+        let evidence = Evidence {
+            me,
+            leader,
+            is_confirmed,
+            revision,
+            members,
+            peers,
+            sessions,
+            is_removed,
+            unrecorded_address,
+            refused_clone,
+            hosts,
+        };
         let mut findings = evidence.findings();
+        if is_removed {
+            return findings;
+        }
         let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
         keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
         findings.extend(of_releases);

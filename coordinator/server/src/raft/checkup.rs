@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use rollcall_ident::{Feature, Millis, PeerId, WallTime};
 
-use super::api::{Capacity, Checkup, KeyReport, MemberStatus};
+use super::api::{Capacity, Checkup, KeyReport, MemberStatus, PeerProblem};
 use super::consensus::Consensus;
 use super::wire::{BodyV1, Lane, ReplyV1};
 use crate::environment::{run_blocking, wall_clock};
@@ -72,6 +72,11 @@ impl Consensus {
         join_all(members.iter().map(|member| self.examine_one(member))).await
     }
 
+    /// Whether another peer has said in its last answer that this one was removed.
+    pub fn is_removed(&self) -> bool {
+        self.members_here().iter().any(|member| member.problem == Some(PeerProblem::WeAreRemoved))
+    }
+
     async fn examine_one(&self, member: &MemberStatus) -> Examined {
         let asked_at = wall_clock();
         let outcome = if member.peer == self.peer_id() {
@@ -129,7 +134,7 @@ impl Consensus {
     }
 
     async fn ask_checkup(&self, member: &MemberStatus) -> Result<Checkup, String> {
-        let client = self.inner.directory.client_at(member.peer, &member.address)?;
+        let client = self.inner.directory.clients().to_member(member.peer, &member.address)?;
         match client.call(Lane::Control, BodyV1::Checkup, QUERY_TIMEOUT).await {
             Ok(ReplyV1::Checkup(checkup)) => Ok(*checkup),
             Ok(other) => Err(client.unexpected(&other).to_string()),

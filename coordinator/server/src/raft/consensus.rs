@@ -178,6 +178,16 @@ impl Consensus {
         self.inner.lock_tasks().push(spawn(announce));
     }
 
+    /// Looks for peers that have moved to these addresses, in the background.
+    pub fn find_moved_peers(&self, addresses: Vec<String>) {
+        self.inner.lock_tasks().push(spawn(self.inner.membership.clone().find_moved_peers(addresses)));
+    }
+
+    /// The address that this process advertises. The cluster may still have another.
+    pub fn advertised_address(&self) -> &str {
+        &self.inner.membership.address
+    }
+
     /// The cluster's id.
     pub fn cluster_id(&self) -> ClusterId {
         self.inner.identity.cluster

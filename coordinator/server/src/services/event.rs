@@ -108,7 +108,8 @@ impl EventService for Services {
         // Fail before opening the stream if the start has been compacted.
         let from = first(&history, since_revision);
         read(&history, from).await?;
-        Ok(Response::new(Box::pin(watch(history, self.api.stopping().clone(), from, group))))
+        let events = watch(history, self.api.stopping().clone(), from, group);
+        Ok(Response::new(self.sessions.while_connected(Box::pin(events))))
     }
 }
 

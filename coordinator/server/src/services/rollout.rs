@@ -176,7 +176,8 @@ impl RolloutService for Services {
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.api.read(&caller, None).await?;
         let id = selector.find(&view.state)?;
-        Ok(Response::new(Box::pin(watch(self.api.clone(), self.api.consensus()?, view, id, limit))))
+        let changes = watch(self.api.clone(), self.api.consensus()?, view, id, limit);
+        Ok(Response::new(self.sessions.while_connected(Box::pin(changes))))
     }
 
     async fn approve(&self, request: Request<v1::RolloutVerbRequest>) -> Verb {

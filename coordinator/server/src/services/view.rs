@@ -32,12 +32,12 @@ impl ViewService for Services {
     async fn watch(&self, request: Request<v1::ViewRequest>) -> Result<Response<ResponseStream<v1::View>>, Status> {
         let (mut reader, stopping) = (self.reader(request)?, self.api.stopping().clone());
         let first = reader.next().await?;
-        Ok(Response::new(Box::pin(async_stream::try_stream! {
+        Ok(Response::new(self.sessions.while_connected(Box::pin(async_stream::try_stream! {
             yield first;
             while let Some(view) = stopping.run_until_cancelled(reader.next()).await {
                 yield view?;
             }
             Err(convert::retry_later("stopping", "the peer is stopping; watch at another"))?;
-        })))
+        }))))
     }
 }

@@ -6,8 +6,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
 
+use super::hub::Hub;
 use crate::raft::Consensus;
 use crate::security::lock;
 
@@ -54,5 +56,13 @@ pub(super) async fn lost(consensus: &Consensus, contact: &LeaderContact) {
             }
             Err(_) => sleep(RETRY_DELAY).await,
         }
+    }
+}
+
+/// Returns once this peer hosts no sessions. One that hosts none yet, as after its start, first gets the time to connect.
+pub(super) async fn reported_lost(mut hub: watch::Receiver<Option<Hub>>) {
+    if timeout(DISCONNECT_TIMEOUT, hub.wait_for(Option::is_some)).await.is_ok() {
+        // An error means that the peer stops.
+        let _ = hub.wait_for(Option::is_none).await;
     }
 }

@@ -7,6 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::close::Closer;
 use super::dispatch::Dispatcher;
+use super::peer_list::PeerList;
 use super::queries::Queries;
 use super::registry::Registry;
 use super::renewal::Renewals;
@@ -21,6 +22,7 @@ pub(super) struct Hub {
     pub registry: Arc<Registry>,
     pub reports: mpsc::Sender<PendingReport>,
     pub renewals: Renewals,
+    pub peers: PeerList,
     pub closer: Closer,
     pub dispatcher: Dispatcher,
     pub queries: Arc<Queries>,
@@ -36,6 +38,7 @@ impl Hub {
         spawn(Batcher::new(consensus.clone(), stopping.clone()).run(queue));
         spawn(dispatcher.clone().run(consensus.applied(), stopping.clone()));
         let renewals = Renewals::start(&consensus, stopping);
-        Self { consensus, renewals, registry, reports, closer, dispatcher, queries: Arc::default() }
+        let peers = PeerList::start(&consensus, stopping);
+        Self { consensus, renewals, peers, registry, reports, closer, dispatcher, queries: Arc::default() }
     }
 }

@@ -10,7 +10,8 @@
 //! - The log and the open streams converge after any failure. A session without a stream is closed in the log, and the
 //!   stream of a closed or replaced session ends.
 //! - A session's reports enter the log in order. Each is answered after its entry is applied.
-//! - Heartbeats are never logged.
+//! - Heartbeats are not logged, except that a node still answers after a copy has claimed its identity.
+//! - A connected agent learns each change of the peers' addresses.
 //! - A peer that is disconnected from its cluster hosts no sessions, so its agents try other peers.
 //!
 //! # Deliberately absent
@@ -22,6 +23,8 @@ mod dispatch;
 mod hosting;
 mod hub;
 mod log_reader;
+mod observations;
+mod peer_list;
 mod queries;
 mod registry;
 mod renewal;
@@ -32,7 +35,8 @@ mod set_changes;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::{FutureExt as _, Stream};
+use futures::stream::BoxStream;
+use futures::{FutureExt as _, Stream, StreamExt as _};
 use rollcall_proto::v1;
 use rollcall_rollout::Proof;
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -46,6 +50,7 @@ use crate::security::ConnectionInfo;
 use crate::task::spawn;
 pub use connectivity::LeaderContact;
 use hub::Hub;
+pub use peer_list::addresses_of_peers;
 pub use queries::NOT_CONNECTED;
 use session::{AgentConnection, AgentSenders};
 
@@ -89,6 +94,27 @@ impl Sessions {
     /// The number of open sessions on this peer.
     pub fn count(&self) -> usize {
         self.hub.borrow().as_ref().map_or(0, |hub| hub.registry.count())
+    }
+
+    /// Ends a watch with `UNAVAILABLE` once this peer is disconnected from its cluster, because it then gets no news.
+    pub fn while_connected<T: Send + 'static>(
+        &self,
+        mut watch: BoxStream<'static, Result<T, Status>>,
+    ) -> BoxStream<'static, Result<T, Status>> {
+        let mut disconnected = Box::pin(connectivity::reported_lost(self.hub.clone()));
+        Box::pin(async_stream::stream! {
+            loop {
+                tokio::select! {
+                    biased;
+                    next = watch.next() => match next {
+                        Some(message) => yield message,
+                        None => return,
+                    },
+                    () = &mut disconnected => break,
+                }
+            }
+            yield Err(session::disconnected_status());
+        })
     }
 
     /// Hosts the session of an agent.
@@ -147,7 +173,6 @@ fn outbound(
 
 #[cfg(test)]
 mod tests {
-    use futures::StreamExt as _;
     use rollcall_proto::v1::peer_message::Kind;
 
     use super::*;

@@ -5,13 +5,14 @@ use std::time::Duration;
 use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
-use rollcall_rollout::{Command, Hello, NodeReport, Proof, Proposal, Rejection, Reply, Report, State};
+use rollcall_rollout::{Command, Hello, Proof, Proposal, Rejection, Reply, Report, State};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tonic::{Status, Streaming};
 
 use super::hub::Hub;
+use super::observations::{self, ClaimWatch};
 use super::registry::{EndedBy, Hosted};
 use super::renewal::Renewal;
 use super::reports::PendingReport;
@@ -137,12 +138,18 @@ async fn open(
     let registry = hub.registry.clone();
     let _opening = registry.opening(node);
     let epoch = open_in_log(&hub, connection.proof, greeting.hello, greeting.last).await?;
+    // ORDER: before the welcome, which replaces the agent's epoch.
+    let is_ahead = greeting.cluster == Some(ours) && greeting.known_revision.0 > epoch.0;
+    if is_ahead && view.state.has(Feature::RevertedLog) {
+        let reported = observations::report(&hub.consensus, node, epoch, Report::AheadOfLog(greeting.known_revision));
+        reported.await.map_err(|error| convert::not_proposed(&error))?;
+    }
     if !greeting.left_behind.is_empty() {
         report_left_behind(&hub, node, epoch, greeting.left_behind).await;
     }
     let (end, ended) = oneshot::channel();
     registry.host(node, Hosted { epoch, orders, last: None, derived_at: Revision(0), end });
-    Ok(Session { hub, node, epoch, ended })
+    Ok(Session { hub, node, epoch, ended, follows_peers: greeting.follows_peers })
 }
 
 /// Proposes `OpenSession` and returns the new epoch.
@@ -177,10 +184,7 @@ async fn report_left_behind(hub: &Hub, node: NodeId, epoch: SessionEpoch, groups
     if !hub.consensus.state().state.has(Feature::LeftBehindServices) {
         return;
     }
-    let reports = vec![NodeReport { node, epoch, report: Report::LeftBehind(groups) }];
-    let proposed =
-        hub.consensus.propose_until(Proposal::internal(Command::Reports { reports }), Instant::now() + OPEN_TIMEOUT);
-    if let Err(error) = proposed.await {
+    if let Err(error) = observations::report(&hub.consensus, node, epoch, Report::LeftBehind(groups)).await {
         tracing::warn!(%node, %error, "could not record the services that left the agent's config");
     }
 }
@@ -201,7 +205,7 @@ fn stale(last: SessionEpoch, actual: Revision) -> OpenError {
     OpenError::Refused(v1::Refused { reason: "stale_hello".to_owned(), message, retry: true, revision: actual.0 })
 }
 
-fn disconnected_status() -> Status {
+pub(super) fn disconnected_status() -> Status {
     convert::retry_later(
         "no_leader",
         "this peer is disconnected from its cluster or has none yet; connect to another peer",
@@ -218,6 +222,7 @@ struct Session {
     node: NodeId,
     epoch: SessionEpoch,
     ended: oneshot::Receiver<EndedBy>,
+    follows_peers: bool,
 }
 
 /// How a session ends.
@@ -241,8 +246,9 @@ impl Session {
         let _cancel_pending_reports = session_ended.clone().drop_guard();
         let renewal = Renewal::new(self.hub.consensus.clone(), connection.info.clone(), self.node);
         let (security, renewing) = renewal.start(&self.hub.renewals, messages.clone());
+        let mut peers = self.hub.peers.clone();
         // This is the first message, so the channel has room.
-        let _ = messages.send(Ok(message(peer_message::Kind::Welcome(self.welcome(security))))).await;
+        let _ = messages.send(welcome(&self.hub, self.epoch, peers.current(), security)).await;
         self.hub.dispatcher.update_session(&self.hub.consensus.state(), self.node);
         self.hub.queries.register((self.node, self.epoch), messages.clone());
         let mut reader = Reader {
@@ -251,12 +257,25 @@ impl Session {
             session_ended,
             last_heard: Instant::now(),
             sets: SetChanges::default(),
+            claims: ClaimWatch::default(),
+        };
+        let needs_hello = async {
+            loop {
+                peers.changed().await;
+                if !self.follows_peers {
+                    break;
+                }
+                // The reader notices a closed stream.
+                let _ = messages.send(welcome(&self.hub, self.epoch, peers.current(), None)).await;
+            }
+            peers.pace_reconnect(self.hub.registry.count()).await;
         };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
             ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
             () = stopping.cancelled() => End::Stopping,
             never = renewing => match never {},
+            () = needs_hello => self.ask_for_hello(&messages).await,
         };
         self.hub.queries.unregister((self.node, self.epoch));
         self.hub.registry.forget(self.node, self.epoch);
@@ -284,17 +303,34 @@ impl Session {
         let _ = messages.try_send(Err(status));
     }
 
-    fn welcome(&self, security: Option<v1::SessionSecurity>) -> v1::Welcome {
-        let view = self.hub.consensus.state();
-        v1::Welcome {
-            epoch: self.epoch.0,
-            security,
-            cluster_id: self.hub.consensus.cluster_id().to_string(),
-            heartbeat_interval_ms: u64::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(u64::MAX),
-            former_cluster_ids: view.state.former_clusters().iter().map(ToString::to_string).collect(),
-            endpoints: view.state.peers().values().map(|peer| peer.address.clone()).collect(),
-        }
+    /// Asks the agent for a new hello, and returns why this session has ended. It stays open in the log meanwhile, so the
+    /// node is never away. Every released agent answers a refusal with a higher revision at once, and at the same peer.
+    async fn ask_for_hello(&mut self, messages: &mpsc::Sender<ToAgent>) -> End {
+        let refused = v1::Refused {
+            reason: "peers_changed".to_owned(),
+            message: "the peers have changed; a new session has their addresses".to_owned(),
+            retry: true,
+            revision: self.epoch.0 + 1,
+        };
+        let replaced = async {
+            let _ = messages.send(Ok(message(peer_message::Kind::Refused(refused)))).await;
+            (&mut self.ended).await.unwrap_or(EndedBy::Closed)
+        };
+        let silence = |_| End::Lost(Status::deadline_exceeded("the agent has not said hello again"));
+        timeout(HEARTBEAT_TIMEOUT, replaced).await.map_or_else(silence, End::ByPeer)
     }
+}
+
+fn welcome(hub: &Hub, epoch: SessionEpoch, endpoints: Vec<String>, security: Option<v1::SessionSecurity>) -> ToAgent {
+    let view = hub.consensus.state();
+    Ok(message(peer_message::Kind::Welcome(v1::Welcome {
+        epoch: epoch.0,
+        security,
+        cluster_id: hub.consensus.cluster_id().to_string(),
+        heartbeat_interval_ms: u64::try_from(HEARTBEAT_INTERVAL.as_millis()).unwrap_or(u64::MAX),
+        former_cluster_ids: view.state.former_clusters().iter().map(ToString::to_string).collect(),
+        endpoints,
+    })))
 }
 
 /// A reserved channel slot for the answer to a report.
@@ -307,6 +343,7 @@ struct Reader {
     session_ended: CancellationToken,
     last_heard: Instant,
     sets: SetChanges,
+    claims: ClaimWatch,
 }
 
 impl Reader {
@@ -333,7 +370,9 @@ impl Reader {
                     | agent_message::Kind::Inventory(v1::Inventory { number, .. })
                     | agent_message::Kind::LogChunk(v1::LogChunk { number, .. })),
                 ) => hub.queries.deliver((node, epoch), number, answer),
-                Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {}
+                Some(agent_message::Kind::Heartbeat(v1::Heartbeat {})) => {
+                    self.claims.note_heartbeat(&hub.consensus, node, epoch)
+                }
                 Some(agent_message::Kind::ChainStored(stored)) => {
                     hub.renewals.note_stored(&self.connection.info, stored.ca_pin).await;
                 }

@@ -109,7 +109,10 @@ impl StateMachine {
                 if head != previous {
                     records.push(Sealed::from(&ChainedRecord { previous, record, hash: head.hash }));
                 }
-                if let Err(rejection @ Rejection::IdentityInUse { .. }) = &outcome {
+                if let Err(rejection @ Rejection::IdentityInUse { name, other_name, .. }) = &outcome
+                    // The state follows a copy with another name itself.
+                    && (name == other_name || !self.state.has(rollcall_ident::Feature::NodeCopies))
+                {
                     refused_clone = Some((self.state.clock(), rejection.to_string().into()));
                 }
                 WriteOutcome { revision, outcome: outcome.map_err(Box::new) }

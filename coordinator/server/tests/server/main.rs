@@ -33,6 +33,7 @@ mod raft_joint_consensus;
 mod raft_messages;
 mod raft_peers;
 mod session_end;
+mod session_peers;
 mod session_sets;
 mod storage_audit;
 mod storage_crash;

@@ -90,11 +90,16 @@ impl Peers {
 
     /// The checks for which `doctor` has a finding.
     pub fn findings(&self, index: usize) -> Vec<String> {
+        self.diagnosis(index).iter().map(|found| found["check"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// The findings of `doctor`, through a peer's local socket.
+    pub fn diagnosis(&self, index: usize) -> Vec<Value> {
         let socket = format!("--local={}", self.machines[index].dir.display());
         let report: Value = eventually("doctor answers", || {
             serde_json::from_slice(&self.as_admin(&[&socket, "-o", "json", "doctor"]).stdout).ok()
         });
-        report["findings"].as_array().unwrap().iter().map(|found| found["check"].as_str().unwrap().to_owned()).collect()
+        report["findings"].as_array().unwrap().clone()
     }
 
     pub fn invite(&self, index: usize, kind: InvitationKind, arguments: &[&str]) -> String {

@@ -49,9 +49,16 @@ pub fn run(
     if joined.is_err() && is_first_join {
         store_consent(&config.data_dir, false)?;
     }
-    let (Joined { cluster_id, has_new_key }, name) = (joined?, config.name.as_str());
+    let (Joined { cluster_id, has_new_key, known_name }, name) = (joined?, config.name.as_str());
     if has_new_key {
         store_consent(&config.data_dir, !is_unmanaged)?;
+    }
+    if let Some(known) = known_name.filter(|known| !known.is_empty() && known != name) {
+        eprintln!(
+            "warning: the cluster knows this machine's key as node {known}. If the machine is a copy of that one, it stays \
+             refused: stop the agent and the services that it supervises, move {} aside, and join again",
+            config.data_dir.display()
+        );
     }
     let is_managed = Assignments::load(config).is_managed();
     match output {

@@ -2,7 +2,8 @@
 //!
 //! INVARIANT I-28: nobody approves a rollout that they count as having started. That includes whoever uploaded or promoted its
 //! release, wrote its new configuration or changed the group while it waits. If it supersedes a rollout to the same release, it
-//! also includes whoever started or retried that one.
+//! also includes whoever started or retried that one. A finalization that `finalize_after` starts counts as started by whoever
+//! has last set or shortened that delay.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use rollcall_ident::{ChannelName, GroupName, ReleaseIdent, RolloutId};
 use crate::apply::Transition;
 use crate::model::access::{AccessEvent, AccessRejection, GroupAccess};
 use crate::model::answer::Rejection;
-use crate::model::state::{Group, Rollout, State};
+use crate::model::log::Actor;
+use crate::model::state::{Group, Rollout, Source, State};
 use crate::rules::access::{is_same_person, refuse_unless};
 
 impl State {
@@ -19,7 +21,13 @@ impl State {
     pub(crate) fn starters_of(&self, rollout: &Rollout) -> BTreeSet<String> {
         let recorded = self.access().groups.get(&rollout.group).into_iter().flat_map(|group| &group.starters);
         let uploader = self.uploader_of(rollout).map(|uploader| &uploader.0);
-        recorded.chain([&rollout.started_by.0]).chain(uploader).cloned().collect()
+        let delay_author = self.delay_author_of(rollout).map(|author| &author.0);
+        recorded.chain([&rollout.started_by.0]).chain(uploader).chain(delay_author).cloned().collect()
+    }
+
+    /// Who has chosen the delay, if that has started this finalization.
+    pub(in crate::apply) fn delay_author_of(&self, rollout: &Rollout) -> Option<&Actor> {
+        self.groups.get(&rollout.group)?.delay_author.as_ref().filter(|_| rollout.source == Source::Delay)
     }
 }
 
@@ -37,6 +45,14 @@ impl Transition<'_> {
         if self.is_proved() && self.state.active_rollout(group).is_some() {
             let actor = self.actor.0.clone();
             self.change_group_access(group, |access| access.starters.extend([actor]));
+        }
+    }
+
+    /// Records the author of the delay as a starter, so that a later change of the delay does not free them.
+    pub(in crate::apply) fn add_delay_author(&mut self, group: &GroupName) {
+        let author = self.state.active_rollout(group).and_then(|rollout| self.state.delay_author_of(rollout));
+        if let Some(Actor(author)) = author.cloned() {
+            self.change_group_access(group, |access| access.starters.extend([author]));
         }
     }
 

@@ -206,6 +206,8 @@ impl Transition<'_> {
             }
         }
         self.end_session(old);
+        // An admin has chosen which machine is the node.
+        self.state.claimants.remove(&old);
         self.revoke_node(old);
         let (names, kept_groups) = before.map(|before| (before.names, before.groups)).unwrap_or_default();
         self.put_node(id, name, names, if groups.0.is_empty() { kept_groups } else { groups.clone() })

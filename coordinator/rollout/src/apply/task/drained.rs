@@ -8,7 +8,7 @@ use rollcall_ident::{Feature, Fence, GroupName, NodeId, Revision, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::Rejection;
-use crate::model::disruption::{Affected, Scope, Soak, Stage, Work};
+use crate::model::disruption::{Affected, Scope, Soak, Stage, UndrainProof, Work};
 use crate::model::log::{Actor, SequenceReport};
 use crate::model::state::{DrainRecord, Out, Phase, RolloutStatus, Step};
 use crate::model::task::{DrainJob, Job, JobKind, Task, TaskChange};
@@ -72,10 +72,15 @@ impl Transition<'_> {
         if let Some(task) = self.state.task_of(id) {
             self.end_task_turn(task, id, Phase::Queued);
         }
+        let asks_for_proof = self.state.has(Feature::ProvenUndrains);
         let Ok(node) = self.node_mut(id) else { return };
         node.drained_under = None;
+        let has_run_hooks = node.drain.as_ref().is_some_and(|drain| !drain.has_skipped_hooks);
+        let undrain_proof =
+            if asks_for_proof && has_run_hooks { UndrainProof::Awaited } else { UndrainProof::NotNeeded };
         let drained_under = if node.drain.is_some() { fence } else { Fence(0) };
-        let drained = Affected { soak: Soak::NotBegun, is_drained: true, drained_under, ..Affected::default() };
+        let drained =
+            Affected { soak: Soak::NotBegun, is_drained: true, drained_under, undrain_proof, ..Affected::default() };
         let provisioned = node.services.iter().filter(|(_, service)| service.release.is_some());
         let services = provisioned.map(|(group, _)| (group.clone(), drained.clone())).collect();
         self.open_disruption(id, Work::Command, Scope::Machine);

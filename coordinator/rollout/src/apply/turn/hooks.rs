@@ -1,11 +1,11 @@
 //! The hooks of a disruption's passive services. Each service has its own veto, timeouts and timeout actions.
 
-use rollcall_ident::{GroupName, Millis, NodeId, SessionEpoch};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, SessionEpoch};
 
 use super::{CommitPoint, Outcome, Owner};
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason, Rejection};
-use crate::model::disruption::{ServiceProgress, Stage};
+use crate::model::disruption::{ServiceProgress, Stage, UndrainProof};
 use crate::model::log::SequenceReport;
 use crate::model::state::{DeadlineKey, LockChange, LockPhase, LockProgress};
 use crate::model::testing::planted::{Planted, is_planted};
@@ -44,7 +44,7 @@ impl Transition<'_> {
             open.awaits_reboot =
                 report.pending_reboot >= open.first_fence && !is_planted(Planted::PendingRebootIgnored);
             if open.fence == report.fence {
-                self.note_undrained(id, &report.services);
+                self.note_undrained(id, epoch, &report.services);
                 self.note_hooks(id, &report.services);
             }
             self.touch_node(id);
@@ -60,13 +60,18 @@ impl Transition<'_> {
         Ok(())
     }
 
-    fn note_undrained(&mut self, id: NodeId, services: &[ServiceProgress]) {
+    fn note_undrained(&mut self, id: NodeId, epoch: SessionEpoch, services: &[ServiceProgress]) {
+        // Its orders remind such an agent of a drain that its journal has lost.
+        let is_reminded = self.state.nodes[&id].knows(Feature::DrainFacts);
         for progress in services.iter().filter(|progress| progress.stage >= Stage::Verify) {
             let stage = self.state.disruptions[&id].stage_of(&self.state.nodes[&id], &progress.group);
             if stage >= Some(Stage::Verify)
                 && let Some(service) = self.disruption_mut(id).services.get_mut(&progress.group)
             {
-                (service.is_drained, service.undrain_fails) = (!progress.is_done, progress.failure.is_some());
+                let proof = service.undrain_proof.after_report(epoch, !progress.is_done);
+                service.undrain_proof = if is_reminded { UndrainProof::NotNeeded } else { proof };
+                service.is_drained = !progress.is_done || service.undrain_proof == UndrainProof::Missing;
+                service.undrain_fails = progress.failure.is_some();
                 service.undrain_says.clone_from(&progress.says);
             }
         }

@@ -64,7 +64,9 @@ pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
                 .groups
                 .get(name)
                 .is_none_or(|it| context.since(open.granted_at) > it.policy.healthy_deadline);
-            service.undrain_fails || (has_ended && is_late && service.is_drained && node.runs_sequences)
+            // `drain_mismatch` reports a service that lacks only the proof.
+            let is_drained = service.is_drained && node.runs_sequences && !service.lacks_undrain_proof();
+            service.undrain_fails || (has_ended && is_late && is_drained)
         });
         let reboot = open.waits_for(node).filter(|_| has_ended && open.awaits_reboot);
         if let Some(on) = reboot.or(stuck.map(|(group, _)| open.waits_for_service(node, group))) {

@@ -10,6 +10,7 @@ mod access;
 mod alerts;
 mod assignments;
 mod concerns;
+mod copies;
 mod disruptions;
 mod groups;
 mod kept;
@@ -24,6 +25,7 @@ mod rollouts;
 use std::collections::BTreeSet;
 
 pub use alerts::heartbeat_warning;
+pub use copies::{REFUSED_AGENT_RETRY, copy_advice};
 pub use problems::{CHECKS_OF_CONCERNS, LastingErrors};
 
 use rollcall_ident::Millis;
@@ -72,8 +74,9 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 71] = [
+const CHECKS: [(&str, Check); 74] = [
     ("state_unsound", state_unsound),
+    ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
     ("group_drained", concerns::group_drained),
     ("stuck_token", rollouts::stuck_token),
@@ -112,6 +115,7 @@ const CHECKS: [(&str, Check); 71] = [
     ("assignment_not_taken_up", assignments::not_taken_up),
     ("adoption_awaits_approval", assignments::awaits_approval),
     ("node_departed", nodes::node_departed),
+    ("cloned_node", copies::cloned_node),
     ("node_held", nodes::node_held),
     ("node_out", placement::node_out),
     ("health_overridden", nodes::health_overridden),
@@ -126,6 +130,7 @@ const CHECKS: [(&str, Check); 71] = [
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),
     ("peers_are_clones", peers::peers_are_clones),
+    ("peer_host_unknown", peers::peer_host_unknown),
     ("receiver_failing", receivers::receiver_failing),
     ("receiver_missed", receivers::receiver_missed),
     ("alertmanager_missing", alerts::alertmanager_missing),

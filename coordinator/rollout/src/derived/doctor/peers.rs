@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::{Context, Findings, Severity, of_node};
-use crate::derived::explain::confirmation_advice;
+use super::{Context, Findings, Severity, few, of_node};
+use crate::derived::explain::{confirmation_advice, hosts_peer_advice};
 use crate::model::state::{Peer, PeerFacts};
-use crate::rules::quorum::{awaits_confirmation, clones_of, is_named_by};
+use crate::rules::quorum::{awaits_confirmation, clones_of, is_named_by, may_host_a_peer};
 
 /// Finds a `hosts_peer` that names no peer. The quorum guard then has only the node's machine id.
 pub(super) fn hosts_no_peer(context: &Context<'_>, found: &mut Findings) {
@@ -42,13 +42,23 @@ pub(super) fn peers_are_clones(context: &Context<'_>, found: &mut Findings) {
     if !clones.is_empty() {
         let text = format!(
             "the machines of peers {} have one machine id: they are clones. Which node runs on which of them is told by IP \
-             addresses alone",
+             addresses and `hosts_peer` alone",
             clones.join(", ")
         );
         let advice = "on each machine but one: `rm /etc/machine-id && systemd-machine-id-setup`, and restart the peer and \
                       the agent; or set `machine_id` in their configs";
         found.add(Severity::Warning, "peers".to_owned(), text, advice.to_owned());
     }
+}
+
+pub(super) fn peer_host_unknown(context: &Context<'_>, found: &mut Findings) {
+    let nodes = context.state.nodes.values().filter(|node| may_host_a_peer(context.state, node));
+    let Some(names) = few(nodes.map(|node| node.name.as_str())) else { return };
+    let text = format!(
+        "the machine id of {names} is that of several peers, and no address says which runs where; the quorum guard \
+         counts each of these nodes as hosting any one of those peers"
+    );
+    found.add(Severity::Warning, "peers".to_owned(), text, hosts_peer_advice());
 }
 
 /// Finds peers that share a machine. If all of them do, the cluster is assumed to be for development.

@@ -9,7 +9,7 @@ use crate::model::concern::{ConcernSeverity, Subject};
 use crate::model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey};
 use crate::model::state::State;
 use crate::rules::concerns::concerns;
-use crate::rules::quorum::nodes_of;
+use crate::rules::quorum::{nodes_of, possible_loss};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
 const SHORTEST_PROBLEM: Millis = Millis::from_secs(20);
@@ -96,7 +96,8 @@ fn troubled_groups(state: &State, now: ClusterTime) -> Vec<GroupName> {
 fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &[GroupName]) -> bool {
     let has_turn = |peer: PeerId| {
         let is_in_turn = |node| state.disruptions.get(&node).is_some_and(|open| open.may_stop_services());
-        nodes_of(state, peer).any(is_in_turn)
+        let in_turn = state.disruptions.keys().filter(|id| is_in_turn(**id)).map(|id| &state.nodes[id]);
+        nodes_of(state, peer).any(is_in_turn) || possible_loss(state, in_turn, |other| other.id == peer) > 0
     };
     match finding.check {
         // A turn that takes too long has a concern of its own.

@@ -214,7 +214,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::PrimaryLastInSet { .. }
         | WaitingOn::FirstAlone { .. } => wait("wait for the earlier steps"),
         WaitingOn::QuorumGuard { voters: 0, .. } => wait("wait for a leader").or(peers("whether there is one")),
-        WaitingOn::QuorumGuard { missing, .. } => quorum_advice(state, missing),
+        WaitingOn::QuorumGuard { node, missing, .. } => quorum_advice(state, node, missing),
         WaitingOn::LeaderMoves { .. } => {
             wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }

@@ -2,7 +2,7 @@
 
 use super::advice::{confirmation_advice, freeze_advice, make_drainable, release};
 use super::alerts::alert_advice;
-use super::drain::{out_advice, return_advice};
+use super::drain::{drain_advice, out_advice, return_advice};
 use super::member::{any_release, away_advice, let_go_advice, repair, start_advice};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle};
@@ -11,6 +11,7 @@ use crate::derived::status::lock_waits_for;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Disruption;
 use crate::model::state::{Group, LockPhase, Node, State};
+use crate::rules::drains::unknown_undrain;
 use crate::rules::gate::Point;
 use crate::rules::quorum::awaits_confirmation;
 use crate::rules::task_step::TaskStep;
@@ -20,6 +21,9 @@ use crate::rules::waiter::Waiter;
 pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {
     if let Some(advice) = return_advice(state, node).filter(|_| open.is_work_over()) {
         return advice;
+    }
+    if let Some(problem) = unknown_undrain(state, node).filter(|_| node.session().is_some()) {
+        return drain_advice(state, node, &problem);
     }
     let mut affected = open.services.keys().filter_map(|name| state.groups.get(name));
     let broken = affected.find(|group| open.is_work_over() && state.needs_repair(group, node));

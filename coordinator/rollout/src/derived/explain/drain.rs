@@ -7,13 +7,19 @@ use super::advice::freeze_advice;
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{DrainProblem, Node, Obstacle, State};
-use crate::rules::drains::{blocked_return, drain_mismatch, runs_again};
+use crate::rules::drains::{blocked_return, drain_mismatch, runs_again, unknown_undrain};
 
 /// What to do about the problem.
 pub(crate) fn drain_advice(state: &State, node: &Node, problem: &DrainProblem) -> AdviceList {
     let name = &node.name;
     let bring_in = Advice::run(Action::In { node: name.clone() });
     let DrainProblem::MissedWork { group, obstacle, .. } = problem else {
+        if matches!(problem, DrainProblem::UndrainUnknown { .. }) {
+            let repeat = Advice::run_line(format!("rollcall node drain {name}"))
+                .remark(format!(" and then `rollcall node in {name}`, which run both hooks again"));
+            let confirm = Advice::run(Action::Revoke { node: name.clone(), force: true });
+            return repeat.or(confirm.when("if you have checked that it serves,")).accepted_by(state);
+        }
         if node.out.is_none() {
             return Advice::wait(format!("wait until the turn of {name} has ended; it is then taken out")).into();
         }
@@ -70,7 +76,10 @@ impl Chain<'_> {
                 let problem = DrainProblem::RunsAgain;
                 ("still_drained", problem.to_string(), drain_advice(state, node, &problem))
             }
-            (None, None, None) => return false,
+            (None, None, None) => match unknown_undrain(state, node) {
+                Some(problem) => ("undrain_unknown", problem.to_string(), drain_advice(state, node, &problem)),
+                None => return false,
+            },
         };
         let subject = format!("node {}", node.name);
         if !self.links.iter().any(|link| link.subject == subject && link.reason == reason) {

@@ -1,6 +1,6 @@
 //! What an operator can do about one member that is away, unhealthy or down.
 
-use rollcall_ident::{Feature, PeerId};
+use rollcall_ident::{Feature, NodeName, PeerId};
 
 use super::drain::return_advice;
 use super::logs::log_advice;
@@ -9,7 +9,7 @@ use crate::model::access::SecurityMode;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
-use crate::rules::quorum::nodes_of;
+use crate::rules::quorum::{may_host_a_peer, nodes_of, unmatched_at_risk};
 
 const IF_LOST: &str = "if it is permanently lost,";
 
@@ -86,15 +86,31 @@ pub(super) fn end_repair(state: &State, node: &Node) -> AdviceList {
     return_advice(state, node).unwrap_or_else(bring_in)
 }
 
+/// Tells the quorum guard which of the cloned machines host the peers.
+pub(crate) fn hosts_peer_advice() -> Advice {
+    Advice::manual(
+        "on each peer's machine, set `hosts_peer` in the agent's config to that peer's address, and restart the agent; \
+         give a peer without an agent a `machine_id` of its own",
+    )
+}
+
 /// What to do about the peers that the quorum lacks.
-pub(super) fn quorum_advice(state: &State, missing: &[PeerId]) -> AdviceList {
-    let mut hosts = missing.iter().flat_map(|peer| nodes_of(state, *peer)).filter_map(|id| state.nodes.get(&id));
-    let drained = hosts.find(|node| node.is_drained() && node.session().is_some());
-    let work = if missing.is_empty() { "add peers on other machines" } else { "bring these peers back" };
+pub(super) fn quorum_advice(state: &State, waiter: &NodeName, missing: &[PeerId]) -> AdviceList {
+    let waiter = state.node_named(waiter);
+    let unmatched: Vec<&Node> = waiter.into_iter().flat_map(|node| unmatched_at_risk(state, node.id)).collect();
+    let hosts = missing.iter().flat_map(|peer| nodes_of(state, *peer)).filter_map(|id| state.nodes.get(&id));
+    let drained = hosts.chain(unmatched.iter().copied()).find(|node| node.is_drained() && node.session().is_some());
+    let work = match (missing, unmatched.first()) {
+        ([], Some(other)) => Advice::wait(format!("wait until {}, which may host a peer, is back", other.name)),
+        ([], None) => Advice::manual("add peers on other machines"),
+        _ => Advice::manual("bring these peers back"),
+    };
+    let is_guess = !unmatched.is_empty() || waiter.is_some_and(|node| may_host_a_peer(state, node));
     drained
         .map(|node| end_repair(state, node))
         .unwrap_or_default()
-        .or(Advice::manual(work))
+        .or(work)
+        .or(is_guess.then(hosts_peer_advice))
         .or(Advice::shown_by("rollcall cluster status", "them"))
 }
 

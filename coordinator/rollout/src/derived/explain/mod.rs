@@ -29,7 +29,7 @@ pub(crate) use disruption::recovery_advice;
 pub(crate) use drain::drain_advice;
 pub(crate) use kept::kept_members;
 pub(crate) use logs::log_advice;
-pub(crate) use member::{any_release, away_advice, clear_health, repair};
+pub(crate) use member::{any_release, away_advice, clear_health, hosts_peer_advice, repair};
 use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;

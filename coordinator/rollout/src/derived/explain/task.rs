@@ -97,7 +97,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             skip(node).or(Advice::run(Action::Stop { rollout }).remark(", and let an admin start it again"))
         }
         WaitingOn::HostsPeerUnconfirmed { node } => confirmation_advice(node),
-        WaitingOn::QuorumGuard { missing, .. } => quorum_advice(state, missing),
+        WaitingOn::QuorumGuard { node, missing, .. } => quorum_advice(state, node, missing),
         WaitingOn::LeaderMoves { .. } => {
             wait("wait for the leadership transfer").or(Advice::run(Action::TransferLeader))
         }

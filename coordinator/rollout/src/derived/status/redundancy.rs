@@ -2,7 +2,7 @@
 
 use rollcall_ident::{GroupName, NodeId};
 
-use crate::model::state::{Node, PeerStanding, State};
+use crate::model::state::{Node, Peer, PeerStanding, State};
 use crate::rules::budget::{Member, is_in_set, provisioned_in, unfilled_votes, voter_count};
 use crate::rules::quorum;
 
@@ -74,9 +74,12 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
 }
 
 fn of_peers(state: &State, node: &Node) -> Option<Redundancy> {
-    let hosted = Some(quorum::hosted(state, node)).filter(|hosted| !hosted.is_empty())?;
+    let hosted = Some(quorum::hosted(state, node))
+        .filter(|hosted| !hosted.is_empty() || quorum::may_host_a_peer(state, node))?;
     let voters = || state.peers.values().filter(|peer| peer.standing != PeerStanding::Learner);
-    let up = count(voters().filter(|peer| peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id)));
+    let stays = |peer: &Peer| peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id);
+    let unmatched_loss = quorum::possible_loss(state, [node].into_iter(), stays);
+    let up = count(voters().filter(|peer| stays(peer)).skip(unmatched_loss));
     let members = count(voters());
     Some(Redundancy { kind: "peers", group: None, set: None, members, up, needed: members / 2 + 1 })
 }

@@ -82,7 +82,8 @@ pub enum AccessRejection {
     #[error("this needs an invitation; an admin can make one: `{command}`")]
     InvitationRequired { command: String },
     #[error(
-        "this name or id belongs to node {0}; choose another name, or take that node over with the invitation from `rollcall node replace {0}`"
+        "this name or id belongs to node {0}; choose another name, or take that node over with the invitation from `rollcall node replace {0}`. \
+         On a copy of its disk, move the agent's data_dir aside instead"
     )]
     NodeExists(NodeName),
     #[error(

@@ -10,6 +10,7 @@
 
 mod cost;
 mod soak;
+mod undrain_proof;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use crate::model::testing::planted::{Planted, is_planted};
 
 pub(crate) use cost::Cost;
 pub(crate) use soak::Soak;
+pub(crate) use undrain_proof::UndrainProof;
 
 /// A node's right to be down, and its duty to come back.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -118,6 +120,7 @@ pub(crate) struct Affected {
     pub drained_under: Fence,
     /// It was unhealthy before another service's step took it down. Since feature level 8.
     pub was_unhealthy: bool,
+    pub undrain_proof: UndrainProof,
 }
 
 /// How far an agent is with a [`ServiceOrder`](crate::ServiceOrder).
@@ -161,6 +164,11 @@ impl Stage {
 }
 
 impl Affected {
+    /// Whether it counts as drained, although its agent will run no `undrain`.
+    pub fn lacks_undrain_proof(&self) -> bool {
+        self.is_drained && self.undrain_proof == UndrainProof::Missing
+    }
+
     /// Whether it is verified and undrained. Older agents don't report the second.
     pub fn is_back(&self, node: &Node) -> bool {
         self.soak.has_passed() && (!self.is_drained || !node.runs_sequences || is_planted(Planted::DrainedIsFree))

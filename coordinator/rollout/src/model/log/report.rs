@@ -107,6 +107,10 @@ pub enum Report {
     Units(Box<UnitReport>),
     /// What a step has installed. Since feature level 8.
     Installed(Box<Installation>),
+    /// From the host peer: the agent has sent a heartbeat after this revision. Since feature level 9.
+    HeardAfter(Revision),
+    /// From the host peer: the agent knew this revision before the log had reached it. Since feature level 9.
+    AheadOfLog(Revision),
 }
 
 /// The outcome of fetching a release for a rollout.

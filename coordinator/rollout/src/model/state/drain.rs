@@ -64,6 +64,8 @@ pub enum DrainProblem {
     MissedWork { group: GroupName, kind: RolloutKind, rollout: RolloutId, obstacle: Obstacle },
     /// It has booted or was away since the drain, and is back.
     RunsAgain,
+    /// It was brought in, and its agent can't show that `undrain` has run. Since feature level 9.
+    UndrainUnknown { group: GroupName },
 }
 
 /// Why missed work can't begin.
@@ -87,6 +89,7 @@ impl DrainProblem {
         match self {
             Self::Promoted { .. } | Self::NotDrained { .. } => format!("{node} is out, but is not drained any more"),
             Self::Unrecorded => format!("{node} is drained, and the restored cluster did not know that"),
+            Self::UndrainUnknown { .. } => format!("{node} is in, but may still be drained"),
             Self::RunsAgain => format!("{node} is running, and is still drained"),
             Self::MissedWork { kind, .. } => {
                 format!("{node} stays out, because a {kind} that it has missed can't begin")
@@ -101,6 +104,11 @@ impl fmt::Display for DrainProblem {
             Self::Promoted { group } => write!(f, "{group} has become a primary since its drain"),
             Self::NotDrained { group } => write!(f, "{group} runs, and its agent has no record of a drain"),
             Self::Unrecorded => f.write_str("the restore has lost its `node drain`; its services stay drained"),
+            Self::UndrainUnknown { group } => write!(
+                f,
+                "nothing shows that `undrain` of {group} has run, so it uses the budget: its agent is older than 0.5, and \
+                 has no record of the drain"
+            ),
             Self::RunsAgain => f.write_str("it is back after its `node drain`, and its services take no work"),
             Self::MissedWork { group, kind, rollout, obstacle } => {
                 write!(f, "it has missed the {kind} {rollout} of {group}, and {obstacle}")

@@ -10,7 +10,7 @@ use rollcall_ident::{
 use super::{Absences, PackageChange, ReleaseHistory};
 use crate::model::access::Patterns;
 use crate::model::assignment::Assignment;
-use crate::model::log::Stamp;
+use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::placement::Layout;
 use crate::model::policy::{Closed, Policy, PolicyPatch, UpdateCondition, Window};
@@ -84,6 +84,8 @@ pub struct Group {
     pub finalized: Option<ReleaseIdent>,
     /// The release for which a finalization has last begun. `finalize_after` starts no second one for its version.
     pub(crate) finalize_tried_for: Option<ReleaseIdent>,
+    /// Who has last set or shortened `finalize_after`. Since feature level 9.
+    pub(crate) delay_author: Option<Actor>,
     /// Provisioned members of which a majority must stay up.
     pub(crate) voters: Map<NodeId, ()>,
     /// A release, and the contents of the first copy of it that a member was told to install.

@@ -3,6 +3,7 @@
 mod absences;
 mod agenda;
 mod channel;
+mod claimant;
 mod course;
 mod deadline;
 mod deletions;
@@ -29,6 +30,7 @@ mod tally;
 pub(crate) use absences::{Absences, Absent, AbsentCount};
 pub(crate) use agenda::Agenda;
 pub use channel::{Channel, ChannelRelease};
+pub(crate) use claimant::Claimant;
 pub use course::{OfGroup, RolloutOf};
 pub use deadline::{AlarmKey, DeadlineKey};
 pub(crate) use deletions::{Deletable, Deletions};
@@ -148,6 +150,8 @@ pub struct State {
     pub(crate) standstills: Map<RolloutId, Standstill>,
     /// The host names that the peers have announced. Since feature level 8.
     pub(crate) peer_names: Map<PeerId, NodeName>,
+    /// The agents that came with a live node's identity and another name. Since feature level 9.
+    pub(crate) claimants: Map<NodeId, Vec<Claimant>>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }

@@ -81,6 +81,10 @@ pub struct Node {
     pub(crate) has_unrecorded_drain: bool,
     /// Present after its first installation or patch.
     pub(crate) installations: Option<Box<Installations>>,
+    /// The peer that ran on its machine until a removal or a recovery. Since level 9, as is the field below.
+    pub lost_peer: Option<PeerId>,
+    /// A revision that its agent knew before the log had reached it. Only a recovery clears it.
+    pub(crate) forgotten_revision: Option<Revision>,
 }
 
 /// An operator's order not to update a node.

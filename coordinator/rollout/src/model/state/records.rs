@@ -4,7 +4,7 @@ use bincode::record;
 
 use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
-    ChannelRelease, DrainRecord, FetchFacts, Group, GroupPatch, Lock, MissedWork, Node, PackagePlan, Profile,
+    ChannelRelease, Claimant, DrainRecord, FetchFacts, Group, GroupPatch, Lock, MissedWork, Node, PackagePlan, Profile,
     Quarantine, Rollout, Service, ServiceFacts, State, Step,
 };
 use crate::model::alerts::{Alerting, RolloutAlerts, Watch};
@@ -24,7 +24,7 @@ record! { State {
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
         33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
-        40 problems, 41 standstills, 42 peer_names,
+        40 problems, 41 standstills, 42 peer_names, 43 claimants,
     ],
 }}
 
@@ -42,7 +42,7 @@ record! { Group {
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
-        42 finalized, 43 finalize_tried_for,
+        42 finalized, 43 finalize_tried_for, 44 delay_author,
     ],
 }}
 
@@ -95,8 +95,13 @@ record! { Node {
         7 capable_session, 8 address, 9 labels, 10 hold, 11 health_override, 12 services, 13 left_behind,
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
         19 task_support, 20 drained_under, 21 pending, 22 agent_level, 23 drain, 24 has_unrecorded_drain,
-        25 installations,
+        25 installations, 26 lost_peer, 27 forgotten_revision,
     ],
+}}
+
+record! { Claimant {
+    required: [name, first_refusal],
+    optional: [1 address, 2 shared_boot, 3 is_copy, 4 refused_as_copy_at],
 }}
 
 record! { DrainRecord {
@@ -184,7 +189,7 @@ record! { Affected {
     required: [],
     optional: [
         1 soak, 2 instance, 3 confirmed, 4 due, 5 is_drained, 6 undrain_says, 7 undrain_fails, 8 was_down,
-        9 drained_under, 10 was_unhealthy,
+        9 drained_under, 10 was_unhealthy, 11 undrain_proof,
     ],
 }}
 

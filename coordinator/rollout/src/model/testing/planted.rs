@@ -114,6 +114,8 @@ pub enum Planted {
     WantedSilencesIgnored,
     /// An alert ends when its Alertmanager stops answering, and is new when it returns.
     AlertSourcesForgotten,
+    /// An agent hears the peers' addresses only when its session opens.
+    PeersOnlyInWelcome,
 }
 
 #[cfg(debug_assertions)]

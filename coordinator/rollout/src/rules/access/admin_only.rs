@@ -8,6 +8,7 @@ use super::authorize::{Rules, Verdict, refuse_unless};
 use crate::model::access::{AccessRejection, SecurityMode};
 use crate::model::log::{Actor, Command, RolloutVerb};
 use crate::model::state::{AlarmKey, Node, PauseCause, Rollout, State};
+use crate::rules::quorum::may_reach_a_peers_key;
 
 impl State {
     /// Whether a member of the group runs on a peer's machine, or claims to.
@@ -16,6 +17,7 @@ impl State {
         let is_host = |node: &Node| {
             (node.hosts_peer.is_some() && self.has(Feature::ConfirmedHosts))
                 || self.peers.keys().any(|peer| self.hosts.contains_key(&(*peer, node.id)))
+                || may_reach_a_peers_key(self, node)
         };
         match self.groups.get(name) {
             Some(group) => self.members(group).any(|(node, _)| is_host(node)),

@@ -142,7 +142,11 @@ impl Scenario {
             ["connect", name] => world.connect(name),
             ["connect", name, "as", other] => {
                 let hello = rollcall_rollout::Hello { name: other.parse().unwrap(), ..world.hello(name) };
-                world.propose(Command::OpenSession { host: PeerId(1), hello })
+                let applied = world.propose(Command::OpenSession { host: PeerId(1), hello });
+                if let Ok(rollcall_rollout::Reply::SessionOpened(epoch)) = applied.outcome {
+                    world.machine(name).epoch = epoch;
+                }
+                applied
             }
             ["catch-up", version] => {
                 let (group, target) = (world.group.clone(), release(version));

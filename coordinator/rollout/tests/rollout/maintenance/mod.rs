@@ -7,6 +7,7 @@ mod fleet;
 mod level_change;
 mod matrix;
 pub mod notify;
+pub mod old_undrains;
 mod packages;
 mod properties;
 mod restore;
@@ -18,7 +19,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use rollcall_ident::Revision;
 use rollcall_rollout::{Concern, LockClaim, LockProgress, LogEntry, Report, Subject, orders_changed, orders_for};
 
-use self::fleet::Fleet;
+pub use self::fleet::Fleet;
 use crate::access::script::Scenario;
 use crate::script;
 use crate::support::World;

@@ -58,7 +58,13 @@ fn orders(world: &World, name: &str) -> (Fence, Vec<ServiceOrder>) {
     let held = orders.lock.filter(|lock| lock.phase.is_held());
     let skips = held.is_some_and(|lock| caller.is_none_or(|it| it.id != Some(lock.id) || it.skips_drain));
     let sequence = orders.sequence.unwrap_or_default();
-    let services = sequence.services.into_iter().map(|it| ServiceOrder { skips_hook: it.skips_hook || skips, ..it });
+    // An agent before 0.5 does not read the cluster's record of a drain.
+    let is_older = world.machines[name].agent.as_ref().unwrap().version.is_some();
+    let services = sequence.services.into_iter().map(|order| ServiceOrder {
+        skips_hook: order.skips_hook || skips,
+        drained_under: if is_older { Fence(0) } else { order.drained_under },
+        ..order
+    });
     (sequence.fence, services.collect())
 }
 

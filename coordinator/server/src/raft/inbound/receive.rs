@@ -336,6 +336,9 @@ async fn answer_admitted(consensus: &Consensus, sender: Sender, body: BodyV1) ->
         BodyV1::ReadIndex { timeout_ms } => ReplyV1::ReadIndex(
             consensus.confirm_forwarded_read(Duration::from_millis(timeout_ms).min(MAX_FORWARDED_TIMEOUT)).await,
         ),
+        BodyV1::Change(ChangeV1::PeerMoved { peer, address }) => {
+            ReplyV1::Changed(membership.answer_announcement(peer, address).await)
+        }
         BodyV1::Change(change) => ReplyV1::Changed(membership.change_here(change).await),
         BodyV1::Members => ReplyV1::Members(membership.check_leads().map(|()| consensus.members_here())),
         BodyV1::Checkup => ReplyV1::Checkup(Box::new(consensus.checkup().await)),

@@ -110,7 +110,11 @@ impl Membership {
         }
     }
 
-    async fn change_there(&self, leader: PeerId, change: ChangeV1) -> Result<Option<PeerId>, MembershipError> {
+    pub(super) async fn change_there(
+        &self,
+        leader: PeerId,
+        change: ChangeV1,
+    ) -> Result<Option<PeerId>, MembershipError> {
         let client = self.directory.client(leader).map_err(unfinished)?;
         match client.call(Lane::Control, BodyV1::Change(change), FORWARDED).await {
             Ok(ReplyV1::Changed(result)) => result,
@@ -364,7 +368,7 @@ impl Membership {
 }
 
 /// Addresses are unique in the registry.
-fn registered_at(state: &State, address: &str) -> Option<PeerId> {
+pub(super) fn registered_at(state: &State, address: &str) -> Option<PeerId> {
     state.peers().values().find(|peer| peer.address == address).map(|peer| peer.id)
 }
 

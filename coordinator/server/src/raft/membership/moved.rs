@@ -1,11 +1,13 @@
 //! Updates the address of a peer that has moved.
 //!
-//! The other peers don't know the new address, so the moved peer announces it to each of them until it reaches the
-//! leader.
+//! The other peers don't know the new address, so the moved peer announces it to each of them until the leader has
+//! recorded it. A follower passes the announcement on, because the leader may have moved too. A peer without a leader uses
+//! the new address at once, because an election may need it. If all peers have moved, the config's `find_peers` has the
+//! addresses to try.
 //!
 //! # Invariants
-//! - If a data directory was copied, the process at the new address stops. The leader queries both addresses and
-//!   refuses the change if two processes answer.
+//! - If a data directory was copied, the process at the new address stops. A peer queries both addresses before it uses
+//!   the new one, and refuses it if two processes answer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,11 +16,12 @@ use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use rollcall_ident::PeerId;
 use rollcall_rollout::Command;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Membership;
+use super::changes::registered_at;
 use crate::raft::api::{MembershipError, Origin};
-use crate::raft::wire::{BodyV1, ChangeV1, Lane, ProcessId, ReplyV1, check_address};
+use crate::raft::wire::{ANYBODY, BodyV1, ChangeV1, Lane, ProcessId, ReplyV1, check_address};
 use crate::storage::types::PeerNode;
 
 /// BOUND: the query for a process id.
@@ -71,6 +74,58 @@ impl Membership {
         }
     }
 
+    /// Looks for the other peers at these addresses, until the cluster has recorded this peer's own.
+    pub async fn find_moved_peers(self, addresses: Vec<String>) {
+        while !self.is_known_at(&self.address) {
+            for address in addresses.iter().filter(|address| **address != self.address) {
+                if let Some(peer) = self.member_at(address).await.filter(|peer| *peer != self.peer_id())
+                    && let Err(error) = self.use_address(peer, address).await
+                {
+                    tracing::debug!(peer = peer.0, address, %error, "can't use an address of find_peers");
+                }
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    async fn member_at(&self, address: &str) -> Option<PeerId> {
+        let client = self.directory.client_at(ANYBODY, address).ok()?;
+        let Ok(ReplyV1::Identity(found)) = client.call(Lane::Control, BodyV1::Identify, QUERY_TIMEOUT).await else {
+            return None;
+        };
+        found.known_as.filter(|(cluster, _)| *cluster == self.identity.cluster).map(|(_, peer)| peer)
+    }
+
+    /// Answers the announcement of another peer's new address.
+    pub async fn answer_announcement(&self, peer: PeerId, address: String) -> Result<Option<PeerId>, MembershipError> {
+        let leader = self.members_here().into_iter().find(|member| member.leader).map(|member| member.peer);
+        // An older peer asks no further one after any other error than `NotLeading`.
+        if leader.is_none()
+            && let Err(error @ MembershipError::TwoProcesses { .. }) = self.use_address(peer, &address).await
+        {
+            return Err(error);
+        }
+        let change = ChangeV1::PeerMoved { peer, address };
+        match leader.filter(|leader| *leader != self.peer_id()) {
+            Some(leader) => self.change_there(leader, change).await,
+            None => self.change_here(change).await,
+        }
+    }
+
+    /// Reaches the member at `address` from now on, unless another process answers at its recorded address. Returns that one.
+    async fn use_address(&self, peer: PeerId, address: &str) -> Result<String, MembershipError> {
+        check_address(address)
+            .map_err(|expected| MembershipError::BadAddress { address: address.to_owned(), expected })?;
+        let known = self.directory.address(peer).ok_or(MembershipError::NoSuchPeer { peer })?;
+        let unreachable = |what| MembershipError::Unreachable { address: address.to_owned(), what };
+        let there = self.process_at(peer, address).await.map_err(unreachable)?;
+        if known != address && self.process_at(peer, &known).await.is_ok_and(|process| process != there) {
+            return Err(MembershipError::TwoProcesses { peer, known, announced: address.to_owned() });
+        }
+        self.directory.clients().note_move(peer, &known, address);
+        Ok(known)
+    }
+
     fn is_known_at(&self, address: &str) -> bool {
         let me = self.peer_id();
         let registered = self.state().peers().get(&me).is_none_or(|peer| peer.address == address);
@@ -85,16 +140,12 @@ impl Membership {
         let members = self.members_here();
         let mut error = MembershipError::Unfinished { what: String::from("no other peer answers") };
         for member in members.iter().filter(|member| member.peer != self.peer_id()) {
-            let Ok(client) = self.directory.client_at(member.peer, &member.address) else { continue };
+            let Ok(client) = self.directory.client(member.peer) else { continue };
             match client.call(Lane::Control, BodyV1::Change(change.clone()), ANNOUNCE).await {
                 Ok(ReplyV1::Changed(Ok(_))) => return Ok(()),
-                Ok(ReplyV1::Changed(Err(refused))) => {
-                    // The leader's refusal is final.
-                    if !matches!(refused, MembershipError::NotLeading { .. }) {
-                        return Err(refused);
-                    }
-                    error = refused;
-                }
+                Ok(ReplyV1::Changed(Err(refused @ MembershipError::TwoProcesses { .. }))) => return Err(refused),
+                // That peer may only be cut off from the leader.
+                Ok(ReplyV1::Changed(Err(refused))) => error = refused,
                 Ok(other) => error = MembershipError::Unfinished { what: client.unexpected(&other).to_string() },
                 Err(_) => {}
             }
@@ -104,15 +155,14 @@ impl Membership {
 
     /// On the leader: records a peer's new address, unless another process answers at the old one.
     pub async fn move_peer_here(&self, peer: PeerId, address: &str) -> Result<(), MembershipError> {
-        check_address(address)
-            .map_err(|expected| MembershipError::BadAddress { address: address.to_owned(), expected })?;
         let _one_at_a_time = self.changing.try_lock().map_err(|_| MembershipError::InProgress)?;
+        let known = self.use_address(peer, address).await?;
         self.finish_joint_consensus().await?;
-        let known = self.directory.address(peer).ok_or(MembershipError::NoSuchPeer { peer })?;
-        let unreachable = |what| MembershipError::Unreachable { address: address.to_owned(), what };
-        let there = self.process_at(peer, address).await.map_err(unreachable)?;
-        if known != address && self.process_at(peer, &known).await.is_ok_and(|process| process != there) {
-            return Err(MembershipError::TwoProcesses { peer, known, announced: address.to_owned() });
+        // Addresses are unique in the registry. If two peers have swapped theirs, one must give its address up first.
+        let former_owner = registered_at(&self.state(), address).filter(|owner| *owner != peer);
+        if let Some(owner) = former_owner {
+            let origin = Origin::coordinator(format!("peer {peer} answers at {address} now"));
+            self.change_registry(Command::MovePeer { peer: owner, address: String::new() }, &origin).await?;
         }
         let registered = self.state().peers().get(&peer).is_some_and(|known| known.address != address);
         if registered {

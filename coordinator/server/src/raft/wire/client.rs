@@ -4,7 +4,7 @@
 //! and a release delays neither. All connect on demand and use keep-alives.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use tonic::{Request, Status, Streaming};
 use super::codec::{FrameCodec, MAX_FRAME_BYTES};
 use super::messages::{self, BodyV1, RefusalV1, ReplyV1, RequestV1};
 use crate::raft::api::PeerProblem;
-use crate::security::{Route, Security};
+use crate::security::{NotAdmitted, Route, Security};
 use crate::storage::Identity;
 
 /// BOUND: a machine that is off never answers. Raft's deadlines couldn't hold on a network with slower handshakes.
@@ -88,6 +88,14 @@ pub struct Clients {
 struct Shared {
     connections: Mutex<BTreeMap<(String, Route), Connections>>,
     problems: Mutex<BTreeMap<PeerId, PeerProblem>>,
+    moves: Mutex<BTreeMap<PeerId, Move>>,
+}
+
+/// A member's new address that the log does not have yet. Recording it may need that member's vote.
+#[derive(Debug)]
+struct Move {
+    recorded: String,
+    found_at: String,
 }
 
 #[derive(Debug, Clone)]
@@ -138,8 +146,28 @@ impl Clients {
         Ok(PeerClient { clients: self.clone(), to: peer, address: address.to_owned(), connections })
     }
 
+    /// A client for a member with this recorded address, or for the address at which it was found since.
+    ///
+    /// # Errors
+    /// The address is invalid.
+    pub fn to_member(&self, peer: PeerId, recorded: &str) -> Result<PeerClient, String> {
+        let found_at =
+            self.moves().get(&peer).filter(|moved| moved.recorded == recorded).map(|moved| moved.found_at.clone());
+        self.to(peer, found_at.as_deref().unwrap_or(recorded))
+    }
+
+    /// Reaches a member at `found_at`, until its recorded address changes or it is gone from there.
+    pub fn note_move(&self, peer: PeerId, recorded: &str, found_at: &str) {
+        self.moves().insert(peer, Move { recorded: recorded.to_owned(), found_at: found_at.to_owned() });
+    }
+
+    fn moves(&self) -> MutexGuard<'_, BTreeMap<PeerId, Move>> {
+        self.shared.moves.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Drops the connections and problems of former members and addresses.
     pub fn set_members(&self, peers: &BTreeMap<PeerId, String>) {
+        self.moves().retain(|peer, moved| peers.get(peer) == Some(&moved.recorded));
         let mut connections = self.shared.connections.lock().unwrap_or_else(PoisonError::into_inner);
         connections.retain(|(address, _), _| peers.values().any(|known| known == address));
         let mut problems = self.shared.problems.lock().unwrap_or_else(PoisonError::into_inner);
@@ -328,12 +356,19 @@ impl PeerClient {
         if self.to == messages::ANYBODY {
             return;
         }
+        if error.is_unsent() {
+            self.clients.moves().retain(|peer, moved| *peer != self.to || moved.found_at != self.address);
+        }
         let problem = match error {
             CallError::Refused { refusal, .. } => match *refusal {
                 RefusalV1::Blank { addressed } => PeerProblem::Blank { peer: addressed },
                 RefusalV1::WrongCluster { ours, peer, .. } => PeerProblem::SomebodyElse { found: peer, cluster: ours },
                 RefusalV1::WrongPeer { cluster, ours, .. } => PeerProblem::SomebodyElse { found: ours, cluster },
                 RefusalV1::Removed { .. } => PeerProblem::WeAreRemoved,
+                // A secure peer refuses the connection itself, and released ones give the cause only as text.
+                RefusalV1::NotAdmitted { ref what } if *what == NotAdmitted::Removed(self.me()).to_string() => {
+                    PeerProblem::WeAreRemoved
+                }
                 RefusalV1::NotAdmitted { .. } => {
                     self.clients.security.note_asked_for_tls(self.to);
                     PeerProblem::Unreachable { what: error.to_string() }

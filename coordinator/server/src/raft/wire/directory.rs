@@ -30,7 +30,7 @@ impl Directory {
     /// A client for a peer of the membership.
     pub fn client(&self, peer: PeerId) -> Result<PeerClient, String> {
         let address = self.address(peer).ok_or_else(|| format!("the address of peer {peer} is not known"))?;
-        self.clients.to(peer, &address)
+        self.clients.to_member(peer, &address)
     }
 
     /// A client for a peer that may not be a member yet.

@@ -89,7 +89,7 @@ pub struct Connection {
 
 impl Connection {
     fn client(&self) -> Result<PeerClient, RpcError> {
-        let client = self.clients.to(self.target, &self.address);
+        let client = self.clients.to_member(self.target, &self.address);
         client.map_err(|expected| {
             RPCError::Unreachable(Unreachable::from_string(format!("peer {} has no address: {expected}", self.target)))
         })

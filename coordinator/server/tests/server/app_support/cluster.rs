@@ -61,6 +61,7 @@ impl TestPeer {
             data_dir: dir.clone(),
             grpc: grpc.to_owned(),
             advertise: None,
+            find_peers: Vec::new(),
             http: "127.0.0.1:0".to_owned(),
             tuning,
             security: Default::default(),

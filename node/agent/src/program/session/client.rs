@@ -268,17 +268,22 @@ impl Session {
         }
         tracing::info!(endpoint, epoch = welcome.epoch, cluster = welcome.cluster_id, "session");
         self.node.metrics.note_session(true);
-        self.memory.store(&welcome.cluster_id, welcome.epoch, &welcome.endpoints);
-        endpoints.learn(configured, &welcome.endpoints);
+        self.store_welcome(&welcome, configured, endpoints);
         endpoints.worked();
-        self.node.downloader.use_peers(self.security.dialer(endpoints.in_order()));
         if let Some(message) = &welcome.security
             && let Some(end) = self.receive_security(message, &outgoing).await
         {
             return end;
         }
         self.node.outbox.begin_session();
-        self.serve(&outgoing, &mut incoming, welcome.heartbeat_interval_ms).await
+        self.serve(&outgoing, &mut incoming, welcome.heartbeat_interval_ms, configured, endpoints).await
+    }
+
+    /// Stores the session and the peers. The peer sends a further welcome whenever those change.
+    fn store_welcome(&mut self, welcome: &Welcome, configured: &[String], endpoints: &mut Endpoints) {
+        self.memory.store(&welcome.cluster_id, welcome.epoch, &welcome.endpoints);
+        endpoints.learn(configured, &welcome.endpoints);
+        self.node.downloader.use_peers(self.security.dialer(endpoints.in_order()));
     }
 
     /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
@@ -333,6 +338,8 @@ impl Session {
             cluster_id: self.memory.cluster_id().to_owned(),
             hosts_peer: node.hosts_peer.clone().unwrap_or_default(),
             left_behind: services.left_behind.iter().map(ToString::to_string).collect(),
+            follows_peers: true,
+            orders_revision: self.router.revision,
         }
     }
 
@@ -341,6 +348,8 @@ impl Session {
         outgoing: &mpsc::Sender<AgentMessage>,
         incoming: &mut Streaming<PeerMessage>,
         heartbeat_ms: u64,
+        configured: &[String],
+        endpoints: &mut Endpoints,
     ) -> SessionEnd {
         let heartbeat_ms = heartbeat_ms.clamp(*HEARTBEAT_MS.start(), *HEARTBEAT_MS.end());
         let mut heartbeats = interval(Duration::from_millis(heartbeat_ms));
@@ -354,6 +363,10 @@ impl Session {
             let sent = tokio::select! {
                 true = has_changed => return SessionEnd::ServicesChanged,
                 message = incoming.message() => match message.map_err(Box::new) {
+                    Ok(Some(PeerMessage { kind: Some(In::Welcome(welcome)) })) => {
+                        self.store_welcome(&welcome, configured, endpoints);
+                        Ok(())
+                    }
                     Ok(Some(message)) => match self.receive(message, outgoing, &mut log_readers).await {
                         Some(end) => return end,
                         None => Ok(()),
@@ -446,7 +459,7 @@ impl Session {
             Some(In::LogQuery(query)) => log_readers.answer(query, &self.router.services.borrow(), outgoing),
             Some(In::Refused(refused)) => return Some(SessionEnd::Refused(refused)),
             Some(In::Security(message)) => return self.receive_security(&message, outgoing).await,
-            // Ignore message kinds from newer versions.
+            // `serve` takes a welcome. Message kinds from newer versions are ignored.
             Some(In::Welcome(_)) | None => {}
         }
         None

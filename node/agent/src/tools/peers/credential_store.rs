@@ -27,6 +27,8 @@ pub struct Joined {
     pub cluster_id: String,
     /// `false` if the cluster still knows the stored key. The invitation was then not used.
     pub has_new_key: bool,
+    /// The name under which the cluster knows the key that has stayed.
+    pub known_name: Option<String>,
 }
 
 impl CredentialStore {
@@ -107,7 +109,7 @@ impl CredentialStore {
         };
         staging.save_peer_time(enrolled.peer_time)?;
         self.folder.replace_with(&staging)?;
-        Ok(Joined { cluster_id: enrolled.cluster_id, has_new_key: true })
+        Ok(Joined { cluster_id: enrolled.cluster_id, has_new_key: true, known_name: None })
     }
 
     /// Returns `None` unless the invitation's cluster knows the stored key. Then stores the peers that the invitation
@@ -131,6 +133,6 @@ impl CredentialStore {
             }
         }
         self.folder.save_endpoints(&peers)?;
-        Ok(Some(Joined { cluster_id: known.cluster_id, has_new_key: false }))
+        Ok(Some(Joined { cluster_id: known.cluster_id, has_new_key: false, known_name: Some(known.name) }))
     }
 }

@@ -267,6 +267,9 @@ causes! {
     145 Finalized => "the hook finalize has succeeded";
     146 NotFinalized => "its only step was skipped, so the hook finalize has not succeeded";
     147 AllSwapped { skipped: u64 } => "every member has the new hooks{}; nothing was restarted", except(*skipped);
+
+    // Agents before 0.5
+    148 UndrainUnconfirmed { group: GroupName } => "a person to confirm that {group} is undrained";
 }
 
 fn except(skipped: u64) -> String {

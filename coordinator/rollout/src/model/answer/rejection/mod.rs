@@ -316,8 +316,8 @@ pub enum Rejection {
     /// The same identity is in use elsewhere.
     #[error(
         "identity {node} is in use: {name} at {address} has it, \
-         and {other_name} at {other_address} came with a copy of it. \
-         Empty the copy's data folder so that it becomes a node of its own"
+         and {other_name} at {other_address} came with it too. A machine that was renamed or moved is accepted \
+         once the node has been silent for stale_after. If one is a copy of the other, see `rollcall doctor`"
     )]
     IdentityInUse {
         /// The identity.

@@ -79,10 +79,10 @@ impl fmt::Display for WaitingOn {
             Self::OrderTurn { before } => write!(f, "{before}, which is before it in the order"),
             Self::PrimaryLast { before } => write!(f, "{before}: the primary goes last"),
             Self::QuorumGuard { node, hosted, voters: 0, .. } => {
-                write!(f, "the leader's report on the peers: {} on the machine of {node}", peers(hosted))
+                write!(f, "the leader's report on the peers: {} on the machine of {node}", hosted_peers(hosted))
             }
             Self::QuorumGuard { node, hosted, missing, remaining, voters, needed } => {
-                let (hosted, missing) = (peers(hosted), peers(missing));
+                let (hosted, missing) = (hosted_peers(hosted), peers(missing));
                 write!(f, "{hosted} on the machine of {node}: without it {remaining} of {voters} peers would be left")?;
                 write!(f, ", and {needed} are needed")?;
                 if missing.is_empty() { Ok(()) } else { write!(f, " ({missing} can't be counted on now)") }
@@ -169,4 +169,9 @@ fn peers(ids: &[PeerId]) -> String {
         1 => format!("peer {}", names.join("")),
         _ => format!("peers {}", names.join(", ")),
     }
+}
+
+/// A node without a known peer waits for the quorum only if it can't be matched.
+fn hosted_peers(hosted: &[PeerId]) -> String {
+    if hosted.is_empty() { "a peer that may run".to_owned() } else { peers(hosted) }
 }

@@ -47,8 +47,12 @@ pub(super) struct Evidence {
     pub peers: Vec<Examined>,
     /// The number of sessions per peer.
     pub sessions: BTreeMap<PeerId, usize>,
-    /// How long ago the peers last refused a cloned node, and the message.
-    pub refused_clone: Option<(Millis, String)>,
+    /// Another peer says that this one was removed.
+    pub is_removed: bool,
+    /// This peer's address, if the cluster has recorded another.
+    pub unrecorded_address: Option<String>,
+    /// The recent refusal of a clone that has its original's name, and what to do.
+    pub refused_clone: Option<(String, Advice)>,
     /// What the log knows of the peers' machines.
     pub hosts: BTreeMap<PeerId, Host>,
 }
@@ -69,7 +73,9 @@ impl Host {
 }
 
 /// The checks, in the order of their findings.
-pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 12] = [
+pub(super) const CHECKS: [fn(&Evidence, &mut Vec<Finding>); 14] = [
+    peer_removed,
+    peers_moved,
     no_leader,
     quorum,
     peer_unreachable,
@@ -88,8 +94,24 @@ impl Evidence {
     /// Runs all checks.
     pub fn findings(&self) -> Vec<Finding> {
         let mut found = Vec::new();
-        CHECKS.iter().for_each(|examine| examine(self, &mut found));
+        if self.is_removed {
+            // What a removed peer knows of the others is outdated, and they refuse its queries.
+            peer_removed(self, &mut found);
+        } else {
+            CHECKS.iter().for_each(|examine| examine(self, &mut found));
+        }
         found
+    }
+
+    fn has_leader(&self) -> bool {
+        self.leader.is_some() && self.is_confirmed
+    }
+
+    /// Whether too few voters answer to elect a leader. Every change of the peers needs one.
+    fn lacks_majority(&self) -> bool {
+        let voters = self.members.iter().filter(|member| member.voter);
+        let answering = voters.clone().filter(|voter| self.answers().any(|(peer, _)| peer.peer == voter.peer));
+        !self.has_leader() && answering.count() <= voters.count() / 2
     }
 
     /// The peers that answered.
@@ -116,8 +138,35 @@ fn cluster() -> String {
     "cluster".to_owned()
 }
 
+fn peer_removed(evidence: &Evidence, found: &mut Vec<Finding>) {
+    if !evidence.is_removed {
+        return;
+    }
+    let others = evidence.members.iter().filter(|member| member.peer != evidence.me);
+    let others: Vec<&str> = others.map(|member| member.address.as_str()).collect();
+    let text = "this peer was removed from the cluster, so it can't check it".to_owned();
+    let advice = Advice::manual("stop it, and take it out of your endpoints").or(Advice::run_line(format!(
+        "rollcall --endpoints {} doctor",
+        others.join(",")
+    ))
+    .when("to check the cluster,"));
+    found.push(finding(Severity::Error, "peer_removed", of(evidence.me), text, advice));
+}
+
+fn peers_moved(evidence: &Evidence, found: &mut Vec<Finding>) {
+    let Some(address) = evidence.unrecorded_address.as_ref().filter(|_| evidence.lacks_majority()) else { return };
+    let text = format!(
+        "peer {} has moved to the new address {address}, and finds no majority at the addresses that it knows; if the \
+         others have moved too, they can't find each other",
+        evidence.me
+    );
+    let advice = "on each peer, set `find_peers` in the config to the new addresses of all peers, and restart it; that loses \
+                  nothing. Then give each agent a new address in its `endpoints`, and run one command with `--endpoints`";
+    found.push(finding(Severity::Error, "peers_moved", cluster(), text, advice.to_owned()));
+}
+
 fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
-    if evidence.leader.is_some() && evidence.is_confirmed {
+    if evidence.has_leader() {
         return;
     }
     let text = format!(
@@ -126,7 +175,12 @@ fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
     );
     let advice = "start the peers that are down, and look at the network between them; running services aren't touched \
                   meanwhile";
-    found.push(finding(Severity::Error, "no_leader", cluster(), text, advice.to_owned()));
+    let recover = Advice::manual(
+        "stop the remaining peers, compare them with `sudo rollcall cluster recover --data-dir DIR`, and recover the \
+         newest. Changes that only the lost peers had are then gone, and if those still run, you have two clusters",
+    );
+    let recover = evidence.lacks_majority().then(|| recover.when("only if a majority is lost for good,"));
+    found.push(finding(Severity::Error, "no_leader", cluster(), text, Advice::manual(advice).or(recover)));
 }
 
 fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
@@ -156,6 +210,16 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
         let member = evidence.members.iter().find(|member| member.peer == peer.peer);
         let host = evidence.hosts.get(&peer.peer);
         let advice = match member.and_then(|member| member.problem.as_ref()) {
+            // `no_leader` has the way out.
+            Some(PeerProblem::Blank { .. }) if evidence.lacks_majority() => {
+                let text = "it has lost its data: the process at its address is blank".to_owned();
+                let advice = "join it again once the cluster has a leader".to_owned();
+                found.push(finding(Severity::Error, "peer_unreachable", of(peer.peer), text, advice));
+                continue;
+            }
+            Some(PeerProblem::Unreachable { .. }) | None if evidence.lacks_majority() => {
+                Advice::manual("start it, and look at its log").into()
+            }
             Some(
                 problem @ (PeerProblem::Blank { .. } | PeerProblem::SomebodyElse { .. } | PeerProblem::WeAreRemoved),
             ) => problem.to_string().into(),
@@ -264,10 +328,8 @@ fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
 }
 
 fn cloned_node(evidence: &Evidence, found: &mut Vec<Finding>) {
-    // A refused agent retries more often than once a minute.
-    if let Some((_, text)) = evidence.refused_clone.clone().filter(|(age, _)| *age < Millis::from_secs(60)) {
-        let advice = "on the clone, stop the agent, empty its data_dir, and give it its own name and /etc/machine-id";
-        found.push(finding(Severity::Warning, "cloned_node", cluster(), text, advice.to_owned()));
+    if let Some((text, advice)) = evidence.refused_clone.clone() {
+        found.push(finding(Severity::Warning, "cloned_node", cluster(), text, advice));
     }
 }
 
@@ -317,166 +379,4 @@ fn sessions_uneven(evidence: &Evidence, found: &mut Vec<Finding>) {
 }
 
 #[cfg(test)]
-mod tests {
-    use rollcall_ident::WallTime;
-
-    use super::*;
-    use crate::storage::DiskSpace;
-
-    const NOW: u64 = 1_780_000_000_000;
-
-    /// Three healthy peers.
-    fn evidence() -> Evidence {
-        let peers = [1, 5, 7].map(PeerId);
-        let member = |peer| MemberStatus {
-            peer,
-            address: format!("10.0.0.{peer}:7400"),
-            voter: true,
-            leader: peer == PeerId(1),
-            last_heard_ms: Some(100),
-            matched: None,
-            problem: None,
-        };
-        let checkup = || Checkup {
-            version: "0.1.0".to_owned(),
-            wall_clock: WallTime(NOW + 5),
-            applied: Revision(10_000),
-            disk: Ok(DiskSpace { free_bytes: 50 << 30, total_bytes: 100 << 30 }),
-            slowest_sync_us: 20_000,
-        };
-        let examined = |peer| Examined {
-            keys: None,
-            feature_level: Some(1),
-            peer,
-            asked_at: WallTime(NOW),
-            answered_at: WallTime(NOW + 10),
-            outcome: Ok(checkup()),
-            capacity: None,
-        };
-        Evidence {
-            me: PeerId(1),
-            leader: Some(PeerId(1)),
-            is_confirmed: true,
-            revision: Revision(10_000),
-            members: peers.map(member).to_vec(),
-            peers: peers.map(examined).to_vec(),
-            sessions: peers.map(|peer| (peer, 40)).into(),
-            refused_clone: None,
-            hosts: BTreeMap::new(),
-        }
-    }
-
-    /// The findings after `change`.
-    fn found(change: impl FnOnce(&mut Evidence)) -> Vec<(&'static str, Severity, String)> {
-        let mut evidence = evidence();
-        change(&mut evidence);
-        evidence.findings().into_iter().map(|finding| (finding.check, finding.severity, finding.subject)).collect()
-    }
-
-    fn of_last(change: impl FnOnce(&mut Checkup)) -> impl FnOnce(&mut Evidence) {
-        |evidence| change(evidence.peers[2].outcome.as_mut().unwrap())
-    }
-
-    fn warning(check: &'static str) -> Vec<(&'static str, Severity, String)> {
-        vec![(check, Severity::Warning, "peer 7".to_owned())]
-    }
-
-    fn error(check: &'static str, subject: &str) -> (&'static str, Severity, String) {
-        (check, Severity::Error, subject.to_owned())
-    }
-
-    #[test]
-    fn healthy_peers_have_no_findings() {
-        assert_eq!(found(|_| {}), []);
-    }
-
-    #[test]
-    fn unreachable_peer_and_lost_margin_are_reported() {
-        let down = |evidence: &mut Evidence| {
-            evidence.members[2].last_heard_ms = Some(9_000);
-            evidence.peers[2].outcome = Err("no connection".to_owned());
-        };
-        assert_eq!(found(down), [error("quorum", "cluster"), error("peer_unreachable", "peer 7")]);
-        let lost = |evidence: &mut Evidence| evidence.is_confirmed = false;
-        assert_eq!(found(lost), [error("no_leader", "cluster")]);
-    }
-
-    #[test]
-    fn a_peer_whose_disk_was_lost_is_to_be_replaced() {
-        let mut evidence = evidence();
-        evidence.peers[2].outcome = Err("it is blank".to_owned());
-        evidence.members[2].problem = Some(PeerProblem::Blank { peer: PeerId(7) });
-        let finding = evidence.findings().remove(0);
-        assert!(finding.advice.to_string().contains("remove-peer 7"), "{}", finding.advice);
-    }
-
-    #[test]
-    fn fewer_than_three_voters_are_reported() {
-        for voters in [1, 2] {
-            let few = found(|evidence| {
-                evidence.members.truncate(voters);
-                evidence.peers.truncate(voters);
-            });
-            assert_eq!(few, [("quorum", Severity::Warning, "cluster".to_owned())]);
-        }
-        assert_eq!(found(|evidence| evidence.members[2].voter = false).last(), warning("peer_not_voting").last());
-    }
-
-    #[test]
-    fn lag_above_the_limit_is_reported() {
-        assert_eq!(found(of_last(|peer| peer.applied = Revision(9_000))), []);
-        assert_eq!(found(of_last(|peer| peer.applied = Revision(8_999))), warning("peer_lags"));
-    }
-
-    #[test]
-    fn a_disk_is_low_by_its_size_or_by_what_is_left() {
-        let disk = |free_mib: u64, total_mib: u64| {
-            found(of_last(|peer| {
-                peer.disk = Ok(DiskSpace { free_bytes: free_mib << 20, total_bytes: total_mib << 20 });
-            }))
-        };
-        assert_eq!(disk(1_024, 100_000), [], "a gigabyte is enough for a while, whatever the size");
-        assert_eq!(disk(1_023, 100_000), warning("disk_low"));
-        assert_eq!(disk(100, 500), [], "a small disk that is mostly free");
-        assert_eq!(disk(199, 100_000), [error("disk_low", "peer 7")]);
-        assert_eq!(found(of_last(|peer| peer.disk = Err("denied".to_owned()))), warning("disk_low"));
-    }
-
-    #[test]
-    fn clock_skew_excludes_the_round_trip() {
-        for wall in [NOW - 1_000, NOW + 1_010] {
-            assert_eq!(found(of_last(|peer| peer.wall_clock = WallTime(wall))), []);
-        }
-        for wall in [NOW - 1_001, NOW + 1_011] {
-            assert_eq!(found(of_last(|peer| peer.wall_clock = WallTime(wall))), warning("clock_skew"));
-        }
-    }
-
-    #[test]
-    fn sync_times_and_file_limits_are_compared_with_what_the_cluster_needs() {
-        let with = |open_files, sync_ms| {
-            let capacity = Capacity { open_files, median_sync: Millis(sync_ms), election_timeout: Millis(1_500) };
-            found(|evidence| evidence.peers[2].capacity = Some(capacity))
-        };
-        assert_eq!(with(1_024, 99), []);
-        assert_eq!(with(1_024, 250), warning("disk_slow"));
-        assert_eq!(with(1_024, 750), [error("disk_slow", "peer 7")]);
-        assert_eq!(with(150, 1), warning("open_files"), "room for its own 40 sessions, but not for 60");
-        assert_eq!(with(136, 1), [error("open_files", "peer 7")]);
-    }
-
-    #[test]
-    fn slow_disks_mixed_versions_and_idle_peers_are_reported() {
-        assert_eq!(found(of_last(|peer| peer.slowest_sync_us = 1_000_000)), warning("disk_slow"));
-        let versions = found(of_last(|peer| peer.version = "0.2.0".to_owned()));
-        assert_eq!(versions, [("peer_versions", Severity::Warning, "cluster".to_owned())]);
-        assert_eq!(found(|evidence| evidence.peers[2].feature_level = Some(5)), versions);
-        assert_eq!(found(|evidence| evidence.peers[2].feature_level = None), []);
-        let hosts = |count| move |evidence: &mut Evidence| evidence.sessions.extend([(PeerId(7), count)]);
-        assert_eq!(found(hosts(0)), [], "80 sessions may be so");
-        assert_eq!(found(hosts(32_000)), []);
-        assert_eq!(found(hosts(32_001)), warning("sessions_uneven"));
-        let many = |evidence: &mut Evidence| evidence.sessions = [(PeerId(1), 100), (PeerId(7), 0)].into();
-        assert_eq!(found(many), warning("sessions_uneven"));
-    }
-}
+mod tests;
