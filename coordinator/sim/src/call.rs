@@ -65,6 +65,8 @@ pub(crate) async fn connect(address: &str) -> Result<Channel, Status> {
 pub struct Caller {
     /// The group that commands and reads refer to.
     pub selected: Group,
+    /// How many peers, counted from the first, are gone for good and get no calls.
+    pub lost_peers: usize,
     peers: Vec<String>,
     next: usize,
     count: u64,
@@ -88,11 +90,20 @@ impl Caller {
     /// Creates a client for these peers.
     #[must_use]
     pub fn new(peers: Vec<String>, seed: u64, judge: Judge) -> Self {
-        Self { selected: GROUPS[0], peers, next: 0, count: 0, sent: Vec::new(), rng: stream(seed, "operator"), judge }
+        Self {
+            selected: GROUPS[0],
+            lost_peers: 0,
+            peers,
+            next: 0,
+            count: 0,
+            sent: Vec::new(),
+            rng: stream(seed, "operator"),
+            judge,
+        }
     }
 
     fn peer(&mut self) -> String {
-        self.next = self.rng.random_range(0..self.peers.len());
+        self.next = self.rng.random_range(self.lost_peers..self.peers.len());
         self.peers[self.next].clone()
     }
 

@@ -30,6 +30,12 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
                 run.judge.note(&peer_name(peer), lost.unwrap_or_else(|error| error.to_string()));
             }
         }
+        Fault::LoseFirstPeers => run.lose_first_peers(),
+        Fault::ConfigurePeers { node } => {
+            run.judge.count("agents given an address");
+            run.configure_peers(node);
+            inject(run, Fault::KillAgent { node, for_ms: KILLED_MS });
+        }
         Fault::KillAgent { node, for_ms } => {
             let name = run.nodes[node].borrow().name.clone();
             if kill(run, name.clone(), for_ms, false, "agents killed") {

@@ -19,6 +19,7 @@ pub mod clock;
 pub mod disk;
 mod faults;
 pub mod groups;
+pub mod growth;
 pub mod judge;
 pub mod machines;
 pub mod network;

@@ -4,6 +4,7 @@
 mod advice;
 mod alerts;
 mod backup;
+mod growth;
 mod placement;
 mod recovery;
 mod tasks;
@@ -49,6 +50,8 @@ pub struct Control {
     pub faults: RefCell<Vec<Fault>>,
     /// The peers whose disks the run must wipe.
     pub emptied: RefCell<Vec<usize>>,
+    /// Whether the peers that the cluster has started without were all added.
+    pub has_grown: Cell<bool>,
     /// The snapshot that the run must restore.
     pub restores: Cell<Option<Vec<u8>>>,
     /// The node whose machine must stay without power.
@@ -68,6 +71,7 @@ impl Default for Control {
             commands: RefCell::default(),
             faults: RefCell::default(),
             emptied: RefCell::default(),
+            has_grown: Cell::new(false),
             restores: Cell::new(None),
             absent: Cell::new(None),
             waits_for: RefCell::default(),
@@ -122,7 +126,7 @@ struct Operator {
 impl Operator {
     /// Creates the cluster and the groups, and waits for the nodes.
     async fn create_cluster(&mut self) {
-        let others: Vec<_> = (2..=self.setup.peers).map(|n| address(&format!("p{n}"))).collect();
+        let others: Vec<_> = (2..=self.setup.first_peers()).map(|n| address(&format!("p{n}"))).collect();
         loop {
             let made = call::init(&address("p1"), others.clone()).await;
             self.judge.note("op", format_args!("makes the cluster: {:?}", made.as_ref().map_err(tonic::Status::code)));
@@ -187,9 +191,9 @@ impl Operator {
         }
     }
 
-    /// Adds back every peer that is not a voter.
+    /// Adds back every peer that is neither a voter nor lost.
     async fn complete_peers(&mut self) {
-        for peer in (0..self.setup.peers).filter(|_| self.setup.peers > 1).collect::<Vec<_>>() {
+        for peer in (self.caller.lost_peers..self.setup.peers).filter(|_| self.setup.peers > 1).collect::<Vec<_>>() {
             loop {
                 match self.caller.is_member(peer).await {
                     Some(true) => break,
@@ -214,6 +218,8 @@ impl Operator {
     async fn issue(&mut self, verb: Verb) {
         match verb {
             Verb::ReplacePeer(peer) => return self.replace(peer).await,
+            Verb::AddPeers => return self.add_peers().await,
+            Verb::LoseFirstPeers => return self.lose_first_peers(),
             Verb::SaveSnapshot => return self.save_snapshot().await,
             Verb::Restore => return self.restore().await,
             Verb::SteerTask { task, steering } => return self.steer_task(task, steering).await,

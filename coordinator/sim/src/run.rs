@@ -87,13 +87,15 @@ pub(crate) struct Run<'a> {
     pub machines: Arc<Machines>,
     pub nodes: Vec<Rc<RefCell<Machine>>>,
     pub rng: StdRng,
-    control: Rc<Control>,
+    pub control: Rc<Control>,
     observer: Observer,
     schedule: Vec<Event>,
     /// Delayed actions, with their due times.
     pub later: Vec<(u64, Later)>,
-    /// Hosts that are down, and will be started.
+    /// Hosts that are down. All but the lost peers will be started.
     pub down: BTreeSet<String>,
+    /// How many peers, counted from the first, are gone for good.
+    pub lost_peers: usize,
     faults_since: Option<u64>,
     /// The node that the operator keeps without power.
     absent: Option<usize>,
@@ -143,14 +145,13 @@ impl Run<'_> {
                 peer::run(peer, machines.clone(), tuning, securing.clone(), judge.clone())
             });
         }
-        let endpoints: Vec<_> = (0..setup.peers).map(|peer| peer::address(&peer_name(peer))).collect();
         let mut nodes = Vec::new();
         for number in 1..=setup.nodes + setup.plain_nodes {
             let machine = Rc::new(RefCell::new(Machine::new(number, &setup)));
             nodes.push(machine.clone());
-            let (endpoints, judge) = (endpoints.clone(), judge.clone());
+            let judge = judge.clone();
             let name = machine.borrow().name.clone();
-            sim.host(name, move || node::run(machine.clone(), endpoints.clone(), judge.clone()));
+            sim.host(name, move || node::run(machine.clone(), judge.clone()));
         }
         for host in people::hosts().filter(|_| setup.is_secure) {
             let (setup, control, judge) = (setup.clone(), control.clone(), judge.clone());
@@ -172,6 +173,7 @@ impl Run<'_> {
             schedule,
             later: Vec::new(),
             down: absent_joiner.into_iter().collect(),
+            lost_peers: 0,
             faults_since: None,
             absent: None,
             armed: Vec::new(),
@@ -251,6 +253,9 @@ impl Run<'_> {
         for (name, hook) in self.judge.fresh_hooks() {
             faults::trigger(self, &name, hook);
         }
+        if self.setup.growth.is_some() {
+            self.show_agents();
+        }
         self.follow_absence();
         self.control.faults.take().into_iter().for_each(|fault| faults::inject(self, fault));
         if let Some((node, group)) = self.control.repaired.take() {
@@ -288,6 +293,7 @@ impl Run<'_> {
         let machine = self.nodes[self.setup.nodes - 1].clone();
         if !std::mem::replace(&mut machine.borrow_mut().has_joined, true) {
             self.judge.count("nodes that join late");
+            self.configure_peers(self.setup.nodes - 1);
             let name = machine.borrow().name.clone();
             self.do_now(Later::Start(name));
         }
@@ -381,7 +387,7 @@ impl Run<'_> {
             self.step()?;
         }
         let until_ms = self.judge.now_ms() + CATCHING_UP_MS;
-        let names: Vec<_> = (0..self.setup.peers).map(peer_name).collect();
+        let names: Vec<_> = (self.lost_peers..self.setup.peers).map(peer_name).collect();
         while self.judge.verdict().is_none() && !self.judge.agree(&names) {
             if self.judge.now_ms() > until_ms {
                 self.report_timeout("the peers did not reach the same revision");

@@ -55,6 +55,7 @@ pub enum Kind {
     Journals,
     Unattended,
     BadReleases,
+    Growth,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -121,6 +122,10 @@ pub enum Fault {
     KillPeer { peer: usize, for_ms: u64 },
     /// A peer loses power. A silent cut leaves its connections half-open.
     CutPeerPower { peer: usize, for_ms: u64, is_silent: bool },
+    /// The peers that a grown cluster has started with are switched off for good.
+    LoseFirstPeers,
+    /// A node's agent restarts with the current peers in its config.
+    ConfigurePeers { node: usize },
     /// An agent crashes. Its hooks and services keep running.
     KillAgent { node: usize, for_ms: u64 },
     /// A node's machine loses its power.
@@ -257,6 +262,10 @@ pub enum Verb {
     },
     TransferLeader(usize),
     ReplacePeer(usize),
+    /// Adds the peers that the cluster has started without.
+    AddPeers,
+    /// Switches the first peers off for good, if all others were added.
+    LoseFirstPeers,
     SaveSnapshot,
     /// Restores the saved snapshot, and lifts the freeze.
     Restore,

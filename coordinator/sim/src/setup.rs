@@ -12,6 +12,7 @@ use rollcall_steps::Hook;
 use crate::alerts::{self, Alerts, BadReleases};
 use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
+use crate::growth::{self, Growth};
 use crate::judge::Limits;
 use crate::node::HookRates;
 use crate::placement::{self, Placement};
@@ -46,6 +47,8 @@ pub struct Setup {
     pub seed: u64,
     /// How many peers.
     pub peers: usize,
+    /// Present if the cluster starts with only some of them.
+    pub growth: Option<Growth>,
     /// The time step. Messages arrive and machines crash between ticks.
     pub tick_ms: u64,
     /// How many nodes.
@@ -139,6 +142,7 @@ impl Setup {
             kinds.extend((!is_wide && seed % 11 == 7).then_some(Kind::Alerts));
             kinds.extend((!is_wide && seed % 22 == 18).then_some(Kind::BadReleases));
             kinds.extend(Unattended::draw_kind(seed, size));
+            kinds.extend((seed % 7 == 5).then_some(Kind::Growth));
         }
         let has_bad_releases = kinds.contains(&Kind::BadReleases);
         kinds.extend(has_bad_releases.then_some(Kind::Alerts));
@@ -149,6 +153,10 @@ impl Setup {
         // A drain that both the cluster and the journal have lost is recorded nowhere.
         let has_restore = kinds.contains(&Kind::Restores);
         kinds.retain(|kind| !has_restore || *kind != Kind::Journals);
+        let is_secure = kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3));
+        // A new peer of a secure cluster needs certificates, and the checks of alerts allow for no lost leader.
+        let can_grow = peers > 1 && !is_secure && !kinds.contains(&Kind::Alerts);
+        kinds.retain(|kind| can_grow || *kind != Kind::Growth);
         let tuning = Tuning {
             snapshot_every: *[20, 40, 120, 5_000].choose(rng).expect("the list is not empty"),
             keep_entries: rng.random_range(5..50),
@@ -178,6 +186,7 @@ impl Setup {
         let mut setup = Self {
             seed,
             peers,
+            growth: Growth::draw(seed, peers, nodes, &kinds),
             tick_ms: match size {
                 Size::Full => 5,
                 Size::Quick => 25,
@@ -199,7 +208,7 @@ impl Setup {
             } else {
                 1
             },
-            is_secure: kinds.contains(&Kind::Access) || (is_drawn && size == Size::Full && seed.is_multiple_of(3)),
+            is_secure,
             repairs_by_hand: stream(seed, "repairs").random(),
             max_parallel: rng.random_range(if is_wide { 2..=5 } else { 1..=2 }),
             max_unavailable,
@@ -213,8 +222,15 @@ impl Setup {
             faults_ms: (if has_bad_releases { BadReleases::FAULTS_MS } else { faults_ms }) + changes::extra_ms(&kinds),
             schedule: Vec::new(),
         };
+        setup.faults_ms += setup.growth.map_or(0, |_| growth::EXTRA_MS);
         setup.schedule = setup.draw_schedule(&kinds);
         setup
+    }
+
+    /// How many peers the cluster starts with.
+    #[must_use]
+    pub fn first_peers(&self) -> usize {
+        self.growth.map_or(self.peers, |growth| growth.first_peers)
     }
 
     /// How many nodes with services are there from the start.
@@ -265,6 +281,7 @@ impl Setup {
         events.extend(changes::draw_events(self, kinds));
         events.extend(tasks::draw_events(self, kinds));
         events.extend(alerts::draw_events(self));
+        events.extend(growth::draw_events(self));
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -274,7 +291,12 @@ impl Setup {
             !matches!(kind, Kind::Repeats | Kind::Access | Kind::Neighbours | Kind::LateReboots | Kind::Unattended)
                 && !matches!(
                     kind,
-                    Kind::Dependents | Kind::Majority | Kind::Packages | Kind::Alerts | Kind::BadReleases
+                    Kind::Dependents
+                        | Kind::Majority
+                        | Kind::Packages
+                        | Kind::Alerts
+                        | Kind::BadReleases
+                        | Kind::Growth
                 )
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
@@ -336,6 +358,8 @@ impl Setup {
             23..=27 => Verb::Repeat(rng.random_range(0..12)),
             // A new peer of a secure cluster needs certificates, which simulated peers lack.
             _ if self.is_secure => Verb::TransferLeader(rng.random_range(0..self.peers)),
+            // A growing cluster has no peer to spare.
+            _ if self.growth.is_some() => Verb::TransferLeader(rng.random_range(0..self.peers)),
             _ => Verb::ReplacePeer(rng.random_range(0..self.peers)),
         }
     }
@@ -419,6 +443,7 @@ impl Setup {
             | Kind::BadReleases
             | Kind::Silence
             | Kind::Journals
+            | Kind::Growth
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

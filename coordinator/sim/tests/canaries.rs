@@ -154,6 +154,8 @@ canaries! {
     retry_before_replicas in wide under "failovers,hooks" => "the only advice is to wait",
     #[ignore = "needs an optimised simulator"]
     role_unchecked in full under "access" => "S1",
+    #[ignore = "needs an optimised simulator"]
+    peers_only_in_welcome in full under "growth" => "R27",
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use rollcall_sim::alerts::{AlertName, Alerts, Outage};
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
+use rollcall_sim::growth::Growth;
 use rollcall_sim::node::{HookRates, Package, PackageVersions};
 use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
@@ -93,6 +94,31 @@ fn a_killed_leader_is_replaced_and_the_rollout_goes_on() {
         system(&[(100, Fault::Command(0, Verb::Start(1))), (2_000, kill(0)), (7_000, kill(1)), (12_000, kill(2))]);
     assert_eq!(report.violation, None);
     assert!(count(&report, "leaders") > 1, "{:?}", report.counts);
+}
+
+/// The cluster grows from one peer to three during a rollout, and loses the first. Only n1 runs a released agent.
+fn growing_cluster(fault: (u64, Fault)) -> Report {
+    let commands = [(100, Verb::Start(1)), (1_000, Verb::AddPeers), (20_000, Verb::LoseFirstPeers)];
+    let mut faults = commands.map(|(at_ms, verb)| (at_ms, Fault::Command(0, verb))).to_vec();
+    faults.push(fault);
+    faults.sort_by_key(|(at_ms, _)| *at_ms);
+    let growth = Some(Growth { first_peers: 1, released_agents: 1 });
+    run_with(Setup { peers: 3, growth, tick_ms: 10, groups: 1, plain_nodes: 0, ..Setup::draw(1) }, &faults)
+}
+
+#[test]
+fn current_released_and_restarted_agents_outlast_the_only_peer_in_their_config() {
+    let report = growing_cluster((19_000, Fault::KillAgent { node: 2, for_ms: 2_000 }));
+    assert_counts(&report, [("peers lost", 1), ("agents given an address", 0), ("steps opened", 2 * 3)]);
+    for what in ["peers learnt within a session", "sessions ended by a refusal"] {
+        assert!(count(&report, what) > 0, "{what}: {:?}", report.counts);
+    }
+}
+
+#[test]
+fn agent_that_was_off_while_all_peers_changed_is_excused_and_gets_an_address() {
+    let report = growing_cluster((500, Fault::KillAgent { node: 2, for_ms: 30_000 }));
+    assert_counts(&report, [("peers lost", 1), ("agents given an address", 1)]);
 }
 
 /// Both groups roll out a rebooting release over the same three machines at once, and each can spare one member.

@@ -7,7 +7,7 @@
 //! [`Jobs`] checks what the machines do for tasks, `AlertCheck` the alerts and silences, and `Needs` the list of concerns.
 //! `Verdicts` checks that alerts fail the bad releases, and no others.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
-//! checks roles.
+//! checks roles. [`Stranded`] checks that agents outlast the peers that they have started with.
 //! The judge also holds the run's clock.
 
 mod aftermath;
@@ -25,6 +25,7 @@ mod rights;
 mod serving;
 mod soaks;
 mod states;
+mod stranded;
 mod trail;
 mod trail_placement;
 mod trail_state;
@@ -48,6 +49,7 @@ pub use jobs::{Jobs, PatchLevel};
 pub use rights::Rights;
 pub use serving::{Condition, Serving};
 pub use states::States;
+pub use stranded::Stranded;
 pub use trail::{Limits, Trail};
 pub use turns::Turns;
 pub use versions::Versions;
@@ -114,6 +116,7 @@ struct Inner {
     states: States,
     writes: Writes,
     rights: Rights,
+    stranded: Stranded,
     trails: [Trail; GROUPS.len()],
     /// The first revision of a restored cluster. The trails follow one unbroken log, so they end at a restore.
     restored_at: Option<Revision>,
@@ -149,6 +152,7 @@ impl Judge {
             states: States::new(setup.peers),
             writes: Writes::default(),
             rights: Rights::default(),
+            stranded: Stranded::default(),
             trails: GROUPS.map(|group| Trail::new(group.name, limits(group))),
             restored_at: None,
             awaits_restored_state: false,
@@ -320,6 +324,7 @@ impl Judge {
     /// Records that a node's agent crashed, alone or with its machine.
     pub fn agent_crashed(&self, node: &str) {
         self.witnesses(|witness| witness.died(node));
+        self.stranded(|stranded| stranded.disconnected(node));
         self.lock().soaks.iter_mut().for_each(|soaks| soaks.agent_crashed(node));
     }
 
@@ -401,6 +406,11 @@ impl Judge {
     /// Gives access to the people's requests.
     pub fn rights<T>(&self, give: impl FnOnce(&mut Rights) -> T) -> T {
         give(&mut self.lock().rights)
+    }
+
+    /// Gives access to the agents' contact with the cluster.
+    pub fn stranded<T>(&self, give: impl FnOnce(&mut Stranded) -> T) -> T {
+        give(&mut self.lock().stranded)
     }
 
     /// Gives access to the operator's writes.

@@ -36,7 +36,7 @@ pub(super) struct SentMilestone {
 }
 
 /// Runs an agent until its host crashes.
-pub async fn run(machine: Rc<RefCell<Machine>>, endpoints: Vec<String>, judge: Judge) -> turmoil::Result {
+pub async fn run(machine: Rc<RefCell<Machine>>, judge: Judge) -> turmoil::Result {
     let (name, groups) = (machine.borrow().name.clone(), machine.borrow().services.len());
     let boot_id = machine.borrow().boot_id();
     judge.agent_starts(&name);
@@ -55,7 +55,7 @@ pub async fn run(machine: Rc<RefCell<Machine>>, endpoints: Vec<String>, judge: J
     lock::start(&agent);
     tasks::start(&agent);
     spawn_local(report_machine(agent.clone()));
-    session::run(agent, &services, endpoints).await;
+    session::run(agent, &services).await;
     Ok(())
 }
 

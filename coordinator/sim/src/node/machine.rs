@@ -14,6 +14,7 @@ use super::packages::Packages;
 use super::system::{Pids, System};
 use super::{ServiceModel, model};
 use crate::groups::{GROUPS, index_of};
+use crate::growth::addresses_of;
 use crate::judge::{Judge, NO_GROUP};
 use crate::placement::Place;
 use crate::schedule::{Effect, LockRequest};
@@ -33,6 +34,12 @@ pub struct Machine {
     pub system: Option<System>,
     /// Its agent is from before tasks.
     pub has_old_agent: bool,
+    /// Its agent takes new addresses within a session. Released agents don't.
+    pub follows_peers: bool,
+    /// The addresses in its agent's config.
+    pub configured_peers: Vec<String>,
+    /// The addresses that its agent has last received and stored.
+    pub learnt_peers: Vec<String>,
     /// False until the agent of a late joiner starts.
     pub has_joined: bool,
     /// Its labels, and what its services said at the start.
@@ -77,13 +84,17 @@ impl Machine {
             models.iter_mut().for_each(|model| model.say(place.says.clone()));
             models[0].is_primary = place.is_primary;
         }
+        let has_old_agent = setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1));
         Self {
             name: format!("n{number}"),
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
             system: setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults)),
-            has_old_agent: setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1)),
+            has_old_agent,
+            follows_peers: !has_old_agent && setup.growth.is_none_or(|growth| number > growth.released_agents),
+            configured_peers: addresses_of(0..setup.first_peers()),
+            learnt_peers: Vec::new(),
             has_joined: joiner.is_none(),
             place: place.cloned().unwrap_or_default(),
             tick_ms: setup.tick_ms,
@@ -98,6 +109,13 @@ impl Machine {
             boot: 1,
             rng,
         }
+    }
+
+    /// All addresses that its agent knows.
+    #[must_use]
+    pub fn known_peers(&self) -> Vec<String> {
+        let only_configured = self.configured_peers.iter().filter(|address| !self.learnt_peers.contains(address));
+        self.learnt_peers.iter().chain(only_configured).cloned().collect()
     }
 
     /// A random number less than `below`.

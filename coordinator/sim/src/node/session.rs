@@ -30,18 +30,21 @@ const PAUSES_MS: [u64; 6] = [50, 100, 200, 500, 1_000, 2_000];
 const OUTGOING: usize = 64;
 
 /// Keeps a session open, reconnecting to the next peer whenever it ends.
-pub(super) async fn run(agent: Rc<Agent>, services: &[Rc<Service>], configured: Vec<String>) {
-    let mut endpoints = configured.clone();
-    let mut next = usize::try_from(agent.machine.borrow_mut().draw(endpoints.len() as u64)).unwrap_or(0);
+pub(super) async fn run(agent: Rc<Agent>, services: &[Rc<Service>]) {
+    let known_count = agent.machine.borrow().known_peers().len();
+    let mut next = usize::try_from(agent.machine.borrow_mut().draw(known_count as u64)).unwrap_or(0);
     let (mut failures, mut revision) = (0, 0);
     loop {
-        let endpoint = endpoints[next % endpoints.len()].clone();
-        let end = session(&agent, services, &endpoint, &configured, &mut endpoints, &mut revision, &mut failures).await;
-        agent.judge.note(&agent.name, format_args!("no session with {endpoint}: {end:?}"));
-        if end == End::Stale {
-            // Retry at once with the new epoch.
-            continue;
-        }
+        let endpoints = agent.machine.borrow().known_peers();
+        let endpoint = &endpoints[next % endpoints.len()];
+        let end = loop {
+            let end = session(&agent, services, endpoint, &mut revision, &mut failures).await;
+            agent.judge.note(&agent.name, format_args!("no session with {endpoint}: {end:?}"));
+            agent.judge.stranded(|stranded| stranded.disconnected(&agent.name));
+            if end != End::Stale {
+                break end;
+            }
+        };
         next += 1;
         let pause = PAUSES_MS[failures.min(PAUSES_MS.len() - 1)];
         failures += 1;
@@ -56,7 +59,7 @@ enum End {
     Connect,
     NoWelcome,
     Refused,
-    /// The hello carried an old epoch.
+    /// The peer has named a newer epoch, with which the agent says hello there again at once.
     Stale,
     Broken,
 }
@@ -65,8 +68,6 @@ async fn session(
     agent: &Agent,
     services: &[Rc<Service>],
     endpoint: &str,
-    configured: &[String],
-    endpoints: &mut Vec<String>,
     revision: &mut u64,
     failures: &mut usize,
 ) -> End {
@@ -76,26 +77,17 @@ async fn session(
     };
     let welcome = match timeout(WELCOME_LIMIT, incoming.message()).await {
         Ok(Ok(Some(v1::PeerMessage { kind: Some(In::Welcome(welcome)) }))) => welcome,
-        Ok(Ok(Some(v1::PeerMessage { kind: Some(In::Refused(refused)) }))) => {
-            agent.judge.note(&agent.name, format_args!("refused: {}", refused.reason));
-            return match refused.retry {
-                true if store_epoch(agent, refused.revision) => End::Stale,
-                true => End::Broken,
-                false => End::Refused,
-            };
-        }
+        Ok(Ok(Some(v1::PeerMessage { kind: Some(In::Refused(refused)) }))) => return receive_refusal(agent, &refused),
         Ok(_) => return End::Broken,
         Err(_) => return End::NoWelcome,
     };
     agent.judge.note(&agent.name, format_args!("session {} with {endpoint}", welcome.epoch));
     agent.judge.count("sessions");
+    agent.judge.stranded(|stranded| stranded.connected(&agent.name, endpoint));
     agent.judge.witness(|witness, _| witness.session(&agent.name, welcome.epoch));
     agent.machine.borrow_mut().cluster_id.clone_from(&welcome.cluster_id);
     store_epoch(agent, welcome.epoch);
-    if !welcome.endpoints.is_empty() {
-        let known = configured.iter().filter(|known| !welcome.endpoints.contains(known));
-        *endpoints = welcome.endpoints.iter().chain(known).cloned().collect();
-    }
+    agent.machine.borrow_mut().learnt_peers = welcome.endpoints;
     *failures = 0;
     agent.outbox.borrow_mut().begin_session();
     agent.outgoing.notify_one();
@@ -191,6 +183,15 @@ async fn open(
     Ok((outgoing, response.map_err(|_| End::Broken)?.into_inner()))
 }
 
+fn receive_refusal(agent: &Agent, refused: &v1::Refused) -> End {
+    agent.judge.note(&agent.name, format_args!("refused: {}", refused.reason));
+    match refused.retry {
+        true if store_epoch(agent, refused.revision) => End::Stale,
+        true => End::Broken,
+        false => End::Refused,
+    }
+}
+
 /// Stores `epoch`, and returns whether it is newer than the stored one.
 fn store_epoch(agent: &Agent, epoch: u64) -> bool {
     let mut machine = agent.machine.borrow_mut();
@@ -216,6 +217,7 @@ fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
         highest_fence: agent.highest_fence().0,
         cluster_id: machine.cluster_id.clone(),
         last_epoch: machine.last_epoch,
+        follows_peers: machine.follows_peers,
         ..v1::Hello::default()
     }
 }
@@ -240,7 +242,15 @@ fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, re
                 services[sent.group].record_reply(sent.key, sent.count);
             }
         }
-        Some(In::Refused(_)) => return Some(End::Refused),
+        Some(In::Refused(refused)) => {
+            agent.judge.count("sessions ended by a refusal");
+            return Some(receive_refusal(agent, &refused));
+        }
+        Some(In::Welcome(welcome)) if agent.machine.borrow().follows_peers => {
+            agent.judge.note(&agent.name, format_args!("learns the peers {:?}", welcome.endpoints));
+            agent.judge.count("peers learnt within a session");
+            agent.machine.borrow_mut().learnt_peers = welcome.endpoints;
+        }
         Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_))
         | None => {}
     }

@@ -24,6 +24,7 @@ enum Goal {
 
 impl Operator {
     pub(super) async fn recover(&mut self) {
+        self.finish_growth().await;
         self.complete_peers().await;
         for back in (0..REPEATED).filter(|_| self.setup.placement.is_none()).collect::<Vec<_>>() {
             self.issue(Verb::Repeat(back)).await;
