@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::check::{
     Outcome, Verdict, available, budgets, catch_up, control, coverage, fences, grants, linearizable, no_repeat,
-    no_skip, one_plan, one_token, overall, redis_clients, registers, releases, rollback, same_log, soak, undrained,
-    unhealthy_stops, vetoes, watches, width,
+    no_skip, one_plan, one_token, overall, redis_clients, registers, releases, rollback, same_log, soak, stranded,
+    undrained, unhealthy_stops, vetoes, watches, width,
 };
 use crate::disruptions;
 use crate::history::History;
 use crate::hosts::evidence::Logged;
+use crate::hosts::turnover::Turnover;
 use crate::nemesis::Fault;
 use crate::nemesis::conductor::Inflicted;
 use crate::ops::book::read_lines;
@@ -80,6 +81,9 @@ pub struct Ending {
     /// How many peers have a snapshot at the end.
     #[serde(default)]
     pub peers_with_snapshot: usize,
+    /// How the peers were replaced.
+    #[serde(default)]
+    pub turnover: Turnover,
     /// The start of fault injection, in nanoseconds since the run began.
     pub faults_from: u64,
     /// The end of fault injection, on the same clock.
@@ -161,6 +165,9 @@ impl Stored {
                 Workload::Budgets => verdicts.extend(self.judge_budgets()),
                 Workload::Redis => verdicts.extend(self.judge_redis()),
             }
+        }
+        if self.settings.faults.contains(&Fault::Replace) {
+            verdicts.push(stranded::check(&self.ending.turnover, &self.log));
         }
         verdicts.push(same_log::check(&self.log, self.settings.peers));
         let Ending { faults_from, faults_to, .. } = self.ending;

@@ -17,7 +17,7 @@ declare -A SUITE_SUMMARIES=(
     [demo]="scripts/demo, with Redis"
     [all-packs]="the packs with more set-ups and versions"
     [power-cuts]="a Redis rollout through power cuts"
-    [jepsen]="Jepsen's workloads under all faults, and one on a Redis Cluster"
+    [jepsen]="Jepsen's workloads under all faults, while all peers are replaced, and on a Redis Cluster"
     [planted]="Jepsen must detect a planted fault"
     [build-scripts]="scripts/build, release, package and bench"
     [old-glibc]="the packages for amd64 and arm64 run a rollout on glibc 2.28"
@@ -239,6 +239,7 @@ queue_jepsen() {
             # This schedule leaves a majority healthy for its first 13 s, which is enough evidence for A1.
             queue_jepsen_run --workload "watch,rollout,maintenance,releases" --nemesis all --time-limit 90 --seed 627 ${cluster:+"$cluster"}
         fi
+        queue_jepsen_run --workload rollout --nemesis "replace,kill,partition" --time-limit 15 --clients 2 --seed 1 ${cluster:+"$cluster"}
     done < <(sample cluster "" --secure)
     if [ -n "${ROLLCALL_FULL:-}" ]; then
         queue_jepsen_run --workload redis --nemesis all --time-limit 1800
@@ -253,7 +254,7 @@ queue_jepsen_run() {
 
 queue_planted() {
     local plant options
-    local plants=(stale-reads no-request-ids lost-writes silence_counts
+    local plants=(stale-reads no-request-ids lost-writes silence_counts peers_only_in_welcome
         drained_is_free veto_ignored passive_soak_skipped unhealthy_is_free command_not_awaited
         sets_ignored domains_ignored out_majority_ignored unhealthy_counts_only_turns)
     for plant in $(sample plant "${plants[@]}"); do
@@ -263,6 +264,7 @@ queue_planted() {
             # Stale reads are reliably visible only on a partitioned peer.
             stale-reads | no-request-ids | lost-writes) options=(--nemesis "kill,partition" --time-limit 15 --plant "$plant") ;;
             silence_counts) options+=(--workload rollout) ;;
+            peers_only_in_welcome) options=(--workload rollout --nemesis replace --time-limit 0 --clients 2 --plant-in-peers "$plant") ;;
             sets_ignored | domains_ignored | out_majority_ignored | unhealthy_counts_only_turns)
                 options=(--workload budgets --nemesis none --time-limit 0 --clients 2 --plant-in-peers "$plant")
                 ;;

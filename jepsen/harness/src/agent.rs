@@ -26,7 +26,8 @@ pub struct Agent {
 pub struct AgentConfig {
     /// The node's name.
     pub name: String,
-    /// All peers.
+    /// The peers to start with. Empty leaves them out, so that the agent has only those of its invitation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
     /// Filled in by [`Agent::create`].
     pub data_dir: PathBuf,

@@ -30,6 +30,7 @@ pub mod runs;
 pub mod same_log;
 pub mod serial;
 pub mod soak;
+pub mod stranded;
 pub mod undrained;
 pub mod unhealthy_stops;
 pub mod untouched;

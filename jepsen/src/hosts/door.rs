@@ -1,8 +1,12 @@
 //! A connection to exactly one peer. It never fails over, so the caller knows which peer answered.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 use rollcall_tls::Connector;
 use tonic::transport::{Channel, Endpoint};
 
@@ -21,6 +25,8 @@ pub struct Door {
     pub address: String,
     /// The channel, which connects on first use.
     pub channel: Channel,
+    /// Shared by all doors to this peer.
+    is_in_use: Arc<AtomicBool>,
 }
 
 impl Door {
@@ -33,7 +39,32 @@ impl Door {
             .http2_keep_alive_interval(Duration::from_secs(1))
             .keep_alive_timeout(Duration::from_secs(1));
         let channel = tls.map_or_else(|| endpoint.connect_lazy(), |tls| tls.channel(&endpoint));
-        Ok(Self { name: name.to_owned(), address: address.to_owned(), channel })
+        Ok(Self {
+            name: name.to_owned(),
+            address: address.to_owned(),
+            channel,
+            is_in_use: Arc::new(AtomicBool::new(true)),
+        })
+    }
+
+    /// A connection to the same peer with another key.
+    pub fn with_key(&self, tls: &Connector) -> Result<Self> {
+        Ok(Self { is_in_use: self.is_in_use.clone(), ..Self::to(&self.name, &self.address, Some(tls))? })
+    }
+
+    /// Picks one of the doors that are in use.
+    pub fn any(doors: &[Self], random: &mut StdRng) -> Self {
+        let in_use: Vec<&Self> = doors.iter().filter(|door| door.is_in_use()).collect();
+        in_use.choose(random).copied().cloned().expect("a run has peers")
+    }
+
+    /// False for a machine that has not joined yet, or has left for good.
+    pub fn is_in_use(&self) -> bool {
+        self.is_in_use.load(Ordering::SeqCst)
+    }
+
+    pub(super) fn set_in_use(&self, is_in_use: bool) {
+        self.is_in_use.store(is_in_use, Ordering::SeqCst);
     }
 }
 

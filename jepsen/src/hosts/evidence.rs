@@ -132,7 +132,7 @@ impl Drop for Recorder {
 async fn record(doors: Vec<Door>, read: Arc<Mutex<BTreeSet<Logged>>>) {
     let mut reached: BTreeMap<String, u64> = BTreeMap::new();
     loop {
-        for door in &doors {
+        for door in doors.iter().filter(|door| door.is_in_use()) {
             let since = reached.entry(door.name.clone()).or_default();
             loop {
                 match ask(door, *since).await {
@@ -159,7 +159,7 @@ async fn record(doors: Vec<Door>, read: Arc<Mutex<BTreeSet<Logged>>>) {
 /// Reads each peer's whole audit trail. If that fails, restarts the peer as its error message advises, and adds a note.
 async fn collect(hosts: &Hosts) -> Result<Collected> {
     let mut collected = Collected::default();
-    for door in &hosts.doors {
+    for door in hosts.doors.iter().filter(|door| door.is_in_use()) {
         let mut found = read(door).await;
         if let Err(error) = &found {
             collected.notes.push(format!("{error:#}; started again"));

@@ -20,6 +20,7 @@ use crate::hosts::reboots::Reboots;
 use crate::hosts::secure::Admin;
 use crate::hosts::sight::Lookout;
 use crate::hosts::switches::Switches;
+use crate::hosts::turnover::{REPLACED_COUNT, Turnover};
 use crate::peer::PeerConfig;
 use crate::power::disk::Durability;
 use crate::power::machine::{End, Machine, Plan};
@@ -48,6 +49,8 @@ pub struct Layout {
     pub folder: PathBuf,
     /// The number of peers.
     pub peer_count: usize,
+    /// Whether the cluster starts with one peer, and has spare machines to grow and to replace each peer.
+    pub replaces_peers: bool,
     /// The number of nodes.
     pub node_count: usize,
     /// Whether the nodes have zones and replica sets instead of a second service.
@@ -77,7 +80,7 @@ impl Layout {
     pub async fn switch_on(&self, clock: Clock) -> Result<(Hosts, Service)> {
         let (sender, ends) = unbounded_channel();
         let builder = HostBuilder::new(self, sender)?;
-        let mut peers = (1..=self.peer_count).map(|number| builder.peer(number)).collect::<Result<Vec<Host>>>()?;
+        let (mut peers, spares) = builder.peers_and_spares()?;
         let endpoints: Vec<String> = peers.iter().map(|peer| peer.grpc().to_owned()).collect();
         let machines = (1..=self.node_count).map(|number| builder.node_machine(number)).collect::<Result<Vec<_>>>()?;
         let (service, witness) = self.create_service(&machines, clock).await?;
@@ -104,11 +107,14 @@ impl Layout {
             }
         }
         let tls = admin.as_ref().map(Admin::connector).transpose()?;
-        let doors = peers.iter().map(|peer| Door::to(peer.name(), peer.grpc(), tls.as_ref()));
+        let doors = peers.iter().chain(&spares).map(|peer| Door::to(peer.name(), peer.grpc(), tls.as_ref()));
         let doors = doors.collect::<Result<Vec<Door>>>()?;
         let lookout = Lookout::start(&doors, &self.folder.join("sights.jsonl"), clock)?;
         let hosts = Hosts {
+            turnover: if self.replaces_peers { Turnover::starting_with(peers[0].name()) } else { Turnover::default() },
             peers,
+            spares,
+            retired: Vec::new(),
             nodes,
             doors,
             admin,
@@ -122,6 +128,7 @@ impl Layout {
             next_release: builder.next_release,
             to_rebuild: Vec::new(),
         };
+        hosts.use_doors_of_peers();
         hosts.await_recovery().await?;
         Ok((hosts, service))
     }
@@ -164,6 +171,14 @@ impl<'a> HostBuilder<'a> {
         Machine::create(folder, plan, self.ends.clone())
     }
 
+    fn peers_and_spares(&self) -> Result<(Vec<Host>, Vec<Host>)> {
+        let Layout { peer_count, replaces_peers, .. } = *self.layout;
+        let machine_count = if replaces_peers { peer_count + REPLACED_COUNT } else { peer_count };
+        let mut peers = (1..=machine_count).map(|number| self.peer(number)).collect::<Result<Vec<Host>>>()?;
+        let spares = peers.split_off(if replaces_peers { 1 } else { peer_count });
+        Ok((peers, spares))
+    }
+
     fn peer(&self, number: usize) -> Result<Host> {
         let mut machine = self.machine(format!("peer-{number}"), u8::try_from(number)?)?;
         let (grpc, http) = (format!("{}:7400", machine.address()), format!("{}:7480", machine.address()));
@@ -194,7 +209,9 @@ impl<'a> HostBuilder<'a> {
         let mut reboot_command = sample::maintain_command(machine.folder(), witness);
         reboot_command.push("ask-for-reboot".to_owned());
         let data = machine.disk().join("agent");
-        let config = AgentConfig { data_dir: data.clone(), reboot_command, ..config };
+        // An agent of a secure cluster has its first addresses from its invitation.
+        let endpoints = if self.layout.secure { Vec::new() } else { endpoints.to_vec() };
+        let config = AgentConfig { endpoints, data_dir: data.clone(), reboot_command, ..config };
         let path = machine.folder().join("agent.toml");
         config.write(&path)?;
         machine.set_command(self.keeper_command(&machine, &self.binaries.node, &path, Vec::new())?);

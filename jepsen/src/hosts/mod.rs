@@ -11,6 +11,7 @@ pub mod secure;
 pub mod sight;
 pub mod switches;
 pub mod tool;
+pub mod turnover;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use reboots::Reboots;
 use secure::Admin;
 use sight::Lookout;
 use switches::Switches;
+use turnover::Turnover;
 
 /// BOUND: the wait for all peers to serve after the faults end. It covers a restart, an election and a catch-up on a
 /// busy machine.
@@ -41,7 +43,13 @@ pub struct Hosts {
     pub peers: Vec<Host>,
     /// The nodes, ordered by name.
     pub nodes: Vec<Host>,
-    /// A connection to each peer.
+    /// The machines that will become peers, in that order.
+    pub spares: Vec<Host>,
+    /// The former peers, which are off for good.
+    pub retired: Vec<Host>,
+    /// The changes that have made spares peers, and retired others.
+    pub turnover: Turnover,
+    /// A connection to each peer. Those to spare and retired machines are not in use.
     pub doors: Vec<Door>,
     /// The admin of a secure cluster. `doors` use that person's key.
     pub admin: Option<Admin>,
@@ -71,14 +79,15 @@ impl Hosts {
         self.peers.iter().chain(&self.nodes)
     }
 
-    /// The host of that name.
+    /// The host of that name, even if it is spare or retired.
     pub fn named(&self, name: &str) -> Result<&Host> {
-        self.all().find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
+        let mut all = self.all().chain(&self.spares).chain(&self.retired);
+        all.find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
     }
 
     /// Like [`Self::named`], but mutable.
     pub fn named_mut(&mut self, name: &str) -> Result<&mut Host> {
-        let mut all = self.peers.iter_mut().chain(&mut self.nodes);
+        let mut all = self.peers.iter_mut().chain(&mut self.nodes).chain(&mut self.spares).chain(&mut self.retired);
         all.find(|host| host.name() == name).with_context(|| format!("no host named {name}"))
     }
 
@@ -95,15 +104,15 @@ impl Hosts {
 
     /// A connection to the leader, or to the first peer if there is none.
     pub fn door(&self) -> Result<&Door> {
-        let leader = self.leader().map(Host::name);
-        self.doors.iter().find(|door| Some(door.name.as_str()) == leader).or(self.doors.first()).context("no peers")
+        let name = self.leader().or(self.peers.first()).map(Host::name);
+        self.doors.iter().find(|door| Some(door.name.as_str()) == name).context("no peers")
     }
 
     /// Connections for a client. In a secure cluster it is the person `name`, an operator of the groups that match.
     pub async fn doors_for(&self, name: &str, groups: &str) -> Result<Vec<Door>> {
         let Some(admin) = &self.admin else { return Ok(self.doors.clone()) };
         let tls = admin.add_operator(name, groups).await?;
-        self.doors.iter().map(|door| Door::to(&door.name, &door.address, Some(&tls))).collect()
+        self.doors.iter().map(|door| door.with_key(&tls)).collect()
     }
 
     /// A peer's id according to the most up-to-date status.

@@ -90,7 +90,7 @@ async fn poll_peer(
     let mut before = None;
     loop {
         ticks.tick().await;
-        let status = ask(&door).await;
+        let status = if door.is_in_use() { ask(&door).await } else { None };
         let holders = if status.is_some() { holders(&door).await } else { Vec::new() };
         let sight = Sight {
             at: u64::try_from(clock.now().as_nanos()).unwrap_or(u64::MAX),

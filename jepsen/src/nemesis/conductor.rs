@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::clock::Clock;
 use crate::hosts::Hosts;
 use crate::nemesis::schedule::Planned;
-use crate::nemesis::{Active, Begun, Fault, begin, end, member};
+use crate::nemesis::{Active, Begun, Fault, begin, end, member, replace};
 use crate::ops::Kind;
 use crate::ops::book::{Book, Entry};
 use crate::screen::{Screen, Tone};
@@ -105,8 +105,12 @@ impl<'a> Conductor<'a> {
 
     /// Runs the schedule. Every fault has ended when this returns.
     pub async fn play(&mut self, schedule: &[Planned]) -> Result<()> {
-        let begun = Instant::now();
+        let mut begun = Instant::now();
         for planned in schedule {
+            // A change of the peers takes seconds. The rest of the schedule moves, so that its faults don't pile up.
+            if !self.hosts.turnover.changes.is_empty() {
+                begun += (begun + Duration::from_millis(planned.at_ms)).elapsed();
+            }
             let at = begun + Duration::from_millis(planned.at_ms);
             self.end_those_due(at).await?;
             self.rebuild(1).await?;
@@ -119,8 +123,15 @@ impl<'a> Conductor<'a> {
         Ok(())
     }
 
-    /// Retries, one at a time, each requested kind of fault that has had no confirmed effect.
+    /// Retries, one at a time, each requested kind of fault that has had no confirmed effect. First completes the
+    /// replacement of the peers, if that was requested.
     pub async fn make_up_for(&mut self, faults: &[Fault], seed: u64) -> Result<()> {
+        if faults.contains(&Fault::Replace) {
+            replace::finish(self.hosts).await?;
+        }
+        if self.hosts.turnover.failed.is_some() {
+            return Ok(());
+        }
         for try_number in 0..TRIES {
             let is_done = |fault: &Fault| self.done.iter().any(|it| it.fault == *fault && it.fate == Fate::Installed);
             let missing: Vec<Fault> = faults.iter().filter(|fault| !is_done(fault)).copied().collect();

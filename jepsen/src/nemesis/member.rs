@@ -116,7 +116,7 @@ async fn rebuild(hosts: &mut Hosts, name: &str, peer_id: u64, tries: usize) -> R
                 None => return Ok(Err("it is the only peer".into())),
             },
         };
-        match replace(hosts, name, peer_id, &door).await? {
+        match join_afresh(hosts, name, Some(peer_id), &door).await? {
             Ok(new_id) => return Ok(Ok(new_id)),
             Err(why) => latest = why,
         }
@@ -125,10 +125,11 @@ async fn rebuild(hosts: &mut Hosts, name: &str, peer_id: u64, tries: usize) -> R
     Ok(Err(latest))
 }
 
-async fn replace(
+/// Adds a host with an empty disk, after removing the peer that it was or that an earlier attempt has left.
+pub(super) async fn join_afresh(
     hosts: &mut Hosts,
     name: &str,
-    peer_id: u64,
+    former_id: Option<u64>,
     door: &crate::hosts::door::Door,
 ) -> Result<Result<u64, String>> {
     let host = hosts.named(name)?;
@@ -138,7 +139,9 @@ async fn replace(
     };
     let known = status.peers.iter().find(|peer| peer.address == host.grpc());
     // An interrupted `join` does not continue by itself, so a secure cluster starts again.
-    if let Some(known) = known.filter(|known| known.peer_id != peer_id && (known.voter || hosts.admin.is_none())) {
+    if let Some(known) =
+        known.filter(|known| Some(known.peer_id) != former_id && (known.voter || hosts.admin.is_none()))
+    {
         // An earlier attempt added the peer, but the response was lost.
         return Ok(if known.voter { Ok(known.peer_id) } else { Err("it doesn't vote yet".into()) });
     }

@@ -15,6 +15,7 @@ pub mod partition;
 pub mod pause;
 pub mod power;
 pub mod reboot;
+pub mod replace;
 pub mod reshard;
 pub mod rewrite;
 pub mod rot;
@@ -67,11 +68,13 @@ pub enum Fault {
     Reshard,
     /// The Redis servers save their running configuration
     Rewrite,
+    /// The cluster grows from one peer, and all peers are replaced at new addresses; not part of `all`
+    Replace,
 }
 
 impl Fault {
     /// All kinds of fault.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -89,6 +92,7 @@ impl Fault {
         Self::Failover,
         Self::Reshard,
         Self::Rewrite,
+        Self::Replace,
     ];
 
     /// The minimum duration in milliseconds. A shorter fault could pass while its target is idle.
@@ -107,7 +111,8 @@ impl Fault {
             | Self::Upgrade
             | Self::Crash
             | Self::Failover
-            | Self::Rewrite => 0,
+            | Self::Rewrite
+            | Self::Replace => 0,
         }
     }
 
@@ -146,6 +151,7 @@ impl Fault {
             Self::Failover => "failover",
             Self::Reshard => "reshard",
             Self::Rewrite => "rewrite",
+            Self::Replace => "replace",
         }
     }
 }
@@ -250,6 +256,7 @@ pub async fn begin(fault: Fault, number: usize, hosts: &mut Hosts, random: &mut 
         Fault::Failover => failover::begin(hosts, random).await,
         Fault::Reshard => reshard::begin(hosts, random),
         Fault::Rewrite => rewrite::begin(hosts).await,
+        Fault::Replace => replace::begin(hosts).await,
     }
 }
 

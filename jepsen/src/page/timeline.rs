@@ -239,6 +239,7 @@ fn colour(fault: Fault) -> &'static str {
         Fault::Rot => "#6b7f2a",
         Fault::Clock => "#3e6f9e",
         Fault::Member => "#a2578c",
+        Fault::Replace => "#7d3c6b",
         Fault::Transfer => "#4f7d5c",
         Fault::Reboot => "#c0672f",
         Fault::Hook => "#b08a2e",

@@ -216,6 +216,11 @@ impl Crew {
         }
     }
 
+    /// Stops the writers and the operator of a run that has failed, so that the logs read afterwards have their writes.
+    pub async fn give_up(mut self) -> Result<()> {
+        tokio::try_join!(self.writers.stop(rollout::ENDS_WITHIN), self.operators.stop(rollout::ENDS_WITHIN)).map(drop)
+    }
+
     /// Finishes the rollouts, makes the final reads and writes, and lets the followers catch up. Returns each node's
     /// release and the first failure of the cluster. An `Err` is a failure of the harness. `folder` is the run's.
     pub async fn end(mut self, hosts: &mut Hosts, folder: &Path) -> Result<(BTreeMap<String, String>, Option<String>)> {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use rollcall_proto::ShortName;
 use rollcall_proto::v1;
@@ -368,7 +367,7 @@ impl Operator {
     }
 
     fn any_door(&mut self) -> Door {
-        self.doors.choose(&mut self.random).cloned().expect("a run has peers")
+        Door::any(&self.doors, &mut self.random)
     }
 }
 

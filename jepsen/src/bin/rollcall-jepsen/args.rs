@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Parser, Subcommand};
+use rollcall_jepsen::hosts::turnover::PEER_COUNT;
 use rollcall_jepsen::nemesis::Fault;
 use rollcall_jepsen::nemesis::late::Delayer;
 use rollcall_jepsen::power::first::FirstProcess;
@@ -22,6 +23,7 @@ Examples:
   rollcall-jepsen run --workload register --nemesis kill --time-limit 60
   rollcall-jepsen run --workload register --nemesis all --time-limit 300 --seed 7
   rollcall-jepsen run --workload rollout,maintenance --nemesis all --secure
+  rollcall-jepsen run --workload rollout --nemesis replace,kill,partition
   rollcall-jepsen run --workload budgets --nemesis all
   rollcall-jepsen run --workload redis --nemesis all
   rollcall-jepsen run --full --seed 7
@@ -176,10 +178,11 @@ impl Run {
             _ if has_redis && !fault.suits_redis() => Some("harms Redis even without Rollcall; leave it out"),
             _ => None,
         };
+        let is_in_all = |fault: &Fault| *fault != Fault::Replace && objection(*fault).is_none();
         let mut faults = Vec::new();
         for name in &self.nemesis {
             match name.as_str() {
-                "all" => faults.extend(Fault::ALL.into_iter().filter(|fault| objection(*fault).is_none())),
+                "all" => faults.extend(Fault::ALL.into_iter().filter(is_in_all)),
                 "none" => {}
                 name => match Fault::ALL.into_iter().find(|fault| fault.name() == name) {
                     Some(fault) => match objection(fault) {
@@ -192,6 +195,18 @@ impl Run {
         }
         faults.sort();
         faults.dedup();
+        anyhow::ensure!(
+            !faults.contains(&Fault::Replace) || self.can_replace_peers(&faults),
+            "the nemesis \"replace\" needs --workload rollout and {PEER_COUNT} peers, and takes only kill and partition beside it"
+        );
         Ok(faults)
+    }
+
+    /// The other workloads and faults expect each peer to stay.
+    fn can_replace_peers(&self, faults: &[Fault]) -> bool {
+        self.peers == PEER_COUNT
+            && self.workload.contains(&Workload::Rollout)
+            && self.workload.iter().all(|workload| matches!(workload, Workload::Register | Workload::Rollout))
+            && faults.iter().all(|fault| matches!(fault, Fault::Replace | Fault::Kill | Fault::Partition))
     }
 }

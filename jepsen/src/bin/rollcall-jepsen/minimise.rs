@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 use clap::ValueEnum;
 use rollcall_jepsen::check::Outcome;
+use rollcall_jepsen::nemesis::Fault;
 use rollcall_jepsen::nemesis::schedule::{self, Planned};
 use rollcall_jepsen::stored::Stored;
 
@@ -101,10 +102,11 @@ fn try_out(stored: &Stored, faults: &[Planned]) -> Result<Tried> {
     schedule::store(&file, faults)?;
     let names: Vec<&str> = settings.workloads.iter().map(|workload| workload.name()).collect();
     let number = |value: u64| value.to_string();
+    let unscheduled = if settings.faults.contains(&Fault::Replace) { Fault::Replace.name() } else { "none" };
     let own = std::env::current_exe().context("can't find the path of this program")?;
     let mut command = Command::new(own);
     command
-        .args(["run", "--workload", &names.join(","), "--nemesis", "none"])
+        .args(["run", "--workload", &names.join(","), "--nemesis", unscheduled])
         .args(["--time-limit", &number(settings.time_limit_s), "--seed", &number(settings.seed)])
         .args(["--clients", &number(settings.clients), "--rate", &number(settings.rate)])
         .args(["--peers", &settings.peers.to_string(), "--nodes", &settings.nodes.max(1).to_string()])
@@ -143,7 +145,6 @@ fn seconds(ms: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rollcall_jepsen::nemesis::Fault;
     use std::time::Duration;
 
     #[test]

@@ -11,7 +11,7 @@ use rollcall_jepsen::hosts::{Hosts, evidence};
 use rollcall_jepsen::interrupt::interrupted;
 use rollcall_jepsen::nemesis::conductor::Conductor;
 use rollcall_jepsen::nemesis::schedule::{self, Planned};
-use rollcall_jepsen::nemesis::{Fault, clock};
+use rollcall_jepsen::nemesis::{Fault, clock, replace};
 use rollcall_jepsen::ops::book::Book;
 use rollcall_jepsen::ops::{Kind, edn};
 use rollcall_jepsen::page;
@@ -57,14 +57,16 @@ pub fn conclude(stored: &Stored, screen: &Screen) -> Result<Outcome> {
 async fn run_and_check(run: &Run, settings: Settings) -> Result<Outcome> {
     let clock = Clock::start();
     let screen = Screen::new(clock);
+    let drawn: Vec<Fault> = settings.faults.iter().copied().filter(|fault| *fault != Fault::Replace).collect();
     let schedule = match &run.schedule {
         Some(path) => schedule::load(path)?,
-        None => schedule::draw(&settings.faults, Duration::from_secs(settings.time_limit_s), settings.seed),
+        None => schedule::draw(&drawn, Duration::from_secs(settings.time_limit_s), settings.seed),
     };
     let folder = new_folder(run.out.as_deref(), &settings)?;
     store_json(&folder.join("settings.json"), &settings)?;
     schedule::store(&folder.join("schedule.json"), &schedule)?;
     screen.heading(&format!("seed {}: {} faults in {} s", settings.seed, schedule.len(), settings.time_limit_s));
+    let schedule = if settings.faults.contains(&Fault::Replace) { replace::weave_into(&schedule) } else { schedule };
     let played = tokio::select! {
         played = play(&settings, &schedule, &folder, clock, &screen) => played,
         () = interrupted() => Err(anyhow!("interrupted")),
@@ -79,6 +81,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
     let layout = Layout {
         folder: folder.to_path_buf(),
         peer_count: settings.peers,
+        replaces_peers: settings.faults.contains(&Fault::Replace),
         node_count: settings.nodes,
         has_zones: settings.workloads.contains(&Workload::Budgets),
         has_redis: settings.workloads.contains(&Workload::Redis),
@@ -88,7 +91,7 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         planted: settings.plant_in_peers.clone(),
     };
     let (mut hosts, service) = layout.switch_on(clock).await?;
-    screen.say(&format!("{} peers and {} nodes, each on its own machine", settings.peers, settings.nodes));
+    screen.say(&format!("{} peers and {} nodes, each on its own machine", hosts.peers.len(), settings.nodes));
     let book = Book::create(&folder.join("history.jsonl"), clock)?;
     let recorder = evidence::Recorder::start(&hosts.doors);
     let crew = Crew::start(settings, &mut hosts, &book, service).await?;
@@ -113,10 +116,14 @@ async fn play(settings: &Settings, schedule: &[Planned], folder: &Path, clock: C
         Err(_) => ending.failed = Some(format!("the hosts did not recover within {HEALED_WITHIN:?}")),
     }
     store_json(&folder.join("faults.json"), &conductor.done)?;
+    ending.turnover = hosts.turnover.clone();
+    ending.failed = ending.failed.or(hosts.turnover.failed.clone());
     ending.faults_to = nanos(clock);
     screen.say("all faults are over");
     if ending.failed.is_none() {
         end(&mut hosts, crew, folder, &mut ending, screen).await?;
+    } else {
+        crew.give_up().await?;
     }
     let evidence::Collected { log, notes } = recorder.end(&hosts).await?;
     for note in &notes {

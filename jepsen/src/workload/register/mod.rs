@@ -84,7 +84,7 @@ impl Client {
     /// Ends a run: reads every register and writes one, at each peer.
     pub async fn finish(&mut self) -> Result<()> {
         let deadline = Instant::now() + FINISH_WITHIN;
-        for door in self.process.doors.clone() {
+        for door in self.process.doors.clone().into_iter().filter(Door::is_in_use) {
             for key in &self.keys {
                 while !self.process.read(&door, key, false).await {
                     ensure!(Instant::now() < deadline, "the final read of {key} at {} failed", door.name);

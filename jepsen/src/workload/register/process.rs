@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -60,7 +59,7 @@ impl Process {
 
     /// Picks a peer at random.
     pub fn any_door(&mut self) -> Door {
-        self.doors.choose(&mut self.random).cloned().expect("a run has peers")
+        Door::any(&self.doors, &mut self.random)
     }
 
     /// Reads a register. Returns whether the peer gave its value or said that it does not exist.
