@@ -98,7 +98,7 @@ fn status_answers_without_a_quorum_and_receivers_hear_of_the_loss_afterwards() {
         &["no leader is known", "start the peers", "web.default"],
     );
 
-    followers.iter().for_each(|index| cluster.peers.start(*index));
+    followers.iter().for_each(|index| super::start_with_key(&mut cluster.peers, *index, &[]));
     assert_eq!(kinds(&receiver.await_requests(1))[0], "quorum_lost");
 }
 
@@ -113,7 +113,7 @@ fn dead_peer_is_a_concern_of_the_cluster_until_it_is_back() {
     assert_mentions(&answer["concerns"][0].to_string(), &["peer unreachable", "losing one more of the 3 voters"]);
     assert_eq!((code, status(&cluster, &["web"]).1), (1, 0));
 
-    cluster.peers.start(follower);
+    super::start_with_key(&mut cluster.peers, follower, &[]);
     assert_eq!(kinds(&receiver.await_requests(2)), ["problem", "resolved"]);
     assert_eq!((cluster.events("problem_started").len(), cluster.events("problem_ended").len()), (1, 1));
     assert_eq!(status(&cluster, &[]).1, 0);

@@ -31,14 +31,19 @@ fn add(cluster: &TracedCluster, arguments: &str, answers: &[&str]) -> (Receiver,
 pub fn open_cluster(peer_count: usize, options: &[&str]) -> TracedCluster {
     let mut peers = Peers::blank(0);
     for index in 0..peer_count {
-        let file = peers.path().join(format!("key-{index}"));
-        write_private(&file, &"k".repeat(32)).unwrap();
+        write_private(&peers.path().join(format!("key-{index}")), &"k".repeat(32)).unwrap();
         peers.machines.push(peers.new_machine());
-        peers.machines[index]
-            .start_with(&peers.programs, &[&["--notify-key-file", file.to_str().unwrap()], options].concat());
+        start_with_key(&mut peers, index, options);
     }
     peers.init();
     with_group(TracedCluster::on(peers, false))
+}
+
+/// Starts a peer of [`open_cluster`]. Without its key, it could send no message as the leader.
+fn start_with_key(peers: &mut Peers, index: usize, options: &[&str]) {
+    let file = peers.path().join(format!("key-{index}"));
+    let options = [&["--notify-key-file", file.to_str().unwrap()], options].concat();
+    peers.machines[index].start_with(&peers.programs, &options);
 }
 
 fn with_group(cluster: TracedCluster) -> TracedCluster {
