@@ -47,7 +47,7 @@ fn interrupted_init_and_join_are_finished_by_repeating_them() {
         peers.start(index);
     };
     interrupt(&mut peers, 0, "init", "");
-    assert_refused(&peers.rollcall(&["--timeout", "1s", "cluster", "init"]), &["has the keys of a secure cluster"]);
+    assert_refused(&peers.rollcall(&["--timeout", "1s", "cluster", "init"]), &["this cluster is secure"]);
     done(&peers.coordinator(0, &["init"], ""));
 
     let single_use = peers.invite(0, Peer, &[]);
