@@ -48,6 +48,7 @@ fn store_seed(fault: &str, seed: u64) {
 /// Runs seeds with these kinds of faults until one reports a violation that contains `expected`, in which `|`
 /// separates alternatives.
 fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
+    assert!(!expected.split('|').any(str::is_empty), "any violation would pass for {fault}");
     let children = simulator(&["--plant", fault, "--faults", kinds, "--size", size]);
     let is_recording = std::env::var_os("RECORD_SEEDS").is_some_and(|value| value == "1");
     let first_seed = lock_and_load_seeds().1.get(fault).copied().unwrap_or(1);
@@ -91,11 +92,10 @@ macro_rules! canaries {
 }
 
 canaries! {
-    // A lost write can break several rules or an assertion in openraft, so these two accept any violation.
     #[ignore = "needs an optimised simulator"]
-    ack_before_sync in full under "amnesia" => "",
+    ack_before_sync in full under "amnesia" => "L6",
     #[ignore = "needs an optimised simulator"]
-    tail_not_synced in full under "amnesia" => "",
+    tail_not_synced in full under "amnesia" => "L6",
     #[ignore = "needs an optimised simulator"]
     requests_forgotten in full under "peer-crash" => "L4|L6",
     #[ignore = "needs an optimised simulator"]
