@@ -3,6 +3,7 @@
 # Three members.
 packages='etcd-server etcd-client'
 client_packages='etcd-client curl'
+drain_hands_over=true
 
 set_up() {
     local machine

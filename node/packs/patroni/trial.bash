@@ -4,6 +4,7 @@
 packages='patroni postgresql-17 python3-etcd iproute2'
 client_packages='postgresql-client-17 etcd-server'
 recovery_seconds=60
+drain_hands_over=true
 
 set_up() {
     local machine

@@ -4,6 +4,7 @@
 packages=redis-server
 client_packages=redis-tools
 member_count=6
+drain_hands_over=true
 
 set_up() {
     local address
