@@ -106,11 +106,11 @@ commands_run_around_the_installation() {
     assert_installed 1
     prints '^1:1 1:1 1:2 1:1$' sh -c 'cut -f 2 validated | paste -sd " "'
 
-    use "drain_command=echo \"it's \$(id -un)\"; exit \$(cat $SITE/code)" "undrain_command=exit \$(cat $SITE/code)"
+    use "drain_command=echo \"it's \$(id -un)\"; exit \$(cat $SITE/code)" "undrain_command=echo back in the pool; exit \$(cat $SITE/code)"
     for code in 0:0 75:75 21:1; do
         echo "${code%:*}" >code
         says "${code#*:}" "it's root" 1 drain
-        says "${code#*:}" "" 1 undrain
+        says "${code#*:}" "back in the pool" 1 undrain
     done
     use "drain_command=echo 'unfinished"
     says 1 "drain_command is not a shell command" 1 preflight
