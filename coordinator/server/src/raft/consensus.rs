@@ -139,6 +139,7 @@ impl Consensus {
             raft: raft.clone(),
             directory: directory.clone(),
             writer: writer.clone(),
+            reader: reader.clone(),
             detector: detector.clone(),
             leadership: leadership.clone(),
             applied: applied.clone(),

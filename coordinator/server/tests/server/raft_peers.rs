@@ -71,6 +71,19 @@ async fn a_new_peer_behind_a_purged_log_gets_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn leader_without_a_majority_does_not_claim_that_a_peer_is_unknown() {
+    logs();
+    let mut cluster = Cluster::new(3, steady()).await;
+    let leader = cluster.await_leader().await;
+    cluster.peers.swap(0, leader);
+    for follower in cluster.peers.split_off(1) {
+        follower.kill().await;
+    }
+    let peer = cluster.peers[0].id();
+    assert_eq!(cluster.remove(0, PeerId(999)).await, Err(MembershipError::NotLeading { peer }));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn peers_are_added_and_removed_through_any_peer() {
     logs();
     let mut cluster = Cluster::new(1, quick()).await;

@@ -129,7 +129,7 @@ impl Membership {
         self.check_leads()?;
         let this = self.clone();
         let work = spawn(async move {
-            match change {
+            let result = match change {
                 ChangeV1::AddPeer { address, origin } => {
                     this.add_peer_here(&address, origin.with(Proof::Claimed)).await.map(Some)
                 }
@@ -141,7 +141,12 @@ impl Membership {
                 }
                 ChangeV1::MoveLeader { to } => this.move_leader_here(to).await.map(|()| None),
                 ChangeV1::PeerMoved { peer, address } => this.move_peer_here(peer, &address).await.map(|()| None),
+            };
+            // A leader that is cut off does not know the peers that its successor has registered.
+            if result.as_ref().is_err_and(follows_from_the_registry) && this.reader.confirm_here().await.is_err() {
+                return Err(MembershipError::NotLeading { peer: this.peer_id() });
             }
+            result
         });
         work.await.unwrap_or_else(|_| Err(unfinished(String::from("the leader is stopping"))))
     }
@@ -370,6 +375,11 @@ impl Membership {
 /// Addresses are unique in the registry.
 pub(super) fn registered_at(state: &State, address: &str) -> Option<PeerId> {
     state.peers().values().find(|peer| peer.address == address).map(|peer| peer.id)
+}
+
+fn follows_from_the_registry(error: &MembershipError) -> bool {
+    use MembershipError::{LostDisk, NoSuchPeer, Refused, WasRemoved};
+    matches!(error, LostDisk { .. } | NoSuchPeer { .. } | Refused { .. } | WasRemoved { .. })
 }
 
 fn unfinished(what: String) -> MembershipError {

@@ -13,6 +13,7 @@ use tokio::sync::{Mutex, watch};
 
 use super::api::Leadership;
 use super::leadership::FailureDetector;
+use super::reading::Reader;
 use super::tuning::Tuning;
 use super::wire::{Directory, ProcessId};
 use super::writing::Writer;
@@ -31,6 +32,7 @@ pub struct Membership {
     pub raft: Raft,
     pub directory: Directory,
     pub writer: Writer,
+    pub reader: Reader,
     pub detector: FailureDetector,
     pub leadership: watch::Receiver<Option<Leadership>>,
     pub applied: watch::Receiver<AppliedState>,

@@ -17,6 +17,7 @@ use crate::task::spawn;
 use read_index::{PendingRead, QUEUE, QuorumCheck, ReadForwarder, request_read_index};
 
 /// Serves linearizable reads.
+#[derive(Clone)]
 pub struct Reader {
     leadership: watch::Receiver<Option<Leadership>>,
     applied: StateWatch,
