@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::support::done;
+use crate::support::secured::assert_refused;
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
 
 /// The digest of a release in the depot.
@@ -89,4 +90,21 @@ fn unapproved_digest_does_not_replace_the_running_release() {
 
     cluster.cli(&format!("rollout approve {} --actor ben", id.trim()));
     cluster.until_traced("tampered");
+}
+
+#[test]
+fn author_of_a_delay_cannot_approve_the_finalization_that_it_starts() {
+    let mut cluster = TracedCluster::secure();
+    cluster.peers.log_in("bob", &["bob", "--role", "approver"]);
+    cluster.group("web", "");
+    cluster.release("web", 1, "", &[("finalize", "")]);
+    cluster.add_node(&["web"]);
+    cluster.roll("web", 1);
+    cluster.group("web", "approval_required = true\nfinalize_after = '1s'");
+    cluster.until("the finalization waits", |cluster| cluster.status("web.default")["status"] == "awaiting_approval");
+
+    assert_refused(&cluster.run(&["rollout", "approve", "web.default"]), &["by ann", "somebody else must approve it"]);
+    assert_eq!(cluster.trace("web finalize"), Vec::<String>::new());
+    cluster.cli("--context bob rollout approve web.default");
+    cluster.until_traced("web finalize");
 }

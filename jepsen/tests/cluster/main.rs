@@ -27,6 +27,7 @@ mod notifications;
 mod packs;
 mod page;
 mod peers_added;
+mod peers_cloned;
 mod peers_cut_off;
 mod peers_disks;
 mod peers_lost;

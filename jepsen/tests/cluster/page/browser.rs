@@ -93,3 +93,20 @@ fn peer_shows_an_empty_cluster_read_only_and_says_when_its_data_is_old() {
     });
     run_script("read-only", &mut cluster, &setting);
 }
+
+#[test]
+#[ignore = "needs Chromium and Node.js"]
+fn open_page_of_a_removed_peer_goes_on_at_another() {
+    let mut cluster = TracedCluster::with_peers(3);
+    cluster.group("web", "");
+    cluster.release("web", 1, "", &[("install", "until [ -e $SHARED/go ]; do sleep 0.1; done")]);
+    cluster.add_node(&["web"]);
+    cluster.start("web", 1);
+    let setting = json!({
+        "cli": cluster.peers.programs.cli().unwrap(),
+        "endpoints": cluster.peers.endpoints(),
+        "firstPeer": cluster.peers.peer_at(&cluster.peers.machines[0].grpc),
+        "folder": cluster.peers.path(),
+    });
+    run_script("removed-peer", &mut cluster, &setting);
+}
