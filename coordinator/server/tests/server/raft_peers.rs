@@ -84,6 +84,22 @@ async fn leader_without_a_majority_does_not_claim_that_a_peer_is_unknown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_leader_waits_for_a_slow_voter_before_it_refuses_a_removal() {
+    logs();
+    let mut cluster = Cluster::new(3, steady()).await;
+    let leader = cluster.await_leader().await;
+    cluster.peers.swap(0, leader);
+    let frozen = cluster.peers[2].freeze().await;
+    // The other follower is now the better successor.
+    cluster.peers[0].propose(write("ahead")).await.unwrap().outcome.unwrap();
+    let mut removal = std::pin::pin!(cluster.remove(1, cluster.peers[0].id()));
+    let early = tokio::time::timeout(std::time::Duration::from_secs(1), &mut removal).await;
+    assert!(early.is_err(), "{early:?}");
+    drop(frozen);
+    assert_eq!(removal.await, Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn peers_are_added_and_removed_through_any_peer() {
     logs();
     let mut cluster = Cluster::new(1, quick()).await;

@@ -306,7 +306,12 @@ impl Membership {
                 false => Err(MembershipError::NoSuchPeer { peer }),
             };
         };
-        self.check_quorum_without(member, &members)?;
+        if self.check_quorum_without(member, &members).is_err() {
+            let staying = members.iter().filter(|other| other.voter && other.peer != peer);
+            self.await_first_answers(&staying.map(|other| other.peer).collect()).await;
+            self.check_leads()?;
+            self.check_quorum_without(member, &members)?;
+        }
         if peer == self.peer_id() {
             let successor = self.best_successor().ok_or_else(|| MembershipError::CantLead {
                 peer,

@@ -49,6 +49,15 @@ impl Membership {
         let me = self.leads().then(|| self.peer_id());
         live.map(|(id, _)| PeerId(*id)).chain(me).collect()
     }
+
+    /// Waits until these peers are live, or this peer has led for `leader_timeout`. A new leader has heard only from a majority.
+    pub async fn await_first_answers(&self, peers: &BTreeSet<PeerId>) {
+        let Some(leadership) = *self.leadership.borrow() else { return };
+        let limit = Duration::from_millis(self.tuning.leader_timeout_ms).saturating_sub(leadership.since.elapsed());
+        let mut metrics = self.raft.metrics();
+        let answered = async { while !peers.is_subset(&self.live_peers()) && metrics.changed().await.is_ok() {} };
+        let _ = tokio::time::timeout(limit, answered).await;
+    }
 }
 
 fn whole_ms(duration: Duration) -> u64 {

@@ -38,6 +38,7 @@ impl Membership {
             if !member.voter {
                 return Err(cant("it doesn't vote"));
             }
+            self.await_first_answers(&[to].into()).await;
             if !self.live_peers().contains(&to) {
                 return Err(cant("it has not answered the leader lately"));
             }
