@@ -10,7 +10,7 @@ SLOW_BUDGET_SECONDS=2400
 # BOUND: the run waits for its longest test, whatever the sum is.
 LONGEST_TEST_SECONDS=1000
 # The first build on a machine for which the table's times hold.
-USUAL_BUILD_SECONDS=780
+USUAL_BUILD_SECONDS=400
 # A quicker test runs on every commit, and uses the budget too.
 SLOW_SECONDS=40
 TRAILER=Slow-Test
@@ -23,6 +23,7 @@ declare -A cost_of_test=()
 declare -A listed_files_of_test=()
 # Why a test is in this run, and why one that is not had a claim to the budget.
 declare -A reason_of_chosen=() claim_of_test=()
+budget_seconds=$SLOW_BUDGET_SECONDS
 used_seconds=0
 # How long this machine takes for what the table has 100 s for.
 slowness_percent=100
@@ -118,30 +119,33 @@ choose_by_trailers() {
 
 # fill_budget [TEST…]: chooses from these tests, or from all.
 fill_budget() {
-    local third=$((SLOW_BUDGET_SECONDS / 3)) name shuffled=() end_of_third
+    local two_thirds=$((SLOW_BUDGET_SECONDS * 2 / 3)) name shuffled=() end_of_third
     for name in $(shuffled_tests); do
         { [ $# -gt 0 ] && ! is_one_of "$name" "$@"; } || shuffled+=("$name")
     done
     reason_of_chosen=() unknown_trailers=() used_seconds=0
     for name in "${shuffled[@]}"; do
-        ! has_seconds "$name" || [ "${cost_of_test[$name]}" -ge $SLOW_SECONDS ] || choose_test "$name" quick $((2 * third))
+        ! has_seconds "$name" || [ "${cost_of_test[$name]}" -ge $SLOW_SECONDS ] || choose_test "$name" quick $two_thirds
     done
-    choose_by_trailers $((2 * third))
+    choose_by_trailers $two_thirds
     # The hash's first test may exceed its third, or the hash could never choose the longest tests.
-    end_of_third=$((used_seconds + third))
-    choose_test "${shuffled[0]}" hash $SLOW_BUDGET_SECONDS
-    for name in "${shuffled[@]}"; do choose_test "$name" hash $end_of_third; done
-    for name in $(latest_change_first "${shuffled[@]}"); do choose_test "$name" changed $SLOW_BUDGET_SECONDS; done
-    for name in "${shuffled[@]}"; do choose_test "$name" hash $SLOW_BUDGET_SECONDS; done
+    end_of_third=$((used_seconds + budget_seconds / 3))
+    [ $end_of_third -le "$budget_seconds" ] || end_of_third=$budget_seconds
+    choose_test "${shuffled[0]}" hash "$budget_seconds"
+    for name in "${shuffled[@]}"; do choose_test "$name" hash "$end_of_third"; done
+    for name in $(latest_change_first "${shuffled[@]}"); do choose_test "$name" changed "$budget_seconds"; done
+    for name in "${shuffled[@]}"; do choose_test "$name" hash "$budget_seconds"; done
 }
 
-# refit_budget BUILD_SECONDS: a long build shows a slower machine, on which fewer of the chosen tests fit. It counts in steps
-# of a half, so that the noise of one machine changes nothing.
+# refit_budget BUILD_SECONDS: a long build shows a slower machine. Each slow test takes longer there, and so do all other suites,
+# which leave nothing of the 45 minutes at half the speed. The quick tests and those of trailers keep their two thirds.
 refit_budget() {
-    local half_count=$(($1 * 2 / USUAL_BUILD_SECONDS))
-    [ $half_count -gt 2 ] || return 0
-    slowness_percent=$((half_count * 50))
-    echo "The build took $1 s instead of $USUAL_BUILD_SECONDS s, so each slow test counts with $slowness_percent % of its time."
+    local percent=$(($1 * 100 / USUAL_BUILD_SECONDS))
+    # The noise of one machine changes nothing.
+    [ $percent -gt 125 ] || return 0
+    slowness_percent=$percent
+    budget_seconds=$((percent < 200 ? SLOW_BUDGET_SECONDS * (200 - percent) / 100 : 0))
+    echo "The build took $1 s instead of $USUAL_BUILD_SECONDS s, so the budget shrinks, and each test counts with $percent % of its time."
     fill_budget "${!reason_of_chosen[@]}"
 }
 
@@ -211,7 +215,7 @@ longest_first() {
 
 print_chosen_tests() {
     local reason name
-    echo "These slow tests fill $used_seconds s of the budget of $SLOW_BUDGET_SECONDS s:"
+    echo "These slow tests fill $used_seconds s of the budget of $budget_seconds s:"
     for reason in trailer quick changed hash; do
         for name in "${slow_tests[@]}"; do
             [ "${reason_of_chosen[$name]:-}" != $reason ] || printf '  %-7s %4d  %s\n' $reason "${cost_of_test[$name]}" "$name"

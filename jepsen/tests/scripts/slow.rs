@@ -85,9 +85,11 @@ fn slow_build_leaves_room_for_fewer_tests_in_the_same_order() {
             "commit 'Slow-Test: t::a'; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}; print_chosen_tests"
         ))
     };
-    assert_eq!(chosen_in(&plan_after(1100)).len(), 6);
-    let plan = plan_after(1600);
-    assert_eq!(["trailer", "changed", "hash"].map(|reason| chosen_for(reason, &plan).len()), [1, 1, 1], "{plan}");
+    assert_eq!(chosen_in(&plan_after(500)).len(), 6);
+    for (build_seconds, counts) in [(520, [1, 1, 1]), (600, [1, 0, 1]), (880, [1, 0, 0])] {
+        let plan = plan_after(build_seconds);
+        assert_eq!(["trailer", "changed", "hash"].map(|reason| chosen_for(reason, &plan).len()), counts, "{plan}");
+    }
 }
 
 #[test]
