@@ -12,9 +12,10 @@ use anyhow::{Context, Result, ensure};
 use crate::binaries::Binaries;
 
 /// BOUND: the longest that one script may take on a busy machine. A full run has more cases, and the default soaks.
+/// `--slow` runs the longest tests side by side.
 /// It is below the limit of a job in `scripts/test`, so that a test which hangs still prints the machines' logs.
 fn script_timeout() -> &'static str {
-    if std::env::var_os("ROLLCALL_FULL").is_some() { "45m" } else { "23m" }
+    if ["ROLLCALL_FULL", "ROLLCALL_SLOW"].iter().any(|name| std::env::var_os(name).is_some()) { "45m" } else { "23m" }
 }
 
 /// The release of Debian that the machines run.
