@@ -126,3 +126,13 @@ fn replacement_keeps_to_the_invited_names() {
     assert_refused(&join("db-1", &invitation), &["web-*", "db-1"]);
     done(&join("web-2", &invitation));
 }
+
+#[test]
+fn apply_that_allows_operators_does_not_say_that_nothing_changed() {
+    let cluster = TracedCluster::secure();
+    cluster.group("web", "");
+    let file = cluster.path("group.toml");
+    let said =
+        crate::support::stderr(&cluster.run(&["group", "apply", "--allow-operators", "-f", file.to_str().unwrap()]));
+    assert_eq!(said.trim(), "operators may start rollouts on its machines that host peers");
+}

@@ -103,6 +103,8 @@ reboot_is_checked_before_and_afterwards() {
     eventually expect '*backup*' on m2 systemd-inhibit --list
     start_patch --nodes m2 --reboot always
     eventually expect "*waits for the inhibitor lock of backup*" rollcall logs "$patch"
+    eventually answers 0 "waits for the inhibitor lock of backup" explain "$patch"
+    answers 4 "waits for the inhibitor lock of backup" rollout status "$patch" --watch --timeout 5s
     expect_hooks checked m2 ""
     on m2 systemctl stop backup
     answers 1 "checked.default would not start" rollout status "$patch" --watch --fail-on-pause

@@ -14,6 +14,9 @@ const HOLD_EXPLANATION: &str = "# Written by rollcall-node, which is changing th
 const ENDED_CLEANLY: &str = "7ad2d189f7e94e70a38c781354912448";
 const ENDED_BADLY: &str = "d9b373ed55a64feb8242e02dbe79a49c";
 
+/// systemd's message when `RuntimeMaxSec=` ends a run. It has no id, and the run's result is `timeout`, as for a start that hangs.
+const EXPIRED: &str = "Service reached runtime time limit";
+
 const TABLE_OPTIONS: [&str; 3] = ["--no-legend", "--full", "--"];
 
 /// A unit's properties, by name.
@@ -144,6 +147,26 @@ pub(crate) fn reset_failed(units: &[String]) {
 pub(crate) fn has_ended_cleanly(unit: &str) -> bool {
     // An end that is unknown counts as a crash.
     last_end(unit, "--boot").is_ok_and(|entry| entry.contains(ENDED_CLEANLY))
+}
+
+/// For each of the unit's recent runs in this boot, the latest first: whether `RuntimeMaxSec=` has ended it.
+pub(crate) fn expiries_of(unit: &str) -> Vec<bool> {
+    // BOUND: systemd writes about five entries for each run.
+    let options =
+        ["--boot", "--quiet", "--lines=5000", "--output=export", "--output-fields=MESSAGE,MESSAGE_ID", "_PID=1"];
+    let entries = read(&mut tool("journalctl", ["--sync"]))
+        .and_then(|_| read(tool("journalctl", options).arg(format!("UNIT={unit}"))));
+    let mut has_expired = false;
+    let mut expiries = Vec::new();
+    // An end that is unknown counts as a crash.
+    for field in entries.unwrap_or_default().lines() {
+        has_expired |= field.contains(EXPIRED);
+        if field.strip_prefix("MESSAGE_ID=").is_some_and(|id| [ENDED_CLEANLY, ENDED_BADLY].contains(&id)) {
+            expiries.push(std::mem::take(&mut has_expired));
+        }
+    }
+    expiries.reverse();
+    expiries
 }
 
 /// Whether the unit's last run in an earlier boot has outlasted its time limit. `None` if the journal has no record of its

@@ -34,7 +34,7 @@ const PROPERTIES: &str = "\
     CanReload,NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,Triggers,\
     WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
     ConsistsOf,PropagatesStopTo,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
-    ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
+    ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic,RuntimeMaxUSec";
 
 /// The kernel rounds the start of a process down to this.
 const CLOCK_TICK: Duration = Duration::from_millis(10);

@@ -51,9 +51,9 @@ impl<T> ReportQueue<T> {
             Report::Prefetch(_) | Report::Download(_) => self.entries.retain(|entry| !is_replaced(entry)),
             Report::Machine(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Machine(_))),
             Report::TaskSupport(_) => self.entries.retain(|entry| !matches!(entry.report, Report::TaskSupport(_))),
-            Report::Task(new) => self
-                .entries
-                .retain(|entry| !matches!(&entry.report, Report::Task(old) if old.id.rollout == new.id.rollout)),
+            Report::Task(new) => {
+                self.entries.retain(|entry| !matches!(&entry.report, Report::Task(old) if new.replaces(old)));
+            }
             Report::Pending(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Pending(_))),
             Report::Step(_) | Report::Installed(_) => {}
         }
@@ -151,7 +151,9 @@ mod tests {
 
     use super::*;
     use crate::Health::{Critical, Healthy, Unknown};
-    use crate::{MachineReport, PackagePlan, PrefetchOutcome, ServiceProgress, StepMilestone};
+    use crate::{
+        MachineReport, PackagePlan, PrefetchOutcome, ServiceProgress, StepMilestone, TaskId, TaskNews, TaskReport,
+    };
 
     fn step(milestone: Milestone) -> Report {
         let group = "app.default".parse().expect("a literal");
@@ -194,6 +196,20 @@ mod tests {
         queue.push(status("app.default", Unknown), None);
         queue.begin_session();
         assert_eq!(send(&mut queue), [1, 7]);
+    }
+
+    #[test]
+    fn wait_of_a_job_and_its_progress_do_not_replace_each_other() {
+        let id = TaskId { rollout: RolloutId(3), retries: 0 };
+        let task = |news| Report::Task(Box::new(TaskReport { id, fence: Fence(7), news, killed_groups: Vec::new() }));
+        let mut queue = ReportQueue::default();
+        for news in [TaskNews::Waits("a lock".to_owned()), TaskNews::Accepted(None), TaskNews::Waits(String::new())] {
+            queue.push(task(news), None);
+        }
+        assert_eq!(send(&mut queue), [2, 3]);
+        queue.push(task(TaskNews::Rebooting), None);
+        queue.begin_session();
+        assert_eq!(send(&mut queue), [3, 4]);
     }
 
     #[test]

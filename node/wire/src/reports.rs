@@ -77,6 +77,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         outage,
         can_finalize,
         switches_in_place,
+        planned_stop_pid,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -100,6 +101,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         outage,
         can_finalize,
         switches_in_place,
+        planned_stop_pid,
     }
 }
 

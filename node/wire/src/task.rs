@@ -122,6 +122,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         changes,
         removed,
         warnings: plan.warnings.0,
+        new_config_files: plan.new_config_files.0,
         more_changes: plan.more_changes,
         left_out: left_out.collect(),
         more_left_out: plan.more_left_out,
@@ -139,7 +140,15 @@ pub(crate) fn patch_change(change: rollcall_steps::PatchChange) -> v1::PatchChan
 
 pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
     let cut = |plan: PatchPlan| patch_plan(plan.cut());
+    let without_news = v1::TaskReport {
+        rollout_id: report.id.rollout.to_string(),
+        retries: report.id.retries,
+        fence: report.fence.0,
+        killed_groups: report.killed_groups.iter().map(ToString::to_string).collect(),
+        ..v1::TaskReport::default()
+    };
     let event = match report.news {
+        TaskNews::Waits(text) => return v1::TaskReport { waits_for: Some(mask_secrets(&text)), ..without_news },
         TaskNews::Planned(plan) => Event::Planned(cut(plan)),
         TaskNews::Accepted(plan) => Event::Accepted(v1::TaskAccepted { plan: plan.map(cut) }),
         TaskNews::Rebooting => Event::Rebooting(v1::TaskRebooting {}),
@@ -151,13 +160,7 @@ pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
             failure: result.as_ref().err().map(task_failure),
         }),
     };
-    v1::TaskReport {
-        rollout_id: report.id.rollout.to_string(),
-        retries: report.id.retries,
-        fence: report.fence.0,
-        event: Some(event),
-        killed_groups: report.killed_groups.iter().map(ToString::to_string).collect(),
-    }
+    v1::TaskReport { event: Some(event), ..without_news }
 }
 
 fn task_failure(failure: &TaskFailure) -> v1::TaskFailure {

@@ -228,6 +228,12 @@ features! {
         DelayAuthors,
         /// After `node drain`, an agent before 0.5 must show that `undrain` has run.
         ProvenUndrains,
+        /// A finished member that systemd stops on request soaks again, and its rollout or task waits for that.
+        PlannedStops,
+        /// A pause keeps the member or the wait that has caused it.
+        PauseOrigins,
+        /// A patch's step has what its agent waits for, and the new configuration files that it has left.
+        PatchRemarks,
     }
 }
 

@@ -56,6 +56,9 @@ struct AppliedView {
     started_target: Option<String>,
     #[serde(flatten)]
     start: StartView,
+    /// `--allow-operators` follows, and may change the group's rights.
+    #[serde(skip)]
+    sets_rights: bool,
 }
 
 /// The group before the change, if it existed, and the peer's answer.
@@ -99,6 +102,7 @@ pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: A
         started_target: response.started.as_ref().map(|started| started.target.clone()),
         start: response.started.into(),
         warnings: response.warnings,
+        sets_rights: allow_operators.is_some(),
         group,
     };
     show(&At { revision: response.revision, item }, app)?;
@@ -222,7 +226,7 @@ fn show(view: &At<AppliedView>, app: &App) -> Result<(), Failure> {
     }
     let started = item.started_rollout_id.as_ref().map(|id| format!("; it started rollout {id}")).unwrap_or_default();
     app.output.show_change(view, &format!("group {name} applied at revision {revision}{started}"))?;
-    if app.output.format() == Format::Table {
+    if app.output.format() == Format::Table && !details.is_empty() {
         app.output.note(&details);
     }
     Ok(())
@@ -234,7 +238,7 @@ impl AppliedView {
         if self.created {
             lines
                 .push(if self.dry_run { "  the group would be created" } else { "  the group was created" }.to_owned());
-        } else if lines.is_empty() {
+        } else if lines.is_empty() && !self.sets_rights {
             lines.push(if self.dry_run { "  nothing would change" } else { "  nothing changed" }.to_owned());
         }
         if !self.kept_keys.is_empty() {

@@ -278,6 +278,7 @@ fn pause_failure(rollout: &RolloutView) -> Failure {
     let id = &rollout.rollout_id;
     let mut lines = vec![format!("{id} is paused: {} ({})", rollout.pause_causes.join(", "), rollout.progress())];
     lines.extend(paused_by_line(rollout));
+    lines.extend(rollout.paused_for.iter().cloned());
     let at_fault = rollout.steps.iter().filter(|step| step.phase == "failed" || step.service_killed);
     for step in at_fault {
         lines.push(format!("{}: {}", step.node_name, step_note(step)));

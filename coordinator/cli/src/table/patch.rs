@@ -115,6 +115,8 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
         (!plan.listed_units.is_empty())
             .then(|| format!("still on replaced files: {}", some_of(page, &plan.listed_units, ", "))),
         plan.reboot_left_out.as_ref().map(|why| format!("a reboot is due: {why}")),
+        (!plan.new_config_files.is_empty())
+            .then(|| format!("new configuration to merge: {}", some_of(page, &plan.new_config_files, ", "))),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }

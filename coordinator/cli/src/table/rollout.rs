@@ -79,6 +79,7 @@ impl View for At<RolloutView> {
             ("target", rollout.target.clone()),
             ("status", status_line(rollout)),
             ("paused", paused_by_line(rollout).unwrap_or_default()),
+            ("cause", escape_controls(&rollout.paused_for.join("; ")).into_owned()),
             ("ended", ended_line(rollout)),
             (
                 if rollout.is_going_back() { "aborted by" } else { "ended by" },

@@ -27,6 +27,8 @@ pub struct PatchPlanView {
     /// The obsolete packages and old kernels that it removes.
     pub removed: Vec<RemovedView>,
     pub warnings: Vec<String>,
+    /// After its turn: the packages' new configuration files that lie beside changed ones.
+    pub new_config_files: Vec<String>,
 }
 
 /// A package that a patch removes.
@@ -108,6 +110,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             reboot_left_out: empty_as_none(plan.reboot_left_out),
             removed: plan.removed.into_iter().map(|it| RemovedView { name: it.name, version: it.from }).collect(),
             warnings: plan.warnings,
+            new_config_files: plan.new_config_files,
         }
     }
 }

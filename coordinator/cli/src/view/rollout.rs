@@ -53,6 +53,8 @@ pub struct RolloutView {
     pub paused_by: Option<String>,
     pub pause_reason: Option<String>,
     pub paused_at: Option<String>,
+    /// The members and the waits that have caused the pause.
+    pub paused_for: Vec<String>,
     pub paused_at_cluster_ms: Option<u64>,
     /// Who denied, stopped or aborted it.
     pub ended_by: Option<String>,
@@ -111,6 +113,7 @@ impl From<v1::Rollout> for RolloutView {
             pauses_at: time(rollout.pauses_at.as_ref()),
             paused_by: empty_as_none(rollout.paused_by),
             pause_reason: empty_as_none(rollout.pause_reason),
+            paused_for: rollout.paused_for,
             paused_at: wall(rollout.paused_at.as_ref()),
             paused_at_cluster_ms: cluster_ms(rollout.paused_at.as_ref()),
             ended_by: empty_as_none(rollout.ended_by),

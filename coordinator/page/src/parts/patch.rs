@@ -142,6 +142,7 @@ pub fn plan(plan: &v1::PatchPlan) -> Markup {
         ("Leaves on old files", line(plan.listed_units.join(", ")), 0),
         ("Reboots for", line(plan.reboot.clone()), 0),
         ("Does not reboot for", line(plan.reboot_left_out.clone()), 0),
+        ("New configuration to merge", plan.new_config_files.clone(), 0),
         ("Warnings", plan.warnings.clone(), 0),
     ];
     html! {

@@ -45,6 +45,7 @@ impl Transition<'_> {
             | DeadlineKey::LockTimeout(node)
             | DeadlineKey::TaskTimeout(node) => self.time_out_turn(node, key),
             DeadlineKey::Rechecks(node) => self.time_out_rechecks(node),
+            DeadlineKey::Resoak(rollout, node) => self.advance_resoaks(rollout, node),
             DeadlineKey::UnitChecks(rollout) => self.time_out_unit_checks(rollout),
             DeadlineKey::Silence(node, fence) => self.time_out_silence((node, fence)),
             // Every entry reconciles the tasks.

@@ -41,6 +41,7 @@ mod missed_work;
 mod offers;
 mod operator;
 mod out;
+mod pause_origin;
 mod peers;
 mod placement;
 mod prefetch;

@@ -87,11 +87,12 @@ impl Transition<'_> {
                     group.closed = None;
                 }
             }
+            WaitingOn::MemberRestarted { .. } => self.drop_resoaks(id),
             WaitingOn::Approval => rollout.note_approval(std::slice::from_ref(&group)),
             WaitingOn::ApprovalFor { groups } => rollout.note_approval(groups),
             WaitingOn::Promotion { .. } | WaitingOn::Paused { .. } => {
                 let has_departed = rollout.pause_causes.contains(&PauseCause::NodeAway);
-                rollout.pause_causes.clear();
+                rollout.clear_pause();
                 rollout.batch.awaits_promotion = false;
                 rollout.status = rollout.unpaused();
                 nodes.extend(bad_members(self.state, id).keys());

@@ -11,7 +11,7 @@ use crate::model::policy::OfflinePolicy;
 use crate::model::state::{
     DeadlineKey, OfGroup, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way,
 };
-use crate::rules::aftermath::member_not_back;
+use crate::rules::aftermath::{member_not_back, no_member_soaks_again};
 use crate::rules::waiting::waiting_on;
 use crate::rules::{alerts, downgrade};
 
@@ -23,6 +23,7 @@ impl Transition<'_> {
             let members = self.take_touched_members(&group);
             for node in &members {
                 self.verify(*node);
+                self.follow_resoaks(*node, &group, None);
                 self.follow_rechecks(*node, &group);
                 self.end_grace_if_broken(*node, &group);
             }
@@ -144,6 +145,7 @@ impl Transition<'_> {
     pub(super) fn put_queued(&mut self, id: RolloutId, mut step: Step) {
         let (now, node) = (self.now, step.node);
         legacy::restore_step(self.state, id, &mut step);
+        self.drop_resoaks_of_step(id, node);
         let Some(rollout) = self.state.rollouts.get_mut(&id) else { return };
         if let Some(earlier) = rollout.steps.get(&node) {
             (step.skips_hooks, step.was_killed) = (earlier.skips_hooks, earlier.was_killed);
@@ -189,7 +191,10 @@ impl Transition<'_> {
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.status.is_moving()) else { return };
         let failed = rollout.tally.of(Phase::Failed);
         if rollout.is_complete() {
-            if alerts::last_watch(self.state, rollout).is_some() || member_not_back(self.state, rollout).is_some() {
+            if alerts::last_watch(self.state, rollout).is_some()
+                || member_not_back(self.state, rollout).is_some()
+                || no_member_soaks_again(self.state, id).is_err()
+            {
                 return;
             }
             let kept = self.kept_members(rollout);
@@ -266,6 +271,7 @@ impl Transition<'_> {
             | WaitingOn::MachineNeeded { .. }
             | WaitingOn::NodeLocked { .. }
             | WaitingOn::InTask { .. }
+            | WaitingOn::MemberRestarted { .. }
             | WaitingOn::EarlierWaiter { .. }
             | WaitingOn::RightsMissing { .. }
             | WaitingOn::HostsPeerUnconfirmed { .. }

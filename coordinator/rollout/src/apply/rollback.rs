@@ -28,6 +28,7 @@ impl Transition<'_> {
         rollout.going_back = Some(GoingBack { at: now, why: why.clone() });
         // Only an operator's pause survives the start of a rollback.
         rollout.pause_causes.retain(|cause| *cause == PauseCause::Operator);
+        rollout.pause_origins.clear();
         if rollout.pause_causes.is_empty() {
             rollout.status = RolloutStatus::RollingBack;
         }
@@ -40,6 +41,7 @@ impl Transition<'_> {
         for node in nodes.iter().copied() {
             self.turn_back_if_uncommitted(id, node);
             self.end_obsolete_step(id, node);
+            self.advance_resoaks(id, node);
         }
         nodes.iter().for_each(|node| self.reconcile_rollback_step(id, &group, *node));
         self.touch(&group);

@@ -298,7 +298,7 @@ impl Transition<'_> {
         rollout.batch.awaits_promotion = false;
         let (previous, was_settled) = (rollout.previous.clone(), rollout.was_settled);
         let is_restart = rollout.kind.is_restart();
-        rollout.pause_causes.clear();
+        rollout.clear_pause();
         rollout.ended = Some(EndedBy { at: now, why });
         rollout.waiting = None;
         rollout.modified_revision = revision;
@@ -309,6 +309,7 @@ impl Transition<'_> {
             self.state.pin_digest(id);
         }
         self.stop_watching_sets(id);
+        self.drop_resoaks(id);
         self.clear_rollout_timers(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));

@@ -199,6 +199,7 @@ impl Transition<'_> {
             return;
         }
         let group = rollout.group.clone();
+        self.note_pause_origin::<OfGroup>(id, cause);
         self.emit(Event::RolloutPaused { rollout: id, group: group.clone(), cause });
         self.touch(&group);
         self.turn_back_uncommitted(id);

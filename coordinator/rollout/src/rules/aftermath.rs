@@ -1,8 +1,9 @@
 //! How a member is after its turn, while the rollout or task that has finished with it is still active.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, NodeId, RolloutId};
 
-use crate::model::state::{Group, Node, Phase, Rollout, State};
+use crate::model::answer::WaitingOn;
+use crate::model::state::{Group, Node, Phase, Rollout, State, Way};
 use crate::model::task::Task;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 
@@ -48,10 +49,12 @@ pub(crate) fn member_not_back<'a>(state: &'a State, rollout: &Rollout) -> Option
     updated.map(|id| &state.nodes[id]).find(|node| Aftermath::of(state, group, node) != Aftermath::Well)
 }
 
-/// The worst of the services that the task's turn has verified on the machine, unless all are well.
+/// The worst of the services that the task's turn has verified on the machine, unless all are well or soak again.
 pub(crate) fn worst_service<'a>(state: &'a State, task: &Task, node: &Node) -> Option<(Aftermath, &'a GroupName)> {
     let verified = &task.steps.get(&node.id).filter(|step| step.phase == Phase::Succeeded)?.machine().verified;
-    let groups = verified.iter().filter(|name| node.services.contains_key(name)).filter_map(|it| state.groups.get(it));
+    let is_judged =
+        |name: &&GroupName| node.services.contains_key(name) && state.resoak(task.id, node.id, name).is_none();
+    let groups = verified.iter().filter(is_judged).filter_map(|it| state.groups.get(it));
     groups.map(|group| (Aftermath::of(state, group, node), &group.name)).filter(|(it, _)| *it != Aftermath::Well).max()
 }
 
@@ -61,4 +64,29 @@ pub(crate) fn machine_gone_bad<'a>(state: &'a State, task: &Task) -> Option<(&'a
         let (_, group) = worst_service(state, task, node).filter(|(aftermath, _)| aftermath.needs_repair())?;
         Some((node, group))
     })
+}
+
+/// Whether the rollout or task would wait for the member after a planned stop. A rollback waits only for those that it has
+/// taken back.
+pub(crate) fn awaits_planned_stop(state: &State, id: RolloutId, node: NodeId, name: &GroupName) -> bool {
+    let Some(step) = state.step_in(id, node).filter(|step| step.is_verified()) else { return false };
+    let Some((member, group)) = state.nodes.get(&node).zip(state.groups.get(name)) else { return false };
+    let kind = match state.tasks.get(&id) {
+        Some(task) if task.is_active() && step.machine().verified.contains(name) => task.kind.into(),
+        None if group.active_rollout == Some(id)
+            && (step.way == Way::Back || state.rollouts[&id].going_back.is_none()) =>
+        {
+            WorkKind::Step
+        }
+        Some(_) | None => return false,
+    };
+    state.follows(kind, TurnRule::AwaitsPlannedStops)
+        && member.services.contains_key(name)
+        && !state.is_set_aside(group, member)
+}
+
+/// The gate of each grant, of both commit points and of the work's success.
+pub(crate) fn no_member_soaks_again(state: &State, id: RolloutId) -> Result<(), WaitingOn> {
+    let first = state.resoaks_of(id).find_map(|(node, services)| Some((node, services.keys().next()?.clone())));
+    first.map_or(Ok(()), |(node, group)| Err(WaitingOn::MemberRestarted { node: state.name_of(node), group }))
 }

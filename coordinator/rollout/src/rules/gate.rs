@@ -11,6 +11,7 @@ use crate::model::map::Map;
 use crate::model::policy::{Closed, Mode};
 use crate::model::state::{DeadlineKey, Group, Node, Phase, Rollout, RolloutStatus, State, Way, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::budget::{self, Member, is_uncovered};
 use crate::rules::candidate::Candidate;
 use crate::rules::hooks::services_have_hooks;
@@ -100,6 +101,9 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
         return Ok(());
     }
     owner_allows(waiter, point)?;
+    if let Some(id) = waiter.rollout().filter(|_| point != Point::Widening) {
+        no_member_soaks_again(waiter.state(), id)?;
+    }
     node_is_free(waiter, point)?;
     own_budget_has_room(waiter, point)?;
     groups_can_spare_machine(waiter, point)?;

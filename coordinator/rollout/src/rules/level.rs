@@ -10,6 +10,7 @@ use rollcall_ident::{FEATURE_LEVEL, Feature};
 
 use crate::model::log::{Command, LogEntry, Report};
 use crate::model::state::{Node, Peer, RolloutKind, State};
+use crate::model::task::TaskProgress;
 
 /// The highest level that this build knows.
 #[must_use]
@@ -123,6 +124,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::Machine(_) => Some(Feature::Locks),
         Report::Sequence(_) => Some(Feature::Disruptions),
         Report::Described(..) | Report::Fetched(_) | Report::Downloading(_) => Some(Feature::Facts),
+        Report::Task(report) if matches!(report.progress, TaskProgress::Waits(_)) => Some(Feature::PatchRemarks),
         Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Units(_) => Some(Feature::UnitChecks),

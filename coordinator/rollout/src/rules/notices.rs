@@ -118,7 +118,20 @@ fn notice_of_waiting_task(state: &State, task: &Task, kind: ConcernKind) -> Noti
         (Some(PauseCause::ProgressDeadline), _) => facts.waiting = Some(task_wait_after_resume(state, task)),
         _ => {}
     }
-    task_notice(NoticeKind::Paused, task, facts)
+    task_notice(NoticeKind::Paused, task, with_origin(facts, task))
+}
+
+/// Adds what a pause has waited on, and its member unless the state now shows another.
+fn with_origin<Of: RolloutOf, Target>(
+    mut facts: RolloutFacts<Of::Kind, Target>,
+    work: &Rollout<Of>,
+) -> RolloutFacts<Of::Kind, Target> {
+    let Some(origin) = facts.pause.and_then(|cause| work.pause_origins.get(&cause)) else { return facts };
+    if facts.node.is_none() || facts.node == origin.node {
+        facts.node.clone_from(&origin.node);
+        facts.detail.clone_from(&origin.detail);
+    }
+    RolloutFacts { waiting: origin.waiting.clone().or(facts.waiting), ..facts }
 }
 
 /// The group of a machine's service, and its health.
@@ -201,7 +214,7 @@ pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -
         | PauseCause::StarterRemoved => (None, None),
     };
     let paused = rollout.paused_by.as_ref().filter(|_| cause == PauseCause::Operator);
-    RolloutFacts {
+    let facts = RolloutFacts {
         pause: Some(cause),
         waiting: None,
         node: node.map(|node| state.name_of(node)),
@@ -209,7 +222,8 @@ pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -
         by: paused.map(|paused| paused.by.clone()),
         reason: paused.and_then(|paused| paused.reason.clone()),
         ..rollout_facts(rollout)
-    }
+    };
+    with_origin(facts, rollout)
 }
 
 /// `None` if no member is down.

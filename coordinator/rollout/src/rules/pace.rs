@@ -118,6 +118,7 @@ pub(crate) fn pace_of_wait(state: &State, on: &WaitingOn) -> Pace {
         WaitingOn::Nothing
         | WaitingOn::LeaderMoves { .. }
         | WaitingOn::UnitChecks { .. }
+        | WaitingOn::MemberRestarted { .. }
         | WaitingOn::Alerts(AlertWait::AlertsAsked) => Pace::Undecided,
         _ => {
             let has_turn = |name: &NodeName| state.node_named(name).is_some_and(|node| state.has_running_turn(node.id));

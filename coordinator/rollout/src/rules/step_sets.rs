@@ -21,6 +21,7 @@ impl StepSet {
                 group.unavailable.contains_key(&id)
                     && !group.discounted.contains_key(&id)
                     && step().is_some_and(|step| step.is_verified())
+                    && state.resoak(rollout.id, id, &group.name).is_none()
                     && node().is_some_and(|node| node.is_broken(&group.name, group.policy.on_warning))
             }),
             Self::WithoutOrigin => step().is_some_and(|step| step.is_disturbed && step.origin.is_none()),

@@ -3,6 +3,7 @@
 use crate::model::answer::{Cause, NameList, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{MachineKind, Task, TaskPlace};
+use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
 use crate::rules::recheck::awaited_rechecks;
@@ -55,6 +56,7 @@ fn stops_whole_kind(on: &WaitingOn, step: &TaskStep<'_>) -> bool {
             Waiter::Task(*step).uses_budget_of(group)
         }
         WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, step),
+        WaitingOn::MemberRestarted { .. } => true,
         _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::Alerts(_)),
     }
 }
@@ -67,8 +69,9 @@ pub(crate) fn task_waiting_on(state: &State, task: &Task) -> WaitingOn {
         (Ok(()), Some(step)) => step.waiting_on(),
         (Ok(()), None) if task.is_complete() => match task.machines.unwell.first() {
             Some((node, ())) => WaitingOn::MemberNotBack { node: state.name_of(*node) },
-            None => last_watch(state, task)
-                .map(WaitingOn::Alerts)
+            None => no_member_soaks_again(state, task.id)
+                .err()
+                .or_else(|| last_watch(state, task).map(WaitingOn::Alerts))
                 .or_else(|| awaited_round(state, task))
                 .unwrap_or(WaitingOn::Nothing),
         },

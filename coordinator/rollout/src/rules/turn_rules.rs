@@ -68,6 +68,8 @@ pub enum TurnRule {
     ChecksUnits,
     /// The release is not blamed for another service in the scope that was unhealthy before. Only a step has a release.
     ExcusesEarlierFault,
+    /// A finished member that systemd stops on request is not broken at once. The work waits until it has soaked again.
+    AwaitsPlannedStops,
 }
 
 /// A cell of the table.
@@ -104,6 +106,9 @@ impl TurnRule {
             Self::RechecksOthers => [Since(F::Rechecks); 5],
             Self::NeedsHooks | Self::RecordsDrains => [Since(F::DrainFacts); 5],
             Self::ChecksUnits => [Never, Never, Since(F::UnitChecks), Never, Never],
+            Self::AwaitsPlannedStops => {
+                [Since(F::PlannedStops), Never, Since(F::PlannedStops), Since(F::PlannedStops), Never]
+            }
             Self::ExcusesEarlierFault => [Since(F::OneTurn), Never, Never, Never, Never],
         }
     }

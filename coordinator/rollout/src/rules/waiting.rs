@@ -5,7 +5,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::map::Map;
 use crate::model::state::{Node, PauseCause, Phase, Rollout, RolloutOf, State, StepSet};
-use crate::rules::aftermath::member_not_back;
+use crate::rules::aftermath::{member_not_back, no_member_soaks_again};
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::{self, Point};
 use crate::rules::recheck::awaited_rechecks;
@@ -22,9 +22,8 @@ pub(crate) fn waiting_on(state: &State, rollout: &Rollout) -> WaitingOn {
     let first = || Candidate::first(state, rollout);
     let last_watch = || alerts::last_watch(state, rollout).map_or(WaitingOn::Nothing, WaitingOn::Alerts);
     let not_back = || member_not_back(state, rollout).map(|node| WaitingOn::MemberNotBack { node: node.name.clone() });
-    in_flight
-        .or_else(first)
-        .map_or_else(|| not_back().unwrap_or_else(last_watch), |candidate| step_waiting_on(&candidate))
+    let at_the_end = || no_member_soaks_again(state, rollout.id).err().or_else(not_back).unwrap_or_else(last_watch);
+    in_flight.or_else(first).map_or_else(at_the_end, |candidate| step_waiting_on(&candidate))
 }
 
 /// What a step is waiting for.

@@ -133,6 +133,8 @@ pub fn node_report(
                     facts.failed_recheck &= Feature::Rechecks.is_in(feature_level);
                     facts.borrowed_hooks &= Feature::DrainFacts.is_in(feature_level);
                     facts.can_finalize &= Feature::Finalization.is_in(feature_level);
+                    facts.planned_stop_pid =
+                        facts.planned_stop_pid.filter(|_| Feature::PlannedStops.is_in(feature_level));
                     if !Feature::RecoveryProgress.is_in(feature_level) {
                         facts.progress.clear();
                     }

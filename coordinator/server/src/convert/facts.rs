@@ -45,6 +45,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         outage,
         can_finalize,
         switches_in_place,
+        planned_stop_pid,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -71,6 +72,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         outage: masked(&outage, MAX_DETAIL_BYTES, Keep::Begin),
         can_finalize,
         switches_in_place,
+        planned_stop_pid,
     })
 }
 
@@ -151,6 +153,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         outage: facts.outage.clone(),
         can_finalize: facts.can_finalize,
         switches_in_place: facts.switches_in_place,
+        planned_stop_pid: facts.planned_stop_pid,
     })
 }
 

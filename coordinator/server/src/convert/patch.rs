@@ -114,6 +114,7 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         reboot_left_out,
         removed,
         warnings,
+        new_config_files,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -129,6 +130,7 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         reboot: cut(reboot),
         reboot_left_out: cut(reboot_left_out),
         removed: removed.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
+        new_config_files: first_units(new_config_files),
         warnings: warnings
             .into_iter()
             .take(MAX_PENDING_ITEMS)
@@ -168,6 +170,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         reboot_left_out: plan.reboot_left_out,
         removed: plan.removed.into_iter().map(change).collect(),
         warnings: plan.warnings,
+        new_config_files: plan.new_config_files,
     }
 }
 

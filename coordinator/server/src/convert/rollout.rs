@@ -74,6 +74,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
         pauses_at: alarm(AlarmKey::PauseRollout(rollout.id)),
         paused_by: pause.map(|pause| pause.by.0.clone()).unwrap_or_default(),
         pause_reason: pause.and_then(|pause| pause.reason.clone()).unwrap_or_default(),
+        paused_for: rollout.pause_origins_in_words(),
         paused_at: pause.map(|pause| moment(pause.at)),
         ended_why: rollout.ended.as_ref().map(|ended| ended.why.to_string()).unwrap_or_default(),
         ended_by: rollout.end_request.as_ref().map(|request| request.by.0.clone()).unwrap_or_default(),

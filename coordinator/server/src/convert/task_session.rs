@@ -53,11 +53,18 @@ pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, Fiel
 
 /// Below feature level 8, the log can't hold the kills, or a plan's removals and warnings.
 pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<Report, FieldError> {
-    let v1::TaskReport { rollout_id, retries, fence, event, killed_groups } = report;
+    let v1::TaskReport { rollout_id, retries, fence, event, killed_groups, waits_for } = report;
     let rollout = required("rollout_id", &rollout_id)?;
+    if let Some(text) = waits_for.filter(|_| Feature::PatchRemarks.is_in(feature_level)) {
+        let progress = TaskProgress::Waits(masked(&text, MAX_DETAIL_BYTES, Keep::Begin));
+        return Ok(Report::Task(Box::new(TaskReport { rollout, retries, fence: Fence(fence), progress })));
+    }
     let shared = |mut plan: v1::PatchPlan| {
         if !Feature::PatchRemovals.is_in(feature_level) {
             (plan.removed, plan.warnings) = Default::default();
+        }
+        if !Feature::PatchRemarks.is_in(feature_level) {
+            plan.new_config_files.clear();
         }
         parse_plan(plan).map(Arc::new)
     };

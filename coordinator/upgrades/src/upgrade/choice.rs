@@ -7,7 +7,7 @@ use rollcall_ident::ReleaseIdent;
 
 use super::versions::Platforms;
 use super::{Group, Proven, Survey};
-use crate::{Form, Manager, NodeTexts, Pin, Pins, Refusal, ident_version};
+use crate::{Form, Inventory, Manager, NodeTexts, Pin, Pins, Refusal, ident_version};
 
 /// Which versions a command asks for.
 #[derive(Debug, Clone)]
@@ -70,6 +70,10 @@ pub struct Choice {
     pub is_up_to_date: bool,
     /// Why members do not run these versions.
     pub outdated: NodeTexts,
+    /// The members that lack these versions, and that no rollout moves while they are out.
+    pub out_and_behind: Vec<String>,
+    /// Whether any member has these versions, or was not asked.
+    pub may_be_installed: bool,
     /// Why members may lack a still newer version, if the command asks for the newest.
     pub doubts: NodeTexts,
     /// The newer versions that phased updates hold back.
@@ -109,7 +113,24 @@ impl Choice {
         let manager = request.survey.manager();
         let phased = phased(request.survey, &pins);
         let passed_over = platforms.passed_over(&pins.own);
-        Ok(Self { pins, moves, keeps_release, is_up_to_date, outdated, doubts, phased, passed_over, manager })
+        let machines = || request.survey.machines.iter();
+        let behind = || machines().filter(|machine| lacking(machine.inventory, &pins).is_some());
+        let out_and_behind =
+            behind().filter(|machine| machine.member.is_out).map(|machine| machine.member.name.clone()).collect();
+        let may_be_installed = behind().count() < request.group.members.len();
+        Ok(Self {
+            pins,
+            moves,
+            keeps_release,
+            is_up_to_date,
+            outdated,
+            out_and_behind,
+            may_be_installed,
+            doubts,
+            phased,
+            passed_over,
+            manager,
+        })
     }
 
     /// For a group that the cluster would give no step.
@@ -175,17 +196,21 @@ fn is_pinned_already(request: &Request<'_>, pins: &Pins, moves: &BTreeSet<Move>)
     })
 }
 
+/// Names the first of the versions that the machine lacks.
+fn lacking(inventory: &Inventory, pins: &Pins) -> Option<String> {
+    pins.all().find_map(|pin| {
+        let version = pin.version_on(&inventory.platform);
+        let has_it = inventory.package(&pin.package).is_some_and(|installed| installed.version == version);
+        (!has_it).then(|| format!("lacks {} {version}", pin.package))
+    })
+}
+
 /// An operator knows of the members that are skipped or out.
 fn outdated(survey: &Survey<'_>, pins: &Pins) -> NodeTexts {
     let mut causes = NodeTexts::default();
     for machine in survey.machines.iter().filter(|machine| !machine.member.is_left_out && !machine.member.is_out) {
         let inventory = machine.inventory;
-        let lacking = pins.all().find_map(|pin| {
-            let version = pin.version_on(&inventory.platform);
-            let has_it = inventory.package(&pin.package).is_some_and(|installed| installed.version == version);
-            (!has_it).then(|| format!("lacks {} {version}", pin.package))
-        });
-        if let Some(cause) = lacking.or_else(|| inventory.outdated_process.clone()) {
+        if let Some(cause) = lacking(inventory, pins).or_else(|| inventory.outdated_process.clone()) {
             causes.add(&machine.member.name, cause);
         }
     }

@@ -1,4 +1,4 @@
-//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh` and `whole-machine.sh`.
+//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`, `whole-machine.sh` and `noise.sh`.
 
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
@@ -45,6 +45,12 @@ fn dnf_patches_survive_faults_and_upgrade_rollcall() {
 #[ignore = "needs root and machines with systemd"]
 fn patch_checks_and_spares_the_units_of_no_group() {
     SystemdMachines::start().run(". whole-machine.sh; run_cases apt 'm1 m2' $UNIT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn ordinary_noise_gives_a_patch_no_wrong_result() {
+    SystemdMachines::start().run(". noise.sh; run_cases apt 'm1 m2' $NOISE_CASES");
 }
 
 #[test]

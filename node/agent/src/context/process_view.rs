@@ -25,6 +25,8 @@ pub struct ProcessView {
     pub stays_down: bool,
     /// How often somebody else has restarted the unit since the agent started.
     pub foreign_start_count: u64,
+    /// The last process that systemd has stopped as planned, unless the unit has crashed since.
+    pub planned_stop_pid: Option<u32>,
     /// How the unit starts its server. Empty with `supervise`.
     pub unit_command: UnitCommand,
     /// The units that stop and start with the unit.

@@ -69,7 +69,8 @@ impl Inputs {
         // The last sample may be of the release that a step has just replaced.
         let sampled = health.instance.as_ref().map(|instance| &instance.release);
         let is_one_way = health.facts.is_one_way && sampled == release.as_ref();
-        let facts = ServiceFacts { dependents, dependent_groups, voters, is_one_way, ..health.facts };
+        let planned_stop_pid = self.process.borrow().planned_stop_pid;
+        let facts = ServiceFacts { dependents, dependent_groups, voters, is_one_way, planned_stop_pid, ..health.facts };
         ServiceStatus {
             facts: self.stale.borrow_and_update().added_to(facts, health.instance.as_ref()),
             group: group.clone(),

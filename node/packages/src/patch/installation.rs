@@ -23,6 +23,7 @@ impl Transactions {
         let records = &self.folders.records;
         let history = History::load(records)?;
         self.folders.note_running_units(&patch.plan.occasion.rollout)?;
+        self.folders.note_config_files(&patch.plan.occasion.rollout)?;
         let installed = self.manager.installed()?;
         let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == patch.plan.occasion);
         // Somebody may have upgraded or removed a package since an interruption.

@@ -18,6 +18,7 @@
 
 mod basis;
 mod boot_loader;
+mod config_files;
 mod installation;
 mod kernels;
 mod outcome;

@@ -36,6 +36,8 @@ pub struct PatchPlan {
     pub warnings: Vec<Warning>,
     /// A digest of what the changes were chosen from. While it stays the same, a new plan keeps them.
     pub basis: String,
+    /// The package lists were refreshed for this plan, or for an earlier one of the same patch.
+    pub has_fresh_lists: bool,
 }
 
 /// Whether an update fixes a vulnerability.
@@ -121,9 +123,17 @@ pub struct PatchCheck {
     pub running_kernel: String,
     /// As in [`PatchPlan`].
     pub expected_kernel: Option<String>,
+    /// The packages' new configuration files that this patch has put beside changed ones.
+    pub new_config_files: Vec<String>,
 }
 
 impl PatchPlan {
+    /// Whether it leaves out a version that the package lists lack.
+    #[must_use]
+    pub fn lacks_a_version(&self) -> bool {
+        self.left_out.iter().any(|update| update.reason == Omission::NotOffered)
+    }
+
     /// Whether there is nothing to install or restart. A reboot may be due all the same.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -106,6 +106,7 @@ impl Transactions {
         let basis = basis_of(wish, self.manager.state_paths()?)?;
         // The new plan replaces one that is damaged.
         let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
+        let has_fresh_lists = !wish.keeps_lists || earlier.as_ref().is_some_and(|earlier| earlier.has_fresh_lists);
         let fingerprint = installed.fingerprint();
         // Which kernels are old also depends on the boot loader and on apt's marks.
         let is_settled = begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels;
@@ -116,7 +117,7 @@ impl Transactions {
             earlier => self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels)?,
         };
         let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
-        let mut patch = PatchPlan { plan, urgencies, left_out, basis, ..PatchPlan::default() };
+        let mut patch = PatchPlan { plan, urgencies, left_out, basis, has_fresh_lists, ..PatchPlan::default() };
         self.foresee_reboot(&mut patch, kernels)?;
         self.foresee_restarts(&mut patch, wish, installed)?;
         Ok(patch)

@@ -123,7 +123,9 @@ impl Transactions {
         let needs = Needs::at_present(&self.folders, &stale, rules)?;
         let kernels = Kernels::load(&self.folders.records)?;
         let is_needed = |unit: &String| needs.units.is_needed_by(unit, &rules.protected);
+        let rollout = self.folders.prepared_patch()?.map(|patch| patch.plan.occasion.rollout);
         Ok(PatchCheck {
+            new_config_files: rollout.map(|rollout| self.folders.new_config_files(&rollout)).unwrap_or_default(),
             has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),
             stale_units: needs.restarted.into_iter().collect(),
             protected_units: needs.protected.into_iter().collect(),

@@ -72,6 +72,28 @@ struct Moment {
     has_rebooted: bool,
     /// Asks the journal about a unit's last run.
     has_ended_cleanly: fn(&str) -> bool,
+    expiries_of: AskExpiries,
+}
+
+/// As [`systemd::expiries_of`].
+type AskExpiries = fn(&str) -> Vec<bool>;
+
+/// Which of a unit's recent runs have reached its `RuntimeMaxSec=`, the latest first. systemd counts those as failures.
+struct Expiries(Vec<bool>);
+
+impl Expiries {
+    fn of(units: &Units, unit: &str, ask: AskExpiries) -> Self {
+        Self(if matches!(units.get(unit, "RuntimeMaxUSec"), "" | "infinity") { Vec::new() } else { ask(unit) })
+    }
+
+    /// How many of the last runs have ended in another way.
+    fn others_among(&self, run_count: u32) -> usize {
+        run_count as usize - self.0.iter().take(run_count as usize).filter(|has_expired| **has_expired).count()
+    }
+
+    fn include_last_run(&self) -> bool {
+        self.0.first() == Some(&true)
+    }
 }
 
 fn monotonic_now() -> Duration {
@@ -97,7 +119,9 @@ impl RunningServices {
         let now = monotonic_now();
         let booted = units.started_by_boot(&names)?;
         names.retain(|unit| {
-            let is_crashing = crash_count(&units, unit) > 0 && uptime(&units, unit, now) < STABLE_AFTER;
+            let is_crashing = crash_count(&units, unit) > 0
+                && uptime(&units, unit, now) < STABLE_AFTER
+                && !Expiries::of(&units, unit, systemd::expiries_of).include_last_run();
             let is_on_demand = !booted.contains(unit) && units.has_trigger(unit);
             !(is_crashing || is_on_demand || units.is_job(unit) || units.is_session(unit))
         });
@@ -168,6 +192,7 @@ impl Folders {
             soak_began: soak_began.unwrap_or(now),
             has_rebooted: journal.boot != boot,
             has_ended_cleanly: systemd::has_ended_cleanly,
+            expiries_of: systemd::expiries_of,
         };
         let mut names: Vec<String> = journal.units.keys().cloned().collect();
         let units = Units::load_alone(&names)?;
@@ -214,12 +239,21 @@ fn judge_in_turn(
     is_started_by_boot: bool,
     moment: &Moment,
 ) -> Judgement {
-    expect_not_dead(units, unit)?;
     let ended_at = end_of_last_run(units, unit);
+    let expiries = Expiries::of(units, unit, moment.expiries_of);
+    if has_only_expired(units, unit, &expiries) {
+        // Its runs may be shorter than the soak.
+        return Ok((moment.soak_began + SOAK).saturating_sub(moment.now));
+    }
+    expect_not_dead(units, unit)?;
     // A worker may exit now and then to be started afresh.
     let is_renewal = || crashes_since(units, unit, earlier_crashes) <= 1 && (moment.has_ended_cleanly)(unit);
     match units.get(unit, "ActiveState") {
-        _ if crash_count(units, unit) > 0 && ended_at > moment.soak_began && !is_renewal() => {
+        _ if crash_count(units, unit) > 0
+            && ended_at > moment.soak_began
+            && !expiries.include_last_run()
+            && !is_renewal() =>
+        {
             Err("has crashed during the soak".to_owned())
         }
         "active" | "reloading" => Ok(SOAK.saturating_sub(uptime(units, unit, moment.now))),
@@ -234,11 +268,17 @@ fn judge_in_turn(
 }
 
 fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, moment: &Moment) -> Judgement {
+    let expiries = Expiries::of(units, unit, moment.expiries_of);
+    if has_only_expired(units, unit, &expiries) {
+        return Ok(Duration::ZERO);
+    }
     expect_not_dead(units, unit)?;
     match units.get(unit, "ActiveState") {
         "inactive" => Ok(Duration::ZERO),
         "active" if uptime(units, unit, moment.now) >= STABLE_AFTER => Ok(Duration::ZERO),
-        _ if crashes_since(units, unit, earlier_crashes) >= 2 && !(moment.has_ended_cleanly)(unit) => {
+        _ if expiries.others_among(crashes_since(units, unit, earlier_crashes)) >= 2
+            && !(moment.has_ended_cleanly)(unit) =>
+        {
             Err("keeps crashing".to_owned())
         }
         _ if units.get(unit, "SubState") == "auto-restart" && !(moment.has_ended_cleanly)(unit) => {
@@ -247,6 +287,11 @@ fn judge_later(units: &Units, unit: &str, earlier_crashes: u32, moment: &Moment)
         }
         _ => Ok(Duration::ZERO),
     }
+}
+
+/// Whether the unit's last run has expired, and no start of the next one is still under way.
+fn has_only_expired(units: &Units, unit: &str, expiries: &Expiries) -> bool {
+    expiries.include_last_run() && !units.get(unit, "SubState").starts_with("start")
 }
 
 fn expect_not_dead(units: &Units, unit: &str) -> std::result::Result<(), String> {
@@ -295,6 +340,7 @@ mod tests {
         soak_began: Duration::from_secs(1_000),
         has_rebooted: true,
         has_ended_cleanly: |_| false,
+        expiries_of: |_| Vec::new(),
     };
 
     fn words(judgement: Judgement) -> String {
@@ -329,6 +375,24 @@ mod tests {
             words(judge_in_turn(&unit, "app", 7, true, &moment))
         };
         assert_eq!([8, 9].map(judge), ["2 s", "has crashed during the soak"]);
+    }
+
+    #[test]
+    fn run_that_reaches_its_time_limit_is_no_crash() {
+        let running = "NRestarts=3 ActiveExit@1008 ActiveEnter@1009";
+        let cases: [(&str, AskExpiries, [&str; 2]); 5] = [
+            (running, |_| vec![true; 3], ["0 s", "0 s"]),
+            ("ActiveState=failed SubState=failed Result=timeout", |_| vec![true], ["0 s", "0 s"]),
+            ("NRestarts=3 ActiveExit@1008 ActiveState=activating SubState=start", |_| vec![true; 3], ["1 s", "0 s"]),
+            (running, |_| vec![false, true, true], ["has crashed during the soak", "0 s"]),
+            (running, |_| Vec::new(), ["has crashed during the soak", "keeps crashing"]),
+        ];
+        for (properties, expiries_of, expected) in cases {
+            let unit = unit_with(&format!("RuntimeMaxUSec=3s {properties}"));
+            let moment = Moment { expiries_of, ..MOMENT };
+            let judgements = [judge_in_turn(&unit, "app", 0, true, &moment), judge_later(&unit, "app", 0, &moment)];
+            assert_eq!(judgements.map(words), expected, "{properties}");
+        }
     }
 
     #[test]

@@ -52,6 +52,10 @@ pub struct Tasks {
     pub now_journal: TaskJournal,
     /// The services that its jobs have killed.
     pub kills: TaskKills,
+    /// Whether the cluster's feature level can store what a job waits for.
+    pub reports_waits: bool,
+    /// The turn whose job has waited last, and what it waits for now.
+    wait: Option<(Fence, String)>,
     orders: Vec<TaskOrder>,
     /// That of the orders, or `None` until the first ones arrive.
     revision: Option<Revision>,
@@ -81,6 +85,11 @@ impl Tasks {
         if self.orders.iter().any(|order| order.id == id && order.lacks_plan()) && self.plan_of(id).is_none() {
             self.plans.push((id, result));
         }
+    }
+
+    /// Keeps what the job of the present turn waits for. An empty text ends the wait.
+    pub fn note_wait(&mut self, text: &str) {
+        self.wait = self.turn().map(|(_, turn)| (turn.fence, text.to_owned()));
     }
 
     /// The journal after `event`. Store it, raise the node's fence to its own, and then put it into [`Self::journal`].

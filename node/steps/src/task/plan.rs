@@ -36,9 +36,11 @@ pub struct PatchPlan {
     pub reboot_left_out: String,
     /// What an operator should know beforehand.
     pub warnings: Warnings,
+    /// After its turn: the packages' new configuration files that lie beside changed ones.
+    pub new_config_files: Warnings,
 }
 
-/// The warnings of a plan. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.
+/// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Warnings(pub Vec<String>);
 

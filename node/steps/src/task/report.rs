@@ -28,6 +28,14 @@ pub struct TaskReport {
     pub killed_groups: Vec<GroupName>,
 }
 
+impl TaskReport {
+    /// Whether the cluster needs `earlier` no longer. A wait says nothing about the job's progress.
+    pub(crate) fn replaces(&self, earlier: &Self) -> bool {
+        let is_wait = |report: &Self| matches!(report.news, TaskNews::Waits(_));
+        self.id.rollout == earlier.id.rollout && is_wait(self) == is_wait(earlier)
+    }
+}
+
 /// The content of a [`TaskReport`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TaskNews {
@@ -41,6 +49,8 @@ pub enum TaskNews {
     Ended(TaskOutcome),
     /// The answer to this request to check the units.
     UnitsChecked(Revision, Result<(), TaskFailure>),
+    /// What the job waits for on the machine. It is empty when that wait has ended.
+    Waits(String),
 }
 
 /// How a job has ended. Released variants are stored on disks, so never edit or reorder them.
@@ -130,7 +140,14 @@ impl Tasks {
     /// What the orders show that the cluster lacks. Send each report when it appears here, and again in each session.
     #[must_use]
     pub fn reports(&self, boot_id: BootId) -> Vec<TaskReport> {
-        self.orders.iter().filter_map(|order| self.report_for(order, boot_id)).collect()
+        self.orders.iter().filter_map(|order| self.report_for(order, boot_id)).chain(self.wait_report()).collect()
+    }
+
+    /// ORDER: it follows the other reports, because each new phase of a step forgets the wait.
+    fn wait_report(&self) -> Option<TaskReport> {
+        let (fence, text) = self.wait.as_ref().filter(|_| self.reports_waits)?;
+        let (order, _) = self.turn().filter(|(_, turn)| turn.fence == *fence)?;
+        Some(TaskReport { id: order.id, fence: *fence, news: TaskNews::Waits(text.clone()), killed_groups: Vec::new() })
     }
 
     fn report_for(&self, order: &TaskOrder, boot_id: BootId) -> Option<TaskReport> {

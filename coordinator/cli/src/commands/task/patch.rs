@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::ValueEnum;
-use rollcall_ident::{Millis, RolloutId};
+use rollcall_ident::{Millis, RolloutId, escape_controls};
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use rollcall_upgrades::VersionSets;
@@ -196,6 +196,33 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
     blocks.join("\n\n")
 }
 
+/// What the patch leaves to other commands, as the end of a line.
+fn still_pending(task: &Task, page: &Page) -> String {
+    let left_out = || plans_of(task).flat_map(|(_, plan)| &plan.left_out);
+    let names_of = |is_adopted: bool| {
+        let packages = left_out().filter(|package| (package.reason == "adopted") == is_adopted);
+        let names = Vec::from_iter(packages.map(|package| package.name.as_str()).collect::<BTreeSet<_>>());
+        (!names.is_empty()).then(|| crate::table::some_names(page, &names))
+    };
+    let groups =
+        left_out().filter(|package| package.reason == "adopted").filter_map(|package| package.detail.as_deref());
+    let groups = Vec::from_iter(groups.collect::<BTreeSet<_>>()).join(" ");
+    let unbooted = plans_of(task).filter(|(_, plan)| plan.reboot_left_out.is_some());
+    let unbooted: Vec<&str> = unbooted.map(|(node, _)| node).collect();
+    let parts = [
+        names_of(true).map(|names| format!("{names} (run `rollcall upgrade {groups}`)")),
+        names_of(false).map(|names| format!("{names} (see `rollcall updates`)")),
+        (!unbooted.is_empty()).then(|| {
+            format!(
+                "a reboot of {} (run `rollcall patch --reboot always` with their --nodes)",
+                crate::table::some_names(page, &unbooted)
+            )
+        }),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten()).join("; ");
+    if parts.is_empty() { parts } else { format!("; still pending: {}", escape_controls(&parts)) }
+}
+
 /// A machine that could not be asked may have updates pending.
 fn without_work(task: &Task, app: &App) -> Outcome {
     let is_unknown = |machine: &&MachinePlanView| machine.skipped.as_ref().is_some_and(|why| is_missed("patch", why));
@@ -214,7 +241,7 @@ fn without_work(task: &Task, app: &App) -> Outcome {
                 crate::table::counted(asked_count, "machine")
             ),
         };
-        return say(&text, app);
+        return say(&format!("{text}{}", still_pending(task, app.output.page())), app);
     }
     app.output
         .note(&format!("failed: the patch has missed {}", crate::table::some_of(app.output.page(), &missed, ", ")));

@@ -168,6 +168,22 @@ impl Prepared {
         Ok(())
     }
 
+    /// A group that needs no rollout can still have members that lack its versions.
+    fn name_pending_members(&mut self) {
+        let Decision { choice, verdict, exceptions, .. } = &mut self.decision;
+        let group = &self.view.roll.group;
+        if !choice.may_be_installed {
+            self.ending = (Ending::Waiting, format!("{} is still pending", choice.text()));
+            *verdict = format!("{group} is not upgraded: {}", self.ending.1);
+            *exceptions = ", because no member can take its turn".to_owned();
+        }
+        if let Some(node) = choice.out_and_behind.first() {
+            *exceptions += &format!("; run `rollcall node in {node}`, and then `rollcall upgrade {group}`");
+        } else if !choice.may_be_installed {
+            *exceptions += &format!("; see `rollcall explain {group}`");
+        }
+    }
+
     /// Watches the rollout, or says why there is none.
     pub async fn finish(&mut self, roll: &Roll, patience: Patience, app: &App) -> Outcome {
         if let Some(plan) = self.plan.take() {
@@ -179,6 +195,9 @@ impl Prepared {
         }
         let Some(id) = &self.rollout_id else {
             self.name_stale_units(app);
+            if self.ending.0 == Ending::UpToDate {
+                self.name_pending_members();
+            }
             self.ending.1 += &self.decision.exceptions;
             return say(&format!("{}{}", self.decision.verdict, self.decision.exceptions), app);
         };

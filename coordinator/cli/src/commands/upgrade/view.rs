@@ -83,7 +83,7 @@ pub(super) enum Ending {
     Failed,
     /// The caller's key does not cover it.
     Skipped,
-    /// The group that it follows proves no version yet.
+    /// The group that it follows proves no version yet, or none of its members can take a turn.
     Waiting,
 }
 

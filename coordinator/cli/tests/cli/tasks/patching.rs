@@ -157,6 +157,16 @@ fn nothing_starts_without_work_consent_or_a_plan_of_every_machine() {
 }
 
 #[test]
+fn last_line_without_work_names_what_is_pending_and_its_command() {
+    let pending = PatchPlan { left_out: redis_plan().left_out, ..plan(DEBIAN, Vec::new()) };
+    let output = stdout(&exits(&cluster(vec![planned("m1", pending)], Vec::new()), "patch --yes", 0));
+    assert_eq!(
+        output.lines().last().unwrap(),
+        "nothing to patch; still pending: redis-server, redis-tools (run `rollcall upgrade redis.default`); vim (see `rollcall updates`)"
+    );
+}
+
+#[test]
 fn approver_sees_the_packages() {
     let waiting = step("m1", &[Phase::Queued], MachineStep { plan: Some(redis_plan()), ..Default::default() });
     let fake = cluster(Vec::new(), vec![patch(RolloutStatus::AwaitingApproval, vec![waiting])]);

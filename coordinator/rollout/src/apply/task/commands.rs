@@ -80,6 +80,7 @@ impl Transition<'_> {
     pub(in crate::apply) fn pause_task(&mut self, id: RolloutId, cause: PauseCause) {
         let revision = self.revision;
         if self.task_mut(id).add_pause_cause(cause, revision) {
+            self.note_pause_origin::<OfMachines>(id, cause);
             self.emit_task(id, TaskChange::Paused(cause));
             self.cancel_unit_checks(id);
             self.give_back_uncommitted_turns(id);

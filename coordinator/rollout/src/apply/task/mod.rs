@@ -23,6 +23,7 @@ use crate::model::state::{AlarmKey, DeadlineKey, EndedBy, Group, Node, Phase, Ro
 use crate::model::task::{
     Job, JobKind, Machines, OfMachines, Readiness, StartTask, Task, TaskChange, TaskEvent, TaskRejection,
 };
+use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::alerts::last_watch;
 use crate::rules::notices::{task_facts, task_notice};
 use crate::rules::task_step::{TaskStep, unapproved_of};
@@ -256,7 +257,8 @@ impl Transition<'_> {
     fn end_task_if_complete(&mut self, id: RolloutId) {
         let task = &self.state.tasks[&id];
         let may_end = task.is_active() && task.status != RolloutStatus::Paused;
-        if may_end && task.is_complete() && task.machines.unwell.is_empty() && last_watch(self.state, task).is_none() {
+        let are_all_well = || task.machines.unwell.is_empty() && no_member_soaks_again(self.state, id).is_ok();
+        if may_end && task.is_complete() && are_all_well() && last_watch(self.state, task).is_none() {
             let skipped = task.tally.of(Phase::Skipped) as u64;
             if !self.awaits_last_units(id) {
                 self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
@@ -269,11 +271,12 @@ impl Transition<'_> {
     /// Ends a task. Its steps past commit point B run to their end.
     pub(super) fn end_task(&mut self, id: RolloutId, status: RolloutStatus, why: Reason) {
         self.cancel_unit_checks(id);
+        self.drop_resoaks(id);
         let (now, revision) = (self.now, self.revision);
         let task = self.task_mut(id);
         (task.status, task.ended, task.waiting) = (status, Some(EndedBy { at: now, why: why.clone() }), None);
         (task.paused_by, task.modified_revision) = (None, revision);
-        task.pause_causes.clear();
+        task.clear_pause();
         task.awaited_groups.clear();
         (task.machines.unwell, task.machines.unit_checks) = Default::default();
         let queued: Vec<NodeId> = task.machines.queue.places().map(|place| place.node).collect();

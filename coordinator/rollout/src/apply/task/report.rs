@@ -45,6 +45,9 @@ impl Transition<'_> {
                 self.step_mut(id, node).machine_mut().exit_code = Some(0);
                 self.enter_task_phase(id, node, Phase::Succeeded);
             }
+            (TaskProgress::Waits(text), Some(Stage::Ready | Stage::Act)) => {
+                self.step_mut(id, node).hook_says.clone_from(text);
+            }
             (TaskProgress::Planned(plan), None) if is_asked => self.note_plan(id, node, plan),
             (TaskProgress::Failed(failure), None) if is_asked => self.note_job_failure(id, node, failure),
             (TaskProgress::Failed(failure), Some(Stage::Ready | Stage::Drain | Stage::Act)) => {

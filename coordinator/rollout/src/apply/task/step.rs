@@ -128,7 +128,10 @@ impl Transition<'_> {
         let (now, revision) = (self.now, self.revision);
         let task = self.task_mut(id);
         (task.progress_at, task.modified_revision) = (now, revision);
-        task.change_step(node, |step| step.enter(phase, now));
+        task.change_step(node, |step| {
+            step.enter(phase, now);
+            step.hook_says.clear();
+        });
         if phase == Phase::Succeeded && task.kind == crate::model::task::JobKind::Patch {
             self.note_patched(id, node);
         }

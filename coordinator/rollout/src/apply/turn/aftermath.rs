@@ -8,13 +8,13 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Owner;
 use crate::apply::Transition;
-use crate::model::answer::Cause;
+use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
 use crate::model::policy::FailureAction;
 use crate::model::state::{PauseCause, Phase, RolloutStatus};
 use crate::model::task::StepChange;
 use crate::rules::aftermath::{Aftermath, machine_gone_bad, worst_service};
-use crate::rules::notices::service_detail;
+use crate::rules::notices::health_detail;
 use crate::rules::turn_rules::TurnRule;
 
 impl Transition<'_> {
@@ -48,7 +48,15 @@ impl Transition<'_> {
             unwell.put(node, (!unwell.contains_key(&node)).then_some(()));
         }
         if !is_noted && let Some((node, group)) = machine_gone_bad(self.state, &self.state.tasks[&id]) {
-            let (node, detail) = (node.id, service_detail(self.state, group, node.id));
+            self.fail_finished_member(id, node.id, &group.clone(), health_detail(self.state, group, node.id));
+        }
+    }
+
+    /// Stops a rollout or task because of a member that it has finished with.
+    pub(super) fn fail_finished_member(&mut self, id: RolloutId, node: NodeId, group: &GroupName, health: Reason) {
+        let Some(task) = self.state.tasks.get(&id) else { return self.fail_updated_member(id, node, health) };
+        if !task.pause_causes.contains(&PauseCause::MemberUnhealthy) {
+            let detail = Cause::OfGroup { group: group.clone() }.because(health.causes());
             self.emit_task_step(id, node, StepChange::WentBad(detail));
             self.pause_task(id, PauseCause::MemberUnhealthy);
         }
@@ -71,9 +79,16 @@ impl Transition<'_> {
         }
     }
 
-    /// Treats an updated member that became unhealthy as a failure of the rollout. If other work is the cause, the
-    /// rollout only pauses, and the release is not blamed.
+    /// Fails an updated member that became unhealthy, unless it soaks again after a planned stop.
     pub(in crate::apply) fn handle_unhealthy_member(&mut self, id: RolloutId, node: NodeId) {
+        if !self.state.resoaks.contains_key(&(id, node)) {
+            self.fail_updated_member(id, node, self.health_detail(id, node));
+        }
+    }
+
+    /// Treats the member as a failure of the rollout. If other work is the cause, or the node is away, the rollout only
+    /// pauses, and the release is not blamed.
+    fn fail_updated_member(&mut self, id: RolloutId, node: NodeId, health: Reason) {
         if !self.state.disruptions.contains_key(&node) {
             self.end_silences_of_node(node);
         }
@@ -95,12 +110,11 @@ impl Transition<'_> {
             // The member is checked again when the disruption ends.
             return;
         }
-        let health = self.health_detail(id, node);
         let detail = if is_by_other_work { Cause::DownByOtherWork.because(health.causes()) } else { health };
         let name = self.state.name_of(node);
         let why = Cause::MemberUnhealthy { node: name.clone() }.because(detail.causes());
         self.emit(Event::MemberWentBad { rollout: id, group, node, name, detail });
-        if status == RolloutStatus::Paused || is_by_other_work {
+        if status == RolloutStatus::Paused || is_by_other_work || !self.is_connected(node) {
             self.add_pause_cause(id, PauseCause::MemberUnhealthy);
         } else {
             self.apply_failure_action(id, PauseCause::MemberUnhealthy, why);

@@ -31,6 +31,7 @@ mod neighbours;
 mod reboot;
 mod rechecks;
 mod record;
+mod resoak;
 mod skipped_hooks;
 mod timeouts;
 mod units;

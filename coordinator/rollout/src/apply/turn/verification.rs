@@ -20,7 +20,9 @@ impl Transition<'_> {
         facts: &ServiceFacts,
     ) -> Result<(), Rejection> {
         let group = &report.status.group;
+        self.note_planned_stop(node, group, facts.planned_stop_pid);
         self.update_service(node, &report.status, Some(facts))?;
+        self.follow_resoaks(node, group, report.confirmed);
         if let Some((_, id)) = self.state.step_of(node).filter(|(own, _)| *own == group) {
             let step = self.step_mut(id, node);
             step.hook_says.clone_from(&report.hook_says);

@@ -20,6 +20,8 @@ use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
 
+pub(super) const AWAIT_RESOAK: &str = "wait for the soak, and start the service if it is still stopped";
+
 pub(super) const GIVE_UP: &str = "to give up,";
 
 pub(super) fn stop(rollout: &Rollout) -> Advice {
@@ -188,6 +190,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))
                 .or(skip(node))
         }
+        WaitingOn::MemberRestarted { .. } => wait(AWAIT_RESOAK),
         WaitingOn::MembersBehind { .. } => Advice::manual("repair these members, or bring them back").or(stop(rollout)),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };

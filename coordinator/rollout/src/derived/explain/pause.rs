@@ -1,6 +1,6 @@
 //! Explains a pause: its causes, and what the rollout would wait on if it were resumed.
 
-use rollcall_ident::NodeId;
+use rollcall_ident::{NodeId, NodeName};
 
 use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, retry_advice, stop};
 use super::alerts::culprit_advice;
@@ -10,7 +10,7 @@ use super::{Chain, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::policy::in_words;
-use crate::model::state::{AlarmKey, PauseCause, Rollout, RolloutStatus, State};
+use crate::model::state::{AlarmKey, PauseCause, PauseOrigin, Rollout, RolloutOf, RolloutStatus, State};
 use crate::rules::waiting::{away_members, bad_members, waiting_on};
 
 /// The members that keep the rollout paused for `cause`, other than those whose step has failed.
@@ -163,9 +163,49 @@ fn endings(state: &State, rollout: &Rollout) -> AdviceList {
     rollout.pause_causes.iter().map(ending_for).fold(AdviceList::default(), AdviceList::or)
 }
 
+impl<Of: RolloutOf> Rollout<Of> {
+    /// What has caused its pause, one sentence for each cause that can pass by itself.
+    #[must_use]
+    pub fn pause_origins_in_words(&self) -> Vec<String> {
+        self.pause_origins.iter().map(|(cause, origin)| origin_in_words(*cause, origin)).collect()
+    }
+}
+
+fn origin_in_words(cause: PauseCause, origin: &PauseOrigin) -> String {
+    let node = origin.node.as_ref().map_or("a member", NodeName::as_str);
+    match &origin.waiting {
+        Some(on) => format!("it waited for too long on {on}"),
+        None if cause == PauseCause::NodeAway => format!("{node} was away for too long"),
+        None => format!("{node} became unhealthy after its turn: {}", origin.detail),
+    }
+}
+
 impl Chain<'_> {
-    /// Adds the operator who paused the rollout.
+    /// Adds the causes of the pause that have passed. Other links show `present_nodes` and `present_wait`.
+    pub(super) fn past_causes(
+        &mut self,
+        work: &Rollout<impl RolloutOf>,
+        present_nodes: &[NodeId],
+        present_wait: Option<&WaitingOn>,
+        depth: u32,
+    ) {
+        for (cause, origin) in &work.pause_origins {
+            let is_present = match &origin.node {
+                Some(name) => self.state.node_named(name).is_some_and(|node| present_nodes.contains(&node.id)),
+                None => origin.waiting.as_ref() == present_wait,
+            };
+            if !is_present {
+                let text = format!("it has paused because {}", origin_in_words(*cause, origin));
+                let advice = Advice::shown_by("rollcall events", "what has happened");
+                self.link(depth, format!("rollout {}", work.id), "paused_for", text, origin.at, advice);
+            }
+        }
+    }
+
+    /// Adds the operator who paused the rollout, and the causes that have passed.
     pub(super) fn paused_by(&mut self, rollout: &Rollout, depth: u32) {
+        let present_wait = wait_after_resume(self.state, rollout);
+        self.past_causes(rollout, &members_behind_pause(self.state, rollout), present_wait.as_ref(), depth);
         let Some(paused) = &rollout.paused_by else { return };
         let text = with_detail(format!("{} paused it", paused.by.0), paused.reason.as_ref());
         let until = self.state.alarm(&AlarmKey::ResumeRollout(rollout.id));

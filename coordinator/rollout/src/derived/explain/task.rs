@@ -1,8 +1,10 @@
 //! Explains a task and its steps, and says what gets them moving.
 
-use rollcall_ident::NodeName;
+use rollcall_ident::{NodeId, NodeName};
 
-use super::advice::{AVOID_KILLS, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release};
+use super::advice::{
+    AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
+};
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
 use super::drain::out_advice;
@@ -88,6 +90,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::NodeAway { node, .. } => {
             state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default().or(skip(node))
         }
+        WaitingOn::MemberRestarted { .. } => wait(AWAIT_RESOAK),
         WaitingOn::Rechecks { .. } => recheck_wait(),
         WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
@@ -187,6 +190,14 @@ fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
         .or(hook_failed.then(|| Advice::run(Action::SkipDrain { rollout, node: name })))
 }
 
+/// The machines that are broken after their turn, or away in it.
+fn machines_behind_pause(state: &State, task: &Task) -> Vec<NodeId> {
+    let away = task.in_flight.values().filter_map(|id| state.nodes.get(id)).filter(|node| node.session().is_none());
+    let with_service = machine_gone_bad(state, task).map(|(node, _)| node);
+    let with_unit = machine_with_broken_units(state, task).map(|(node, _)| node);
+    away.chain(with_service).chain(with_unit).map(|node| node.id).collect()
+}
+
 impl Chain<'_> {
     pub(super) fn task(&mut self, task: &Task, depth: u32) {
         let (state, subject) = (self.state, format!("rollout {}", task.id));
@@ -215,8 +226,11 @@ impl Chain<'_> {
                 self.link(depth + 1, format!("node {}", node.name), "unit_failed", problem.to_string(), since, advice);
             }
             self.failing_alert(task, depth + 1);
-            let on = if task.pause_causes.contains(&PauseCause::ProgressDeadline) {
-                let on = task_wait_after_resume(state, task);
+            let is_overdue = task.pause_causes.contains(&PauseCause::ProgressDeadline);
+            let next_wait =
+                is_overdue.then(|| task_wait_after_resume(state, task)).filter(|on| *on != WaitingOn::Nothing);
+            self.past_causes(task, &machines_behind_pause(state, task), next_wait.as_ref(), depth + 1);
+            let on = if let Some(on) = next_wait {
                 let text = format!("after the pause, it waits on {on}");
                 self.link(depth + 1, subject, on.name(), text, since, task_advice(state, &on, task));
                 on
@@ -258,6 +272,8 @@ impl Chain<'_> {
             }
             _ => format!("{own} is {} and waits on {on}", task.kind.word_for(step.phase)),
         };
+        let text =
+            if step.hook_says.is_empty() { text } else { format!("{text}; the node reports: {}", step.hook_says) };
         let advice = Some(task_advice(state, &on, task)).filter(|advice| !advice.as_slice().is_empty());
         let advice = advice.unwrap_or_else(|| Advice::none().into());
         self.link(depth, format!("node {}", node.name), on.name(), text, step.phase_since, advice);

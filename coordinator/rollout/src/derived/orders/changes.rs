@@ -13,6 +13,7 @@ use crate::rules::lock_queue::first_in_queues;
 pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     let mut nodes: BTreeSet<NodeId> = before.nodes.changes(&after.nodes).map(|(node, ..)| *node).collect();
     nodes.extend(before.disruptions.changes(&after.disruptions).map(|(node, ..)| *node));
+    nodes.extend(before.resoaks.changes(&after.resoaks).map(|((_, node), ..)| *node));
     for (_, was, is) in before.groups.changes(&after.groups) {
         if !was.zip(is).is_some_and(|(was, is)| group_orders_are_equal(was, is)) {
             nodes.extend(was.into_iter().chain(is).flat_map(|group| group.members.keys()));

@@ -221,6 +221,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
                 may_swap: None,
             }))
         });
+    let resoak_request = state.resoaks_of_member(node, name).into_iter().map(|(_, resoak)| resoak.request).max();
     GroupOrders {
         recheck_request: service.recheck_request(),
         hooks_from,
@@ -229,7 +230,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         package: group.map(|group| group.package.clone()),
         prefetch,
         step,
-        check_request: state.neighbour_request(node, name),
+        check_request: state.neighbour_request(node, name).max(resoak_request),
         on_warning: policy.on_warning,
         success_threshold: policy.success_threshold,
         failure_threshold: policy.failure_threshold,

@@ -101,6 +101,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             unchanged: Default::default(),
             begun: Default::default(),
             has_only_swaps: Default::default(),
+            pause_origins: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),
             decisions: Default::default(),
@@ -117,6 +118,12 @@ impl<Of: RolloutOf> Rollout<Of> {
         is_new
     }
 
+    /// Removes all pause causes. The caller sets the status.
+    pub(crate) fn clear_pause(&mut self) {
+        self.pause_causes.clear();
+        self.pause_origins.clear();
+    }
+
     /// Removes the matching pause causes. Returns whether the rollout has resumed.
     pub(crate) fn remove_pause_causes(
         &mut self,
@@ -125,6 +132,7 @@ impl<Of: RolloutOf> Rollout<Of> {
         revision: Revision,
     ) -> bool {
         self.pause_causes.retain(|cause| !gone(*cause));
+        self.pause_origins.retain(|cause, _| !gone(*cause));
         if !self.pause_causes.contains(&PauseCause::Operator) {
             self.paused_by = None;
         }

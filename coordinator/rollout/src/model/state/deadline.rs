@@ -46,6 +46,9 @@ pub enum DeadlineKey {
     Standstill(RolloutId),
     /// The group's last rollout has ended `finalize_after` ago. Since feature level 8.
     FinalizeAfter(RolloutId),
+    /// A service of the node that soaks again reaches `min_healthy_time` or `healthy_deadline`. Since feature level 9.
+    #[strum(serialize = "healthy_deadline")]
+    Resoak(RolloutId, NodeId),
 }
 
 impl DeadlineKey {

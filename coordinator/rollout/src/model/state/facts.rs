@@ -51,6 +51,9 @@ pub struct ServiceFacts {
     pub can_finalize: bool,
     /// An update or a patch replaces its processes without a stop.
     pub switches_in_place: bool,
+    /// The last process that systemd has stopped on request or for its `RuntimeMaxSec=`, unless the service has crashed since.
+    /// Since feature level 9.
+    pub planned_stop_pid: Option<u32>,
 }
 
 impl ServiceFacts {

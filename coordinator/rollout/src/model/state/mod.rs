@@ -14,6 +14,7 @@ mod lock;
 mod node;
 mod outcomes;
 mod package_plan;
+mod pause_origin;
 mod peer;
 mod phase;
 mod profile;
@@ -22,6 +23,7 @@ mod queue_place;
 mod rank;
 mod records;
 mod releases;
+mod resoak;
 mod rollout;
 mod step;
 mod step_set;
@@ -47,6 +49,7 @@ pub use node::{Health, HealthOverride, Hold, Instance, Node, Out, Prefetch, Pres
 pub(crate) use outcomes::Outcomes;
 pub(crate) use package_plan::{Effect, IndexedPlan, PlanIndex};
 pub use package_plan::{PackageChange, PackagePlan};
+pub(crate) use pause_origin::PauseOrigin;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use profile::{Profile, ProfilePatch};
@@ -56,6 +59,7 @@ pub use rank::Rank;
 pub(crate) use rank::Urgency;
 pub(crate) use releases::{KnownRelease, ReleaseHistory, Restored};
 pub use releases::{PackageManager, PackageVersion, Upgrade};
+pub(crate) use resoak::{Resoak, Resoaks};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
@@ -152,6 +156,8 @@ pub struct State {
     pub(crate) peer_names: Map<PeerId, NodeName>,
     /// The agents that came with a live node's identity and another name. Since feature level 9.
     pub(crate) claimants: Map<NodeId, Vec<Claimant>>,
+    /// The finished members that soak again, for each active rollout and task. Since feature level 9.
+    pub(crate) resoaks: Map<(RolloutId, NodeId), Resoaks>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }

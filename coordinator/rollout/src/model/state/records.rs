@@ -24,7 +24,7 @@ record! { State {
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
         33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
-        40 problems, 41 standstills, 42 peer_names, 43 claimants,
+        40 problems, 41 standstills, 42 peer_names, 43 claimants, 44 resoaks,
     ],
 }}
 
@@ -131,7 +131,7 @@ record! { ServiceFacts {
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
-        15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place,
+        15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid,
     ],
 }}
 
@@ -158,6 +158,7 @@ macro_rules! rollout_record {
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
                 31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
+                37 pause_origins,
             ],
         }}
     };

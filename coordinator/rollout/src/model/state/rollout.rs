@@ -1,6 +1,6 @@
 //! Rollouts. Each moves one group to one target, or does a job on a list of machines.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
@@ -9,7 +9,8 @@ use rollcall_ident::{
 };
 
 use super::{
-    Copies, Instance, OfGroup, Phase, PlanIndex, Rank, RolloutOf, Service, State, Step, StepIndex, Tally, Way,
+    Copies, Instance, OfGroup, PauseOrigin, Phase, PlanIndex, Rank, RolloutOf, Service, State, Step, StepIndex, Tally,
+    Way,
 };
 use crate::model::access::Patterns;
 use crate::model::alerts::RolloutAlerts;
@@ -104,6 +105,8 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub begun: bool,
     /// Members have swapped their hooks, and no step was granted. Since feature level 8.
     pub(crate) has_only_swaps: bool,
+    /// What is behind those of its pause causes that can pass by themselves. Since feature level 9.
+    pub(crate) pause_origins: BTreeMap<PauseCause, PauseOrigin>,
     /// When it started.
     pub started_at: Stamp,
     /// When it ended.

@@ -66,6 +66,8 @@ pub struct PatchPlan {
     pub removed: Vec<PatchChange>,
     /// What an operator should know beforehand. Since feature level 8.
     pub warnings: Vec<String>,
+    /// After its turn: the packages' new configuration files that lie beside changed ones. Since feature level 9.
+    pub new_config_files: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -140,7 +142,7 @@ record! { PatchPlan {
     required: [],
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
-        8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings,
+        8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files,
     ],
 }}
 

@@ -49,6 +49,8 @@ pub enum TaskProgress {
     Done(Option<Arc<PatchPlan>>),
     /// The patch needs more than its turn covers.
     NeedsTurn(Arc<PatchPlan>),
+    /// What the job waits for on its machine. It is empty when that wait has ended. Since feature level 9.
+    Waits(String),
 }
 
 /// Why a job has failed.

@@ -8,6 +8,7 @@ mod package_plans;
 mod placement;
 mod receivers;
 mod rechecks;
+mod resoaks;
 mod store;
 mod tasks;
 
@@ -62,6 +63,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_sessions(state, &mut found);
     check_hosts(state, &mut found);
     check_deadlines(state, &mut found);
+    resoaks::check_resoaks(state, &mut found);
     check_access(state, &mut found);
     check_locks(state, &mut found);
     check_store(state, &mut found);
@@ -347,6 +349,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             | DeadlineKey::RebootTimeout(rollout, node) => state.work_of(node) == Some(rollout),
             DeadlineKey::Silence(node, fence) => state.alerting.silences.contains_key(&(node, fence)),
             DeadlineKey::UnitChecks(id) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
+            DeadlineKey::Resoak(id, node) => state.resoaks.contains_key(&(id, node)),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
             DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),
             // It only wakes the planner.

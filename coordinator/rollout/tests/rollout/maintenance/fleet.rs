@@ -125,6 +125,7 @@ impl Fleet {
             ["needs" | "job" | "pending" | "unmanaged" | "old" | "bare" | "joins", ..] => {
                 return self.perform_on_hosts(&words);
             }
+            [how @ ("stopping" | "stopped" | "crashed"), name] => return self.end_process(how, name),
             ["slow-stop", name] => self.world.service(name).stops_slowly = true,
             ["version-0.4", name] => {
                 agent::of(&mut self.world, name).version = Some("0.4.0");

@@ -9,6 +9,7 @@ mod matrix;
 pub mod notify;
 pub mod old_undrains;
 mod packages;
+mod planned_stops;
 mod properties;
 mod restore;
 pub mod tasks;
@@ -47,6 +48,8 @@ const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
 const KEPT_PROCESSES: &str = include_str!("../../maintenance/kept_processes.txt");
+const PLANNED_STOPS: &str = include_str!("../../maintenance/planned_stops.txt");
+const PAUSE_ORIGINS: &str = include_str!("../../maintenance/pause_origins.txt");
 const PROGRESS: &str = include_str!("../../maintenance/progress.txt");
 
 /// Replaces every agent with one that runs sequences.
@@ -86,7 +89,18 @@ pub fn logs() -> Vec<Log> {
     let later =
         [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
     let packs = [run(UPGRADE, KEPT_PROCESSES), run(UPGRADE, PROGRESS)].concat();
-    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs].concat()
+    let noise = [run(UPGRADE, PLANNED_STOPS), run(SUBSCRIBED, PAUSE_ORIGINS)].concat();
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs, noise].concat()
+}
+
+#[test]
+fn scenarios_with_planned_stops_hold() {
+    run(UPGRADE, PLANNED_STOPS);
+}
+
+#[test]
+fn pause_keeps_a_cause_that_has_passed() {
+    run(SUBSCRIBED, PAUSE_ORIGINS);
 }
 
 #[test]

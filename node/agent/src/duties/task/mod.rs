@@ -229,6 +229,14 @@ impl TaskRunner {
         Planner::new(Arc::clone(&self.node), self.services.borrow().clone(), &self.folder)
     }
 
+    /// Tells the cluster and the logs what the job waits for. An empty text ends the wait.
+    fn show_wait(&self, id: TaskId, text: &str) {
+        if !text.is_empty() {
+            self.say(id, text);
+        }
+        self.node.sequencer.change(|sequence| sequence.tasks.note_wait(text));
+    }
+
     /// Tells the agent's log and the task's output what the agent does, or leaves undone.
     fn say(&self, id: TaskId, text: &str) {
         tracing::info!(rollout = %id.rollout, "{text}");

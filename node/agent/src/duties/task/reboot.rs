@@ -24,9 +24,7 @@ impl RebootCaller for PatchReboot<'_> {
     type Error = Infallible;
 
     fn show_wait(&mut self, text: &str) {
-        if !text.is_empty() {
-            self.runner.say(self.id, text);
-        }
+        self.runner.show_wait(self.id, text);
     }
 
     async fn await_scheduled_reboot(&mut self) -> Result<bool, Infallible> {
@@ -96,7 +94,7 @@ impl TaskRunner {
         self.record_kills_of_shutdown(order.id, from).await;
         failure.map_or(Ok(()), Err)?;
         if let Job::Patch(job) = &order.job {
-            self.check_after_reboot(order, job, kernel.as_deref()).await?;
+            return self.check_after_reboot(order, job, kernel.as_deref()).await;
         }
         Ok(TaskEvent::Ended(TaskOutcome::Done(record.plan)))
     }

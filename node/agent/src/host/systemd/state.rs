@@ -72,6 +72,11 @@ pub struct UnitState {
     /// The sockets, paths and timers that start it.
     pub(super) triggers: Vec<String>,
     pub(super) refuses_manual_jobs: bool,
+    /// When the unit last entered and left the state `active`, by the monotonic clock.
+    pub(super) active_since_us: u64,
+    pub(super) active_until_us: u64,
+    /// `RuntimeMaxSec=`.
+    pub(super) runtime_limit_us: Option<u64>,
     file_state: String,
     part_of: Vec<String>,
     /// A generator has enabled it for units that are all disabled, as with Debian's `postgresql@.service`.
@@ -80,9 +85,9 @@ pub struct UnitState {
     /// `SuccessExitStatus=`: exit codes and signals.
     success: (Vec<i32>, Vec<i32>),
     load: String,
-    active: String,
-    sub: String,
-    result: String,
+    pub(super) active: String,
+    pub(super) sub: String,
+    pub(super) result: String,
     kind: String,
     pid_file: String,
     exit_code: i32,
@@ -158,6 +163,9 @@ impl Bus {
             has_job_ended: false,
             stops: STOPPED_WITH_IT.into_iter().flat_map(|name| all.take::<Vec<String>>(name)).collect(),
             triggers: all.take("TriggeredBy"),
+            active_since_us: all.take("ActiveEnterTimestampMonotonic"),
+            active_until_us: all.take("ActiveExitTimestampMonotonic"),
+            runtime_limit_us: Some(all.take("RuntimeMaxUSec")).filter(|limit| ![0, u64::MAX].contains(limit)),
             file_state: all.take("UnitFileState"),
             part_of: all.take("PartOf"),
             has_disabled_parents: false,

@@ -211,6 +211,7 @@ impl Router {
         tracing::debug!(revision = orders.revision, "orders");
         let tasks = self.accepted_tasks(orders, node);
         node.sequencer.change(|sequence| {
+            sequence.tasks.reports_waits = Feature::PatchRemarks.is_in(orders.feature_level);
             sequence.tasks.receive(tasks, Revision(orders.revision));
             sequence.machine = Some(rollcall_wire::machine_orders(orders.machine.as_ref()));
             for member in &mut sequence.members {

@@ -137,6 +137,10 @@ fn prepare_patch(folders: Folders, wish: &PatchWish) -> Result<PatchPlan, Error>
     let transactions = Transactions::open(folders)?;
     retry_while_busy(LOCK_PATIENCE, || {
         match transactions.prepare_patch(&PatchWish { keeps_lists: true, ..wish.clone() }) {
+            Ok(patch) if patch.has_fresh_lists => Ok(patch),
+            Ok(patch) if patch.lacks_a_version() => transactions.prepare_patch(wish),
+            // It has the patch's versions, but old lists would hide its other updates.
+            Ok(patch) if patch.is_empty() => transactions.prepare_patch(wish).or(Ok(patch)),
             Err(Error::Failed(_)) => transactions.prepare_patch(wish),
             prepared => prepared,
         }

@@ -270,6 +270,9 @@ causes! {
 
     // Agents before 0.5
     148 UndrainUnconfirmed { group: GroupName } => "a person to confirm that {group} is undrained";
+
+    // Planned stops
+    149 NotSoakedAgain => "it was stopped or restarted, and has not soaked again within healthy_deadline";
 }
 
 fn except(skipped: u64) -> String {

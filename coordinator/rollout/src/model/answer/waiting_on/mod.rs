@@ -399,6 +399,13 @@ pub enum WaitingOn {
         /// The members.
         nodes: NameList,
     },
+    /// A member was stopped on purpose after its turn, and has not soaked since. Since feature level 9.
+    MemberRestarted {
+        /// Its node.
+        node: NodeName,
+        /// Its group.
+        group: GroupName,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.

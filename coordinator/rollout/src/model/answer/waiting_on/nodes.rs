@@ -45,6 +45,7 @@ impl WaitingOn {
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
             | Self::MemberNotBack { node }
+            | Self::MemberRestarted { node, .. }
             | Self::HookSwap { node }
             | Self::Rechecks { node, .. }
             | Self::HooksMissing { node, .. }

@@ -149,6 +149,9 @@ impl fmt::Display for WaitingOn {
                 write!(f, "{group} on {node}, which can't be drained without the hooks of {release}")
             }
             Self::HookSwap { node } => write!(f, "{node}, which swaps its hooks once no other work has it"),
+            Self::MemberRestarted { node, group } => {
+                write!(f, "{group} on {node}, which was stopped or restarted after its turn and must soak again")
+            }
             Self::MembersBehind { nodes } => {
                 write!(f, "{nodes}, which must be healthy on the target, and neither held nor out")
             }

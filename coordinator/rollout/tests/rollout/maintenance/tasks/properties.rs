@@ -139,6 +139,20 @@ fn report_of_an_earlier_grant_or_try_moves_nothing() {
 }
 
 #[test]
+fn step_shows_what_its_agent_waits_for_from_level_9_until_its_next_phase() {
+    let mut fleet = Fleet::at_level(8);
+    fleet.expect(&format!("{UPGRADE}; needs a reboot; job a slow; task patch a; run"));
+    let (&rollout, task) = fleet.world.state.tasks().first().unwrap();
+    let fence = task.steps[&fleet.world.id("a")].fence.unwrap();
+    let progress = TaskProgress::Waits("the lock of backup".to_owned());
+    let report = Report::Task(TaskReport { rollout, retries: 0, fence, progress }.into());
+    assert_eq!(fleet.world.report("a", report.clone()).unwrap_err().name(), "level_too_low");
+    fleet.world.raise_level();
+    fleet.world.report("a", report).unwrap();
+    fleet.expect("? task explain => the lock of backup; job a quick; run; ? task explain => not the lock of backup");
+}
+
+#[test]
 fn restored_task_waits_for_the_freeze_and_offers_to_revoke_its_turn() {
     let mut fleet = Fleet::new();
     fleet.expect(&format!("{UPGRADE}; job a slow; task run ab; run; ? task explain => not revoke"));

@@ -7,6 +7,7 @@ use rollcall_ident::GroupName;
 use rollcall_packages::{PatchCheck, RestartRules};
 use rollcall_steps::{
     PatchJob, PatchPlan, Progress, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
+    Warnings,
 };
 
 use crate::duties::task::TaskRunner;
@@ -92,7 +93,16 @@ impl TaskRunner {
             );
         }
         self.soak_units(order).await?;
-        Ok(TaskEvent::Ended(TaskOutcome::Done(Some(PatchPlan { listed_units, ..plan }))))
+        Ok(self.success(order, PatchPlan { listed_units, ..plan }, &check))
+    }
+
+    /// Adds the new configuration files to what the patch has done.
+    fn success(&self, order: &TaskOrder, plan: PatchPlan, check: &PatchCheck) -> TaskEvent {
+        let files = check.new_config_files.clone();
+        if !files.is_empty() {
+            self.say(order.id, &format!("kept changed configuration files; the new ones are {}", files.join(" ")));
+        }
+        TaskEvent::Ended(TaskOutcome::Done(Some(PatchPlan { new_config_files: Warnings(files), ..plan })))
     }
 
     /// A reboot restarts every service, so each must pass the checks of a restart.
@@ -162,7 +172,7 @@ impl TaskRunner {
         order: &TaskOrder,
         job: &PatchJob,
         kernel: Option<&str>,
-    ) -> Result<(), TaskFailure> {
+    ) -> Result<TaskEvent, TaskFailure> {
         let planner = self.planner();
         if systemd::is_running() {
             until_booted().await;
@@ -173,7 +183,8 @@ impl TaskRunner {
         }
         check_kernel(kernel, &check)?;
         if check.stale_units.is_empty() {
-            return self.soak_units(order).await;
+            self.soak_units(order).await?;
+            return Ok(self.success(order, self.record_of(order.id).plan.unwrap_or_default(), &check));
         }
         let detail = format!("{} did not come back after the reboot", check.stale_units.join(" "));
         Err(TaskFailure::new(TaskFault::RestartFailed, detail))

@@ -112,14 +112,19 @@ impl TaskRunner {
         let begun = Instant::now();
         loop {
             let why = match self.lock_if_current(order.id).await {
-                Ok(Some(lock)) => return Ok((plan, lock)),
+                Ok(Some(lock)) => {
+                    if !said.is_empty() {
+                        self.show_wait(order.id, "");
+                    }
+                    return Ok((plan, lock));
+                }
                 Ok(None) => {
                     plan = self.prepare_patch(order).await?;
                     "the installed packages keep changing".to_owned()
                 }
                 Err(Error::Busy(why)) => {
                     if std::mem::replace(&mut said, why.clone()) != why {
-                        self.say(order.id, &format!("waiting: {why}"));
+                        self.show_wait(order.id, &format!("waiting: {why}"));
                     }
                     tokio::time::sleep(backoff.next_delay()).await;
                     why

@@ -15,7 +15,7 @@ use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{Hook, Instance};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::companions::CompanionKeeper;
 use super::switched_off::note_intent;
@@ -26,7 +26,7 @@ use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
 use crate::host::disk::DiskError;
 use crate::host::process::{Exit, Process};
-use crate::host::systemd::{Bus, BusError, UnitName, UnitState, last_output};
+use crate::host::systemd::{Bus, BusError, PlannedStop, UnitName, UnitState, last_output};
 use crate::service::driver::actor::Request;
 use crate::service::driver::{StartFailed, StopFailed, Stopped};
 use crate::tools::hooks::HookReason;
@@ -37,6 +37,9 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(5);
 
 /// BOUND: the wait for the final state of a unit whose start has failed.
 const SETTLE_LIMIT: Duration = Duration::from_secs(5);
+
+/// BOUND: how long the report of an exit waits for systemd to say whether it was planned.
+const EXIT_REPORT_LIMIT: Duration = Duration::from_secs(1);
 
 /// BOUND: the journal lines in a health detail, and the length of each. The coordinator keeps 1 KiB.
 const DETAIL_LINES: u32 = 3;
@@ -74,6 +77,7 @@ pub(in crate::service::driver) struct UnitActor {
     main: Option<Process>,
     /// The last invocation that was seen running. `None` if the next one is expected.
     invocation: Option<String>,
+    planned_stop: Option<PlannedStop>,
     due: Option<DueStart>,
 }
 
@@ -95,6 +99,7 @@ impl UnitActor {
             state: UnitState::default(),
             main: None,
             invocation: None,
+            planned_stop: None,
             due: None,
         };
         actor.observe().await;
@@ -325,7 +330,7 @@ impl UnitActor {
 
     /// With `other_services`, also completes with `false` when another service starts or stops. Cancel safe.
     async fn changed_or(&mut self, other_services: bool) -> bool {
-        let Self { bus, main, is_reachable, view, .. } = self;
+        let Self { bus, main, is_reachable, .. } = self;
         let exited = async {
             match main.as_ref() {
                 Some(main) => main.exited().await,
@@ -344,9 +349,7 @@ impl UnitActor {
             () = sleep(RECONNECT_DELAY), if !*is_reachable => return true,
             () = exited => {}
         }
-        // Report the exit at once, even if systemd is busy.
         *main = None;
-        view.send_modify(|view| note_instance(view, None));
         true
     }
 
@@ -394,9 +397,23 @@ impl UnitActor {
         }
     }
 
+    /// Reads the unit. If systemd is busy or does not answer, this publishes an exit of the main process meanwhile.
+    async fn ask_systemd(&mut self) -> Result<UnitState, BusError> {
+        let mut reading = std::pin::pin!(self.bus.read(self.name.as_str()));
+        let early = timeout(EXIT_REPORT_LIMIT, &mut reading).await;
+        if self.main.is_none() && !matches!(early, Ok(Ok(_))) {
+            self.view.send_modify(|view| {
+                let exited_pid = view.instance.as_ref().map(|instance| instance.pid);
+                view.planned_stop_pid.take_if(|planned| exited_pid.is_some_and(|exited| exited != *planned));
+                note_instance(view, None);
+            });
+        }
+        if let Ok(state) = early { state } else { reading.await }
+    }
+
     /// Reads the unit and publishes its state.
     async fn read(&mut self) -> Result<(), BusError> {
-        let state = self.bus.read(self.name.as_str()).await;
+        let state = self.ask_systemd().await;
         self.is_reachable = state.is_ok();
         let before = std::mem::replace(&mut self.state, state?);
         let previous = Some(&before).filter(|before| !before.id.is_empty());
@@ -404,7 +421,11 @@ impl UnitActor {
             note_intent(&self.context, &mut self.bus, previous, &self.state).await;
         }
         let state = &self.state;
-        let is_same = self.main.as_ref().is_some_and(|main| main.pid() == state.main_pid && main.is_alive());
+        // An exit since this reading causes another one, which shows whether it was planned.
+        let is_same = self
+            .main
+            .as_ref()
+            .is_some_and(|main| main.pid() == state.main_pid && (state.is_active() || main.is_alive()));
         let mut view = self.view.borrow().clone();
         if !is_same {
             self.main = Process::watch(state.main_pid).filter(|main| state.is_active() && main.is_alive());
@@ -426,6 +447,10 @@ impl UnitActor {
                 view.foreign_start_count += 1;
             }
         }
+        // The process may have crashed before systemd has noticed.
+        let may_be_planned = !self.block.is_set() && (self.main.is_some() || !state.is_active());
+        self.planned_stop = PlannedStop::follow(self.planned_stop.take(), &before, state).filter(|_| may_be_planned);
+        view.planned_stop_pid = self.planned_stop.as_ref().map(|stop| stop.pid);
         view.exit_count += u64::from(state.restart_count.saturating_sub(before.restart_count));
         view.is_starting = self.main.is_none() && state.job.is_some() && state.restart_count == 0;
         view.stays_down &= state.is_at_rest();
