@@ -10,7 +10,7 @@ use crate::support::secured::assert_refused;
 use crate::support::{Peers, done, eventually};
 use crate::traced_cluster::{TracedCluster, steps};
 
-fn join_two_peers(peers: &mut Peers) {
+pub fn join_two_peers(peers: &mut Peers) {
     for _ in 0..2 {
         let index = peers.add_blank();
         done(&peers.join(index, &peers.invite(0, InvitationKind::Peer, &[])));

@@ -5,7 +5,8 @@ use std::process::Child;
 
 use serde_json::Value;
 
-use crate::support::{Peers, done, eventually};
+use crate::peers_added::join_two_peers;
+use crate::support::{Peers, done, eventually, stderr};
 use crate::traced_cluster::{TracedCluster, assert_mentions};
 
 /// A command in the background, whose output is in the file with its name.
@@ -67,6 +68,28 @@ fn events_wait_for_a_lost_majority_and_say_so() {
     cluster.peers.start(1);
     cluster.cli("--timeout 60s channel create afterwards");
     await_output(&cluster, "events", "afterwards");
+}
+
+#[test]
+fn events_go_on_at_a_peer_that_has_joined_while_they_were_followed() {
+    let mut cluster = TracedCluster::secure();
+    let _events = Follower::start(&cluster, "events", "-o json events --follow --since 1");
+    await_output(&cluster, "events", "peer_added");
+    join_two_peers(&mut cluster.peers);
+    cluster.peers.local(0, &["channel", "create", "grown"]);
+    await_output(&cluster, "events", "grown");
+    cluster.peers.machines[0].kill();
+    cluster.peers.local(1, &["channel", "create", "afterwards"]);
+    await_output(&cluster, "events", "afterwards");
+}
+
+#[test]
+fn logins_whose_first_peer_is_removed_and_runs_see_the_true_cluster() {
+    let peers = Peers::secure(3);
+    peers.log_in("other", &["bob", "--role", "viewer"]);
+    let removal = peers.as_admin(&["cluster", "remove-peer", &peers.id_of(0)]);
+    assert!(!done(&removal).contains("unreachable"), "{}{}", done(&removal), stderr(&removal));
+    assert_mentions(&done(&peers.as_admin(&["--context", "other", "cluster", "status"])), &["condition serving"]);
 }
 
 #[test]

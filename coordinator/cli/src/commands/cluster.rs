@@ -140,8 +140,33 @@ pub async fn fetch_status(read: &ReadArgs, app: &App) -> Result<v1::ClusterStatu
     app.client.call(request, async |channel, request| clusters(channel).status(request).await).await
 }
 
+/// Like [`fetch_status`], but prefers a peer that has a leader and is not `leaving`. The next call goes to the peer that has answered.
+/// A peer that was removed or is cut off can't tell how the others are.
+pub async fn status_of_serving_peer(
+    read: &ReadArgs,
+    leaving: Option<u64>,
+    app: &App,
+) -> Result<v1::ClusterStatusResponse, Failure> {
+    let is_usable = |status: &v1::ClusterStatusResponse| {
+        status.condition != "no_leader" && Some(status.answering_peer_id) != leaving
+    };
+    let first = fetch_status(read, app).await?;
+    if is_usable(&first) || read.stale {
+        return Ok(first);
+    }
+    for _ in 1..app.client.addresses().count() {
+        app.client.prefer_another();
+        match fetch_status(read, app).await {
+            Ok(other) if is_usable(&other) && other.cluster_id == first.cluster_id => return Ok(other),
+            Ok(other) if other.answering_peer_id != first.answering_peer_id => {}
+            Ok(_) | Err(_) => break,
+        }
+    }
+    Ok(first)
+}
+
 async fn status(read: &ReadArgs, app: &App) -> Outcome {
-    let status = fetch_status(read, app).await?;
+    let status = status_of_serving_peer(read, None, app).await?;
     let joins_locally = status.joins_locally;
     let mut view = At { revision: status.revision, item: ClusterView::from(status) };
     if view.item.condition == "serving" && view.item.security_mode.as_ref().is_some_and(|mode| mode != "open") {
@@ -205,6 +230,9 @@ pub async fn request_removal(
     write: WriteArgs,
     app: &App,
 ) -> Result<v1::RemovePeerResponse, Failure> {
+    if app.client.addresses().count() > 1 {
+        status_of_serving_peer(&ReadArgs::default(), Some(peer_id), app).await?;
+    }
     let request = v1::RemovePeerRequest { peer_id, abandon_releases, options: Some(write.into_wire()) };
     let response =
         app.client.call(request, async |channel, request| clusters(channel).remove_peer(request).await).await?;

@@ -11,7 +11,7 @@ use tonic::Streaming;
 use tracing::debug;
 
 use crate::app::App;
-use crate::args::Format;
+use crate::args::{Format, ReadArgs};
 use crate::client::{WATCH_GRACE, clusters, events, has_no_leader, is_compacted};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::view::{EventView, List};
@@ -174,9 +174,10 @@ fn truncate(list: &mut List<EventView>, limit: usize, format: Format) {
 pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
     let mut refused_in_a_row = 0;
     let mut awaits_leader = false;
+    let mut has_named_peers = false;
     loop {
         match follow_one(&mut since, &mut awaits_leader, &filter, app).await {
-            Ok(()) => refused_in_a_row = 0,
+            Ok(()) => (refused_in_a_row, has_named_peers) = (0, false),
             Err(failure) if is_compacted(&failure) => {
                 refused_in_a_row += 1;
                 if refused_in_a_row >= app.client.addresses().count() {
@@ -184,7 +185,11 @@ pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
                 }
             }
             // A secure peer that has had no leader for long refuses a new stream.
-            Err(Failure::Unreachable(_) | Failure::TimedOut(_)) if awaits_leader => {}
+            Err(failure @ (Failure::Unreachable(_) | Failure::TimedOut(_))) if awaits_leader => {
+                if !std::mem::replace(&mut has_named_peers, true) {
+                    app.output.note(&format!("{failure}\nno events arrive until one of these peers has a leader"));
+                }
+            }
             Err(failure) => return Err(failure),
         }
         debug!(since, "the stream of events ended; going on at another peer");
@@ -204,16 +209,21 @@ async fn follow_one(since: &mut u64, awaits_leader: &mut bool, filter: &Filter, 
             Ok(message) => message,
             Err(status) => {
                 if has_no_leader(&status) && !std::mem::replace(awaits_leader, true) {
-                    app.output.note("the peer reaches no leader; the events go on at one that does");
+                    app.output.note("the peer reaches no leader; looking for one that does");
                 }
                 return crate::client::refusal_of_stream(status);
             }
         };
         *awaits_leader &= message.revision <= *since;
+        let is_about_peers = message.events.iter().any(|event| event.kind.starts_with("peer_"));
         for event in message.events.into_iter().filter(|event| filter.accepts(event)) {
             app.output.show_next(&EventView::from(event))?;
         }
         *since = (*since).max(message.revision);
+        if is_about_peers && app.client.context().is_some() {
+            // A login learns the peers only from the beginning of an answer. If this call fails, so does the stream.
+            let _ = super::cluster::fetch_status(&ReadArgs::default(), app).await;
+        }
     }
     Ok(())
 }

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use super::access::secret_output::{NewSecret, OutArgs};
 use super::access::{grant, invite};
-use super::cluster::{ROTATION_NOTE, fetch_status, request_removal};
+use super::cluster::{ROTATION_NOTE, request_removal, status_of_serving_peer};
 use super::token;
 use crate::app::App;
-use crate::args::{ReadArgs, WriteArgs};
+use crate::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::output::{View as _, wrap};
 use crate::view::{NodeView, PeerView, SecretView};
@@ -32,7 +32,7 @@ struct ReplacementView {
 
 /// Runs the command.
 pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, write: WriteArgs, app: &App) -> Outcome {
-    let status = fetch_status(&ReadArgs::default(), app).await?;
+    let status = status_of_serving_peer(&ReadArgs::default(), None, app).await?;
     if app.client.is_plain() || status.security_mode == "open" {
         return Err(Failure::Usage(
             "--with-peer needs a secure cluster and `rollcall login`; in an open one, use `rollcall cluster remove-peer` \
@@ -40,7 +40,9 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
                 .to_owned(),
         ));
     }
-    let node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
+    let mut node = super::node::fetch(&old, &ReadArgs::default(), app).await?.item;
+    let elsewhere = peers_of_other_present_nodes(&node, app).await?;
+    node.hosted_peer_ids.retain(|id| !elsewhere.contains(id));
     let lost_peer = lost_peer(&node, &status)?;
     let tokens = token::fetch_all(&ReadArgs::default(), app).await?.items;
     // A lock that still waits has no fence.
@@ -66,7 +68,8 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
             None => format!("The cluster knows of no peer on {name}, and lacks a voter. The line below adds one."),
         });
         note(
-            "If an earlier attempt has removed the peer, save the new CA key with `rollcall cluster export-ca-key FILE`.",
+            "A removal rotates the CA, but after a recovery only `rollcall cluster rotate-ca` does. Save the new CA key with \
+             `rollcall cluster export-ca-key FILE`.",
         );
     }
     for peer in status.peers.iter().filter(|peer| !peer.reachable && Some(peer.peer_id) != lost_peer) {
@@ -110,6 +113,13 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
     Ok(Exit::Done)
 }
 
+/// Clones share a machine id, so a peer can match a node on another machine too. A machine whose agent answers is not lost.
+async fn peers_of_other_present_nodes(node: &NodeView, app: &App) -> Result<Vec<String>, Failure> {
+    let all = super::node::fetch_all(None, &ListArgs::default(), app).await?.items;
+    let others = all.into_iter().filter(|other| other.node_id != node.node_id);
+    Ok(others.filter(|other| other.presence == "present").flat_map(|other| other.hosted_peer_ids).collect())
+}
+
 /// The peer to remove. `None` if an earlier attempt, `cluster remove-peer` or a recovery has removed it.
 fn lost_peer(node: &NodeView, status: &v1::ClusterStatusResponse) -> Result<Option<u64>, Failure> {
     let peers = &status.peers;
@@ -129,14 +139,14 @@ fn lost_peer(node: &NodeView, status: &v1::ClusterStatusResponse) -> Result<Opti
             format!("the agent of {name} is connected, so its machine is not lost"),
             "to replace only a peer, run `rollcall cluster remove-peer ID` and `rollcall invite peer`".to_owned(),
         ),
+        _ if node.lost_peer_id.is_some() => Ok(None),
         [peer] => Ok(Some(peer.peer_id)),
-        [] if node.lost_peer_id.is_some() => Ok(None),
         // Older peers don't remember a removal. It leaves an even number of voters.
         [] if !Feature::LostPeers.is_in(status.feature_level) && peers.len().is_multiple_of(2) => Ok(None),
         [] => refusal(
             "no_peer_on_node",
             format!("the cluster knows of no peer on the machine of {name}"),
-            format!("{alone}, and `rollcall invite peer` adds a peer"),
+            format!("{}{alone}, and `rollcall invite peer` adds a peer", removal_hint(peers)),
         ),
         _ => refusal(
             "several_peers_on_node",
@@ -144,6 +154,16 @@ fn lost_peer(node: &NodeView, status: &v1::ClusterStatusResponse) -> Result<Opti
             format!("remove them one at a time with `rollcall cluster remove-peer ID`; {alone}"),
         ),
     }
+}
+
+/// The cluster can't match a peer to one of several clones without `hosts_peer`.
+fn removal_hint(peers: &[v1::Peer]) -> String {
+    let hint = |v1::Peer { peer_id, address, .. }: &v1::Peer| {
+        format!(
+            "peer {peer_id} at {address} does not answer; if it ran there, run `rollcall cluster remove-peer {peer_id}` first; "
+        )
+    };
+    peers.iter().filter(|peer| !peer.reachable).map(hint).collect()
 }
 
 /// The ids of the peers on a node's machine. The caller's own request reports any error.

@@ -72,7 +72,7 @@ fn heading(status: &StatusView, page: &Page) -> String {
         let answering = status.peers.iter().find(|peer| peer.peer_id == status.answering_peer_id);
         let peer = answering.map_or_else(|| status.answering_peer_id.clone(), PeerView::label);
         lines.extend(indented(&format!("Services keep running. The rest is what peer {peer} last knew."), page));
-        lines.extend(indented("→ start the peers that are unreachable, until a majority runs", page));
+        lines.extend(indented("→ start the peers that are unreachable, until a majority runs; if they run or are lost, see `rollcall doctor`", page));
     } else if status.concerns.is_empty() && status.other_error_count > 0 {
         lines.extend(indented("→ `rollcall doctor` finds other errors", page));
     }

@@ -37,9 +37,9 @@ impl Transition<'_> {
         // A hello from the same disk is accepted: the disk's lock admits one agent, so the older session is dead.
         let is_from_elsewhere = node.identity_locus != hello.identity_locus || has_former_boot;
         let is_refused = if self.claims_another_name(node, hello) {
-            is_live || self.is_known_copy(node, hello)
+            is_live || self.is_known_copy(node, hello) || self.has_boot_of_copy(node, hello)
         } else {
-            is_live && is_from_elsewhere
+            is_live && (is_from_elsewhere || self.has_boot_of_copy(node, hello))
         };
         if !is_refused {
             return Ok(());
@@ -65,6 +65,13 @@ impl Transition<'_> {
         copies.any(|copy| !has_same_boot_and_disk(node, hello) || copy.shared_boot == Some(hello.boot_id))
     }
 
+    /// A copy that only changes its name keeps its boot.
+    fn has_boot_of_copy(&self, node: &Node, hello: &Hello) -> bool {
+        let mut claimants = self.state.claimants.get(&node.id).into_iter().flatten();
+        node.boot_id != hello.boot_id
+            && claimants.any(|claimant| claimant.is_copy && claimant.last_boot == Some(hello.boot_id))
+    }
+
     /// Records a hello that was refused for its name.
     pub(super) fn note_claimant(&mut self, command: &Command, rejection: &Rejection) {
         let Command::OpenSession { hello, .. } = command.without_proof() else { return };
@@ -78,6 +85,7 @@ impl Transition<'_> {
         let mut claimants = self.state.claimants.get(&node.id).cloned().unwrap_or_default();
         if let Some(known) = claimants.iter_mut().find(|claimant| claimant.name == hello.name) {
             known.address.clone_from(&hello.address);
+            known.last_boot = Some(hello.boot_id);
             known.refused_as_copy_at = known.is_copy.then_some(self.clock());
         } else if claimants.len() < MAX_CLAIMANTS {
             claimants.push(Claimant {
@@ -85,7 +93,8 @@ impl Transition<'_> {
                 address: hello.address.clone(),
                 first_refusal: self.revision,
                 shared_boot: has_same_boot_and_disk(node, hello).then_some(hello.boot_id),
-                is_copy: false,
+                last_boot: Some(hello.boot_id),
+                is_copy: self.has_boot_of_copy(node, hello),
                 refused_as_copy_at: None,
             });
         }

@@ -117,8 +117,16 @@ impl Transition<'_> {
                 self.touch_hosts();
             }
             self.state.hosts.put((peer, id), is_host.then_some(()));
-            // The only peer after a recovery has the machine id of all its clones, which says nothing about them.
-            let hosts_again = is_host && self.state.peers_on(&self.state.nodes[&id]).contains(&peer);
+            // The last peer with a machine id matches all its clones, which says nothing about them.
+            let state = &*self.state;
+            let hosts_again = is_host
+                && state.nodes[&id].lost_peer.is_some()
+                && state
+                    .nodes
+                    .values()
+                    .filter(|node| state.peers_on(node).contains(&peer))
+                    .map(|node| node.id)
+                    .eq([id]);
             if hosts_again && let Some(node) = self.state.nodes.get_mut(&id) {
                 node.lost_peer = None;
             }

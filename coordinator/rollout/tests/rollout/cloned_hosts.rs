@@ -135,6 +135,15 @@ fn hosts_peer_from_the_template_rules_nothing_out() {
 }
 
 #[test]
+fn last_peer_of_a_template_does_not_replace_the_one_that_a_clone_has_lost() {
+    let mut clones = Clones::new(known_level(), IP_ADDRESSES);
+    let facts = PeerFacts { machine_id: "own".to_owned(), version: String::new(), feature_level: known_level() };
+    clones.fleet.world.propose(Command::DescribePeer { peer: clones.peers[2], facts }).outcome.unwrap();
+    clones.fleet.expect("remove-peer 1");
+    assert_eq!(clones.lost_peers(), [Some(PeerId(1)), None, None, None]);
+}
+
+#[test]
 fn node_remembers_its_peer_through_a_removal_and_a_recovery_until_it_hosts_another() {
     let mut clones = Clones::new(known_level(), IP_ADDRESSES);
     (0..3).for_each(|index| clones.set_hosts_peer(index));

@@ -5,6 +5,7 @@ use rollcall_ident::{BootId, Millis, NodeId, PeerId, Revision};
 use rollcall_rollout::{Command, Hello, LogEntry, Rejection, Report};
 
 use crate::advice::findings;
+use crate::maintenance::Fleet;
 use crate::support::World;
 
 #[test]
@@ -133,6 +134,24 @@ fn refused_original_takes_its_identity_back_as_the_advice_says() {
     world.connect("a").outcome.unwrap();
     switch_off(&mut world);
     assert!(connects_as(&mut world, "b", 200));
+}
+
+#[test]
+fn known_copy_stays_refused_when_it_changes_its_name() {
+    let mut world = world_with_copy();
+    assert!(!connects_as(&mut world, "a", 200));
+    switch_off(&mut world);
+    assert_eq!([200, 201].map(|boot| connects_as(&mut world, "b.example", boot)), [false, false]);
+    world.connect("a").outcome.unwrap();
+}
+
+#[test]
+fn wait_for_an_agent_that_is_ahead_of_the_log_names_the_revert() {
+    let mut fleet = Fleet::new();
+    fleet.expect("upgrade a b c d; run");
+    fleet.world.report("a", Report::AheadOfLog(Revision(1_000))).unwrap();
+    fleet.expect("start 3; ? explain => cluster recover; ? explain => not wait for the download");
+    fleet.expect("task patch a; ? task explain => cluster recover");
 }
 
 #[test]

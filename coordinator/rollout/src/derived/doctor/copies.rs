@@ -4,6 +4,7 @@ use rollcall_ident::Millis;
 
 use super::{Context, Findings, Severity, few, of_node};
 use crate::derived::advice::Advice;
+use crate::derived::explain::revert_advice;
 use crate::model::access::SecurityMode;
 use crate::model::state::{Claimant, State};
 
@@ -55,10 +56,7 @@ pub(super) fn peers_reverted(context: &Context<'_>, found: &mut Findings) {
          peers are reverted to a VM snapshot or another old copy. Agents can then ignore their orders, so that work waits for \
          ever, and keys that were revoked since are valid again"
     );
-    let advice = Advice::manual(
-        "stop all peers, compare them with `sudo rollcall cluster recover --data-dir DIR`, recover the newest, and join the \
-         others again; the recovered cluster continues above all lost revisions",
-    )
-    .or(Advice::manual("those agents are wrong: replace their nodes").when("if no peer was reverted,"));
+    let advice = revert_advice()
+        .or(Advice::manual("those agents are wrong: replace their nodes").when("if no peer was reverted,"));
     found.add(Severity::Error, "cluster".to_owned(), text, advice);
 }

@@ -13,6 +13,7 @@ use super::logs::log_advice;
 use super::member::{away_advice, let_go_advice, quorum_advice, repair};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
+use super::revert::ignored_order_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
 use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
@@ -148,6 +149,9 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
     let wait = |words: &str| AdviceList::from(Advice::wait(words));
     let peers = |shows: &str| Advice::shown_by("rollcall cluster status", shows);
     let windows = || Advice::shown_by("rollcall window list", "the windows");
+    if let Some(advice) = ignored_order_advice(state, on) {
+        return advice;
+    }
     match on {
         WaitingOn::Paused { .. } => pause_advice(state, rollout),
         WaitingOn::Approval => approval_advice(state, rollout),

@@ -14,6 +14,7 @@ mod logs;
 mod member;
 mod pause;
 mod placement;
+mod revert;
 mod task;
 
 use std::collections::BTreeSet;
@@ -33,6 +34,7 @@ pub(crate) use member::{any_release, away_advice, clear_health, hosts_peer_advic
 use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
+pub(crate) use revert::revert_advice;
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};

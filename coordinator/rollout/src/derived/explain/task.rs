@@ -10,6 +10,7 @@ use super::disruption::{lost_step_advice, recovery_advice};
 use super::drain::out_advice;
 use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
+use super::revert::ignored_order_advice;
 use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
@@ -39,7 +40,7 @@ pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
 /// Every way to end the task's wait for `on`. It has only commands that the state accepts.
 pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
     let advice = AdviceList::from(stop_after_later_run(state, task))
-        .or(remedies(state, on, task))
+        .or(ignored_order_advice(state, on).unwrap_or_else(|| remedies(state, on, task)))
         .or(lost_step_advice(state, on));
     let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
     let may_give_up = needs_work || matches!(task.status, RolloutStatus::Paused | RolloutStatus::AwaitingApproval);

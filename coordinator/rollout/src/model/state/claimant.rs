@@ -14,6 +14,8 @@ pub(crate) struct Claimant {
     pub first_refusal: Revision,
     /// Its boot, if that and its locus were the node's own, as after a rename or in a copy of a running machine.
     pub shared_boot: Option<BootId>,
+    /// The boot in which it was last refused.
+    pub last_boot: Option<BootId>,
     /// The node has answered under its own name since the first refusal, so there are two machines.
     pub is_copy: bool,
     /// When it was last refused as a copy.

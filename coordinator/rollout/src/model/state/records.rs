@@ -101,7 +101,7 @@ record! { Node {
 
 record! { Claimant {
     required: [name, first_refusal],
-    optional: [1 address, 2 shared_boot, 3 is_copy, 4 refused_as_copy_at],
+    optional: [1 address, 2 shared_boot, 3 is_copy, 4 refused_as_copy_at, 5 last_boot],
 }}
 
 record! { DrainRecord {

@@ -317,7 +317,7 @@ pub enum Rejection {
     #[error(
         "identity {node} is in use: {name} at {address} has it, \
          and {other_name} at {other_address} came with it too. A machine that was renamed or moved is accepted \
-         once the node has been silent for stale_after. If one is a copy of the other, see `rollcall doctor`"
+         once the node has been silent for stale_after. A known copy stays refused, and `rollcall doctor` says how it joins"
     )]
     IdentityInUse {
         /// The identity.
