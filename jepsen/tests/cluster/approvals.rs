@@ -103,7 +103,7 @@ fn author_of_a_delay_cannot_approve_the_finalization_that_it_starts() {
     cluster.group("web", "approval_required = true\nfinalize_after = '1s'");
     cluster.until("the finalization waits", |cluster| cluster.status("web.default")["status"] == "awaiting_approval");
 
-    assert_refused(&cluster.run(&["rollout", "approve", "web.default"]), &["by ann", "somebody else must approve it"]);
+    assert_refused(&cluster.run(&["rollout", "approve", "web.default"]), &["approval_by_same_person: ann"]);
     assert_eq!(cluster.trace("web finalize"), Vec::<String>::new());
     cluster.cli("--context bob rollout approve web.default");
     cluster.until_traced("web finalize");
