@@ -131,7 +131,11 @@ fill_budget() {
     # The hash's first test may exceed its third, or the hash could never choose the longest tests.
     end_of_third=$((used_seconds + budget_seconds / 3))
     [ $end_of_third -le "$budget_seconds" ] || end_of_third=$budget_seconds
-    choose_test "${shuffled[0]}" hash "$budget_seconds"
+    for name in "${shuffled[@]}"; do
+        [ -z "${reason_of_chosen[$name]:-}" ] || continue
+        choose_test "$name" hash "$budget_seconds"
+        break
+    done
     for name in "${shuffled[@]}"; do choose_test "$name" hash "$end_of_third"; done
     for name in $(latest_change_first "${shuffled[@]}"); do choose_test "$name" changed "$budget_seconds"; done
     for name in "${shuffled[@]}"; do choose_test "$name" hash "$budget_seconds"; done
