@@ -5,8 +5,9 @@
 print_command_reference() {
     local name=$1 help
     shift
-    # The short help of the CLI has only the everyday commands.
-    if [ "$name" = rollcall ]; then help=$("$@" help --all); else help=$("$@" --help); fi
+    # The short help of the CLI has only the everyday commands. Before 0.5.0, it has all of them, and no `help --all`.
+    help=$("$@" --help)
+    [[ $help != *"help --all"* ]] || help=$("$@" help --all)
     printf '# Command reference: %s\n\nThe options that all commands share stand once, in the first section.\n' "$name"
     print_help_sections "$name" "$help" "$@"
 }
