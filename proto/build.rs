@@ -18,6 +18,7 @@ const WITH_EQ_AND_HASH: &[&str] = &[
     "Follower",
     "Installation",
     "InventoryQuery",
+    "KeepGoing",
     "MachineOrders",
     "MachineReport",
     "PackagePlan",

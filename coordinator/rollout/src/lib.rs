@@ -43,8 +43,8 @@ pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
 pub use derived::message::Message;
 pub use derived::orders::{
-    Go, GroupOrders, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, TaskOrder, TaskTurn, orders_changed,
-    orders_for, sessions_opened,
+    Go, GroupOrders, KeepGoingOrder, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, TaskOrder, TaskTurn,
+    orders_changed, orders_for, sessions_opened,
 };
 pub use derived::plan::{
     AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, Stop, WindowFit, alerts_ahead,
@@ -101,9 +101,10 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Installation, Job, JobKind, LastPatch, LeftOutPackage, MachineStep, Machines, OfMachines, PatchChange,
-    PatchJob, PatchPlan, PatchRules, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Task, TaskChange,
-    TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
+    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, MachineStep, Machines, OfMachines,
+    PatchChange, PatchJob, PatchPlan, PatchRules, PatchTerms, PatchWait, PatchedVersion, PendingUpdates, RebootRule,
+    RunJob, StartTask, StepChange, Suspects, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress, TaskRejection,
+    TaskReport, TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};
@@ -115,4 +116,5 @@ pub use rules::concerns::concerns;
 pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
 pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};
+pub use rules::suspects::BarredVersions;
 pub use rules::turn_rules::TurnRule;

@@ -227,7 +227,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     [states, steps, durations, paused, waiting, blocked, health, down, tokens, of_concerns(state, now)]
         .into_iter()
         .chain(of_pending_updates(state))
-        .chain([of_unknown_updates(state)])
+        .chain([of_unknown_updates(state), of_left_machines(state)])
         .chain(of_receivers(state))
         .collect()
 }
@@ -248,12 +248,20 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
 }
 
+fn of_left_machines(state: &State) -> Family {
+    let nodes = state.nodes().values().filter(|node| node.left_by_patch.is_some());
+    let values = nodes.map(|node| (vec![("node", node.name.to_string())], 1));
+    let help = "1 from when a patch leaves the machine for later until one succeeds there";
+    Family { name: "rollcall_node_left_for_later", help, values: values.collect() }
+}
+
 fn of_unknown_updates(state: &State) -> Family {
     let values = state.nodes().values().filter_map(|node| {
-        let is_unknown = !node.pending.as_deref()?.problem.is_empty() || node.session().is_none();
+        let pending = node.pending.as_deref()?;
+        let is_unknown = !pending.problem.is_empty() || pending.has_dead_source || node.session().is_none();
         Some((vec![("node", node.name.to_string())], i64::from(is_unknown)))
     });
-    let help = "1 if the agent could not look for updates, or is away";
+    let help = "1 if the agent could not look for updates or refresh a source, or is away";
     Family { name: "rollcall_node_updates_unknown", help, values: values.collect() }
 }
 

@@ -67,6 +67,19 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("services crashed");
             run.nodes[node].borrow_mut().any_service().borrow_mut().crash_service();
         }
+        Fault::RestartService { node } => {
+            run.judge.count("services restarted on request");
+            run.nodes[node].borrow().services[0].borrow_mut().stop_on_request();
+        }
+        Fault::RepairServices => run.nodes.iter().for_each(|machine| machine.borrow().repair_services()),
+        Fault::HinderPatches { node, noise, for_ms } => {
+            run.judge.count("patches hindered");
+            run.nodes[node]
+                .borrow_mut()
+                .system
+                .iter_mut()
+                .for_each(|system| system.hindrance = Some((noise, now_ms + for_ms)));
+        }
         Fault::MakeUnhealthy { node, for_ms } => {
             run.judge.count("services sickened");
             run.nodes[node].borrow_mut().any_service().borrow_mut().sick_until_ms = now_ms + for_ms;

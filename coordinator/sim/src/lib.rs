@@ -23,6 +23,7 @@ pub mod growth;
 pub mod judge;
 pub mod machines;
 pub mod network;
+pub mod nights;
 pub mod node;
 mod observer;
 pub mod operator;

@@ -5,6 +5,7 @@ mod advice;
 mod alerts;
 mod backup;
 mod growth;
+mod nights;
 mod placement;
 mod recovery;
 mod tasks;
@@ -105,7 +106,10 @@ pub async fn run(setup: Rc<Setup>, control: Rc<Control>, judge: Judge) -> turmoi
             None => sleep(POLL_INTERVAL).await,
         }
     }
-    operator.recover().await;
+    match &operator.setup.clone().nights {
+        Some(nights) => operator.spend_nights(nights).await,
+        None => operator.recover().await,
+    }
     operator.control.stage.set(Stage::Done);
     std::future::pending::<()>().await;
     Ok(())

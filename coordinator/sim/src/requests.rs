@@ -14,7 +14,7 @@ use crate::groups::{GROUPS, Group};
 use crate::machines::EPOCH_MS;
 use crate::node::{PLATFORM, Package, REBOOT_COMMAND};
 use crate::schedule::Verb;
-use crate::tasks::{Job, TaskRequest};
+use crate::tasks::{Job, TaskRequest, Terms};
 
 fn node_name(node: usize) -> String {
     format!("n{}", node + 1)
@@ -46,9 +46,8 @@ pub(crate) async fn ask(
             RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::StartTask(TaskRequest { job, node, parallel }) => {
-            let job = Some(v1::Job { kind: Some(job_kind(job, at_ms)) });
             let nodes = node.into_iter().map(node_name).collect();
-            let request = v1::TaskRequest { job, nodes, parallel, options, ..Default::default() };
+            let request = v1::TaskRequest { nodes, parallel, options, ..request_for(job, at_ms) };
             TaskServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::Undo => {
@@ -99,10 +98,22 @@ pub(crate) async fn ask(
     }
 }
 
+fn request_for(job: Job, at_ms: u64) -> v1::TaskRequest {
+    match (job, job_kind(job, at_ms)) {
+        (Job::Patch { terms, .. }, v1::job::Kind::Patch(patch)) if terms != Terms::default() => {
+            let until_ms = terms.for_ms.map(|for_ms| EPOCH_MS + at_ms + for_ms);
+            let terms = Some(v1::PatchTerms { keep_going: terms.keeps_going, until_ms });
+            let unattended_patch = Some(v1::UnattendedPatch { patch: Some(patch), terms, ..Default::default() });
+            v1::TaskRequest { unattended_patch, ..Default::default() }
+        }
+        (_, kind) => v1::TaskRequest { job: Some(v1::Job { kind: Some(kind) }), ..Default::default() },
+    }
+}
+
 fn job_kind(job: Job, at_ms: u64) -> v1::job::Kind {
     let command = |program: &str| v1::RunJob { arguments: vec![program.to_owned()], ..Default::default() };
     match job {
-        Job::Patch { versions, reboot } => {
+        Job::Patch { versions, reboot, .. } => {
             let reboot = match reboot {
                 RebootRule::IfNeeded => "if-needed",
                 RebootRule::Never => "never",

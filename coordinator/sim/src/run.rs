@@ -18,6 +18,7 @@ use turmoil::Sim;
 use crate::access::{OPERATOR_HOST, people};
 use crate::judge::{Judge, Violation};
 use crate::machines::{Machines, PeerMachine};
+use crate::nights::LONGEST_NIGHT_MS;
 use crate::node::{self, Machine};
 use crate::observer::Observer;
 use crate::operator::{self, Control, Stage};
@@ -197,6 +198,7 @@ impl Run<'_> {
                 }
                 (Stage::Recovery, since) => {
                     self.judge.look_for_needs();
+                    self.judge.look_at_night();
                     let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + self.recovery_ms();
                     if now_ms > end_ms {
                         let waits = self.control.waits_for.borrow().clone();
@@ -210,6 +212,9 @@ impl Run<'_> {
     }
 
     fn recovery_ms(&self) -> u64 {
+        if let Some(plan) = &self.setup.nights {
+            return LONGEST_NIGHT_MS * plan.nights.len() as u64;
+        }
         let starts_task = |event: &&Event| matches!(event.fault, Fault::Command(_, Verb::StartTask(_)));
         let away_ms = if self.setup.unattended.is_some() { AWAY_MS + RECOVERY_MS } else { 0 };
         away_ms + RECOVERY_MS + RECOVERY_MS_PER_TASK * self.setup.schedule.iter().filter(starts_task).count() as u64

@@ -6,6 +6,7 @@ use rollcall_ident::FreezeId;
 use rollcall_steps::Hook;
 
 use crate::alerts::{AlertName, Outage};
+use crate::nights::Noise;
 use crate::placement::Statement;
 use crate::tasks::{Steering, TaskRequest};
 
@@ -56,6 +57,10 @@ pub enum Kind {
     Unattended,
     BadReleases,
     Growth,
+    /// The patches of the schedule have `--keep-going` or `--until`.
+    KeepGoing,
+    /// Nightly patches amid ordinary noise, in place of all other kinds.
+    Nights,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -138,6 +143,12 @@ pub enum Fault {
     LoseJournals { node: usize },
     /// A service crashes.
     CrashService { node: usize },
+    /// Somebody asks systemd to restart a machine's first service.
+    RestartService { node: usize },
+    /// Somebody repairs every service that an update has broken.
+    RepairServices,
+    /// A machine can't prepare a patch or reboot for a while.
+    HinderPatches { node: usize, noise: Noise, for_ms: u64 },
     /// A service stops serving for a while, and its check fails.
     MakeUnhealthy { node: usize, for_ms: u64 },
     /// A service stops serving for a while, and its check passes.

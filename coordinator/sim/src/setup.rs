@@ -14,6 +14,7 @@ use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
 use crate::growth::{self, Growth};
 use crate::judge::Limits;
+use crate::nights::Nights;
 use crate::node::HookRates;
 use crate::placement::{self, Placement};
 use crate::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
@@ -73,6 +74,8 @@ pub struct Setup {
     pub alerts: Option<Alerts>,
     /// Present if the operator is away for a while after the faults.
     pub unattended: Option<Unattended>,
+    /// Present if the run has nightly patches in place of a schedule.
+    pub nights: Option<Nights>,
     /// How many groups share every node: 1 or 2.
     pub groups: usize,
     /// Whether the cluster is secured before the faults begin.
@@ -133,6 +136,8 @@ impl Setup {
         let nodes = if is_wide { 6 } else { rng.random_range(2..=4) };
         let max_unavailable = rng.random_range(if is_wide { 2..=5 } else { 1..=2.min(nodes - 1) });
         let faults_ms = rng.random_range(if is_wide { 15_000..30_000 } else { 20_000..60_000 });
+        let of_nights = Nights::kinds_of(seed, only);
+        let only = of_nights.as_deref().unwrap_or(only);
         let is_drawn = only.is_empty() || only.contains(&Kind::Drawn);
         let mut kinds: Vec<_> = only.iter().copied().filter(|kind| *kind != Kind::Drawn).collect();
         if is_drawn {
@@ -203,6 +208,7 @@ impl Setup {
             tasks,
             alerts: Alerts::draw(seed, peers, nodes, &kinds),
             unattended: Unattended::draw(seed, nodes, &kinds),
+            nights: None,
             groups: if kinds.contains(&Kind::Reboots) || has_dependents || has_packages || has_bad_releases {
                 2
             } else {
@@ -222,6 +228,9 @@ impl Setup {
             faults_ms: (if has_bad_releases { BadReleases::FAULTS_MS } else { faults_ms }) + changes::extra_ms(&kinds),
             schedule: Vec::new(),
         };
+        if of_nights.is_some() {
+            return Nights::added_to(setup);
+        }
         setup.faults_ms += setup.growth.map_or(0, |_| growth::EXTRA_MS);
         setup.schedule = setup.draw_schedule(&kinds);
         setup
@@ -297,6 +306,7 @@ impl Setup {
                         | Kind::Alerts
                         | Kind::BadReleases
                         | Kind::Growth
+                        | Kind::KeepGoing
                 )
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
@@ -444,6 +454,8 @@ impl Setup {
             | Kind::Silence
             | Kind::Journals
             | Kind::Growth
+            | Kind::KeepGoing
+            | Kind::Nights
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

@@ -28,13 +28,22 @@ pub struct TaskRequest {
 #[allow(missing_docs, reason = "the fields are the commands' options")]
 pub enum Job {
     /// Installs these versions. It leaves out the packages at version 0.
-    Patch { versions: PackageVersions, reboot: RebootRule },
+    Patch { versions: PackageVersions, reboot: RebootRule, terms: Terms },
     /// Runs a command with the whole machine drained.
     Run { reboots: bool },
     /// Runs a command with one service drained.
     RunInGroup { group: usize, restarts: bool },
     /// Drains the node, and takes it out.
     Drain { for_ms: Option<u64>, waives_majority: bool },
+}
+
+/// How a patch ends without a person.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Terms {
+    /// Its `--keep-going`.
+    pub keeps_going: bool,
+    /// Its `--until`, counted from its start.
+    pub for_ms: Option<u64>,
 }
 
 /// A command for one of the active tasks.
@@ -89,15 +98,20 @@ impl TaskRequest {
     pub(crate) fn last_patch() -> Self {
         let mut versions = PackageVersions::default();
         versions[Package::Tool] = LAST_VERSION;
-        Self { job: Job::Patch { versions, reboot: RebootRule::IfNeeded }, node: None, parallel: 8 }
+        Self {
+            job: Job::Patch { versions, reboot: RebootRule::IfNeeded, terms: Terms::default() },
+            node: None,
+            parallel: 8,
+        }
     }
 }
 
-/// Chooses the kinds of tasks. Two seeds in seven have some.
+/// Chooses the kinds of tasks. Two seeds in seven have some, and in half of those the patches keep going.
 pub(crate) fn draw_kinds(seed: u64) -> Vec<Kind> {
     let rng = &mut stream(seed, "kinds of tasks");
     let surely = *Kind::TASKS.choose(rng).expect("the list is not empty");
-    Kind::TASKS.into_iter().filter(|kind| seed % 7 < 2 && (*kind == surely || rng.random_bool(0.7))).collect()
+    let tasks = Kind::TASKS.into_iter().filter(|kind| seed % 7 < 2 && (*kind == surely || rng.random_bool(0.7)));
+    tasks.chain(matches!(seed % 14, 7 | 8).then_some(Kind::KeepGoing)).collect()
 }
 
 /// Draws the tasks of a run, the commands for them, and the crashes in their jobs.
@@ -112,7 +126,7 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
         // A patch that keeps the version has little or nothing to do.
         version += u32::from(version == 1 || rng.random_bool(0.8));
         let job = match kind {
-            Kind::Patches => draw_patch(version, rng),
+            Kind::Patches => draw_patch(version, kinds.contains(&Kind::KeepGoing), rng),
             Kind::Runs => draw_run(setup, rng),
             _ => draw_drain(rng),
         };
@@ -131,7 +145,7 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
     events
 }
 
-fn draw_patch(version: u32, rng: &mut StdRng) -> Job {
+fn draw_patch(version: u32, has_terms: bool, rng: &mut StdRng) -> Job {
     let mut versions = PackageVersions::default();
     let surely = *Package::ALL.choose(rng).expect("the list is not empty");
     // Only a plan that spares a service can grow.
@@ -144,7 +158,9 @@ fn draw_patch(version: u32, rng: &mut StdRng) -> Job {
         1 => RebootRule::Always,
         _ => RebootRule::IfNeeded,
     };
-    Job::Patch { versions, reboot }
+    let keeps_going = has_terms && rng.random_bool(0.8);
+    let for_ms = (has_terms && rng.random_bool(0.7)).then(|| rng.random_range(3_000..40_000));
+    Job::Patch { versions, reboot, terms: Terms { keeps_going, for_ms } }
 }
 
 fn draw_run(setup: &Setup, rng: &mut StdRng) -> Job {

@@ -10,7 +10,7 @@ use rollcall_sim::node::{HookRates, Package, PackageVersions};
 use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
 use rollcall_sim::setup::{Setup, Size};
-use rollcall_sim::tasks::{Job, TaskRequest, Tasks};
+use rollcall_sim::tasks::{Job, TaskRequest, Tasks, Terms};
 use rollcall_steps::{Hook, RebootRule};
 
 /// Plain `scripts/test` asks for a sample of each search, because its simulator is not optimised.
@@ -163,7 +163,7 @@ fn start_task(job: Job, node: Option<usize>) -> Fault {
 fn patch_of(package: Package) -> Fault {
     let mut versions = PackageVersions::default();
     versions[package] = 2;
-    start_task(Job::Patch { versions, reboot: RebootRule::IfNeeded }, None)
+    start_task(Job::Patch { versions, reboot: RebootRule::IfNeeded, terms: Terms::default() }, None)
 }
 
 /// Asserts that the run has violated nothing, and has these counts.
@@ -321,6 +321,16 @@ fn wide_seeds_violate_nothing_and_reach_each_budget() {
         assert!(sums.contains(what), "{what}: {sums}");
     }
     assert!(campaign.contains(&simulate_wide(&["--seed", "3"])), "a seed runs differently in a shared process");
+}
+
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn nights_violate_nothing_and_reach_their_noise() {
+    let campaign = simulate_wide(&["--faults", "nights", "--iterations", "20"]);
+    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
+    for what in ["steps set back", "machines left for later", "versions suspected", "services restarted on request"] {
+        assert!(sums.contains(what), "{what}: {sums}");
+    }
 }
 
 /// In the first seed, an aborted step leaves a member that had the target before. In the second, an operator revokes the

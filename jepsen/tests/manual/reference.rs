@@ -121,7 +121,7 @@ fn troubleshooting_lists_every_failure_of_a_task() {
     let source = tree::read("node/steps/src/task/report.rs");
     let arms = source.split_once("impl TaskFault {").unwrap().1.split_once("\n}").unwrap().0;
     let of_agent = arms.split('"').skip(1).step_by(2);
-    let failures = of_agent.chain(["too_many_turns", "until_passed"]);
+    let failures = of_agent.chain(["retry_expired", "too_many_turns", "until_passed"]);
     assert_lists("docs/troubleshooting.md", &["Failures of patches and runs"], failures);
 }
 

@@ -103,6 +103,13 @@ pub trait Manager {
     /// The newer versions of all installed packages, in the present lists.
     fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates>;
 
+    /// Records which sources the installed packages follow, unless the manager does that itself.
+    fn remember_sources(&self) -> Result<()>;
+
+    /// The updates that only a dead source has, and those that would take a package from such a source to another origin.
+    /// `problems` is the result of a refresh. It fails if no source is left.
+    fn cut_off_versions(&self, updates: &Updates, problems: &[String]) -> Result<BTreeSet<Pin>>;
+
     /// The packages that the manager's own upgrade would move without a removal. `None` if it can't tell without its lock.
     fn upgradable(&self) -> Result<Option<BTreeSet<String>>>;
 

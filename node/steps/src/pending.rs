@@ -39,6 +39,8 @@ pub struct PendingUpdates {
     pub package_groups: Vec<String>,
     /// Those whose packages have updates.
     pub groups_with_updates: Vec<String>,
+    /// The last patch could not refresh a source.
+    pub has_dead_source: bool,
 }
 
 /// A part of what one run of the package manager has changed.

@@ -133,6 +133,7 @@ pub fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
         left_out_unclassified: pending.left_out_unclassified_count,
         package_groups: pending.package_groups,
         groups_with_updates: pending.groups_with_updates,
+        has_dead_source: pending.has_dead_source,
     }
 }
 

@@ -4,8 +4,8 @@ use rollcall_ident::{Fence, Millis, Revision, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_steps::{
-    Job, PatchJob, PatchPlan, PatchRules, RebootRule, RunJob, TaskFailure, TaskId, TaskNews, TaskOrder, TaskOutcome,
-    TaskReport, TaskTurn, VersionSet,
+    Job, KeepGoing, PatchJob, PatchPlan, PatchRules, RebootRule, RunJob, TaskFailure, TaskId, TaskNews, TaskOrder,
+    TaskOutcome, TaskReport, TaskTurn, VersionSet,
 };
 
 use crate::OrderError;
@@ -23,7 +23,7 @@ const RUN_TIMEOUT: Millis = Millis(3_600_000);
 pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
     let job = match wire.job.as_ref().and_then(|job| job.kind.as_ref()).ok_or(OrderError::Job)? {
         v1::job::Kind::Patch(patch) => Job::Patch(PatchJob {
-            rules: patch_rules(patch.rules.as_ref(), wire.leaves_out_phased)?,
+            rules: patch_rules(patch.rules.as_ref(), wire.leaves_out_phased, wire.keep_going.as_ref())?,
             sets: version_sets(&patch.sets),
             timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
         }),
@@ -78,8 +78,16 @@ fn timeout_or(timeout_ms: u64, default: Millis) -> Millis {
 ///
 /// # Errors
 /// [`OrderError::Reboot`]
-pub fn patch_rules(wire: Option<&v1::PatchRules>, leaves_out_phased: bool) -> Result<PatchRules, OrderError> {
-    let Some(wire) = wire else { return Ok(PatchRules { leaves_out_phased, ..PatchRules::default() }) };
+pub fn patch_rules(
+    wire: Option<&v1::PatchRules>,
+    leaves_out_phased: bool,
+    keep_going: Option<&v1::KeepGoing>,
+) -> Result<PatchRules, OrderError> {
+    let keep_going = keep_going.map(|given| KeepGoing {
+        suspects: given.suspects.iter().map(|suspect| (suspect.name.clone(), suspect.version.clone())).collect(),
+        takes_unlisted: given.takes_unlisted,
+    });
+    let Some(wire) = wire else { return Ok(PatchRules { leaves_out_phased, keep_going, ..PatchRules::default() }) };
     let reboot = match wire.reboot.as_str() {
         "" | "if-needed" => RebootRule::IfNeeded,
         "never" => RebootRule::Never,
@@ -93,6 +101,7 @@ pub fn patch_rules(wire: Option<&v1::PatchRules>, leaves_out_phased: bool) -> Re
         no_restart: wire.no_restart.clone(),
         removes_old_kernels: wire.remove_old_kernels,
         leaves_out_phased,
+        keep_going,
     })
 }
 
@@ -123,6 +132,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         removed,
         warnings: plan.warnings.0,
         new_config_files: plan.new_config_files.0,
+        dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),
         more_changes: plan.more_changes,
         left_out: left_out.collect(),
         more_left_out: plan.more_left_out,

@@ -234,6 +234,8 @@ features! {
         PauseOrigins,
         /// A patch's step has what its agent waits for, and the new configuration files that it has left.
         PatchRemarks,
+        /// A patch may leave machines for later and end at a time. The versions that a broken machine got become suspect.
+        KeepGoing,
     }
 }
 

@@ -92,7 +92,7 @@ writes! { RemoveStoredRequest, RestrictDownloadsRequest, SetStoreLimitsRequest }
 
 writes! {
     AllowClearRequest, AllowOperatorsRequest, CreateKeyRequest, FinishSecuringRequest, InviteRequest, RevokeRequest,
-    ConfirmPeerRequest, SetRolesRequest, UserRequest,
+    ConfirmPeerRequest, FreeSuspectsRequest, SetRolesRequest, UserRequest,
     ApproveAssignmentRequest, AssignRequest, BringNodeInRequest, LetNodeGoRequest, TakeNodeOutRequest,
     AddWindowRequest, ApplyGroupRequest, CreateChannelRequest, CreateFreezeRequest, DeleteChannelRequest,
     DeleteGroupRequest, DemoteRequest, HoldNodeRequest, LiftFreezeRequest, PromoteRequest, QuarantineRequest,

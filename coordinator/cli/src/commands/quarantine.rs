@@ -1,6 +1,7 @@
-//! `rollcall quarantine`: releases that aren't started again.
+//! `rollcall quarantine`: releases that aren't started again, and the suspect versions of patches.
 
 use clap::{Args, Subcommand};
+use rollcall_ident::RolloutId;
 use rollcall_proto::v1;
 
 use crate::app::App;
@@ -8,12 +9,12 @@ use crate::args::{ListArgs, WriteArgs};
 use crate::client::{channels, read_options};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::release_arg::ReleaseArg;
-use crate::view::{Changed, List, QuarantineView};
+use crate::view::{Changed, QuarantineListView, QuarantineView, SuspectsView};
 
 /// The `quarantine` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum QuarantineCommand {
-    /// Show the releases that failed or that an operator quarantined
+    /// Show the releases that failed or that an operator quarantined, and the suspect versions of patches
     #[command(after_help = "Example:\n  rollcall quarantine list")]
     List {
         #[command(flatten)]
@@ -24,11 +25,19 @@ pub enum QuarantineCommand {
 Example:
   rollcall quarantine add acme/redis/7.2.1/20261130101500 --reason 'loses writes'")]
     Add(ReleaseArgs),
-    /// Let a release be started again
+    /// Let a release be started again, or free the suspect versions of a patch
     #[command(after_help = "\
-Example:
-  rollcall quarantine remove acme/redis/7.2.1/20261130101500 --reason 'it was the disk'")]
-    Remove(ReleaseArgs),
+Examples:
+  rollcall quarantine remove acme/redis/7.2.1/20261130101500 --reason 'it was the disk'
+  rollcall quarantine remove r412 --package tzdata")]
+    #[command(mut_arg("ident", |arg| arg.help("The release, in full or in a short form like redis/7.2.1, or a patch like r412")))]
+    Remove {
+        #[command(flatten)]
+        subject: ReleaseArgs,
+        /// With a patch: free only this package; repeat it for more
+        #[arg(long = "package", value_name = "NAME", value_delimiter = ',')]
+        packages: Vec<String>,
+    },
 }
 
 /// Which release.
@@ -42,6 +51,13 @@ pub struct ReleaseArgs {
 }
 
 impl ReleaseArgs {
+    /// The patch that the argument names. A release whose version looks like an id comes first.
+    async fn patch(&self, app: &App) -> Option<RolloutId> {
+        let ReleaseArg::Short(text) = &self.ident else { return None };
+        let id = text.parse().ok().filter(|_| text.starts_with(['r', 'R']))?;
+        self.ident.resolve(None, app).await.is_err().then_some(id)
+    }
+
     async fn into_request(self, app: &App) -> Result<v1::QuarantineRequest, Failure> {
         Ok(v1::QuarantineRequest { ident: self.ident.resolve(None, app).await?, options: Some(self.write.into_wire()) })
     }
@@ -58,7 +74,8 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
                 .await?;
             let items = response.releases.into_iter().map(QuarantineView::from);
             let items = items.take(list.limit.unwrap_or(usize::MAX)).collect();
-            app.output.show(&List { revision: response.revision, items })?;
+            let suspects = response.suspects.into_iter().map(SuspectsView::from).collect();
+            app.output.show(&QuarantineListView { revision: response.revision, items, suspects })?;
         }
         QuarantineCommand::Add(args) => {
             let request = args.into_request(app).await?;
@@ -70,8 +87,14 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
             let line = format!("{ident} is in quarantine at revision {}", response.revision);
             app.output.show_change(&Changed { revision: response.revision }, &line)?;
         }
-        QuarantineCommand::Remove(args) => {
-            let request = args.into_request(app).await?;
+        QuarantineCommand::Remove { subject, packages } => {
+            if let Some(patch) = subject.patch(app).await {
+                return free_suspects(patch, packages, subject.write, app).await;
+            }
+            if !packages.is_empty() {
+                return Err(Failure::Usage("--package needs the id of a patch, like r412".to_owned()));
+            }
+            let request = subject.into_request(app).await?;
             let ident = request.ident.clone();
             let response = app
                 .client
@@ -81,5 +104,17 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
             app.output.show_change(&Changed { revision: response.revision }, &line)?;
         }
     }
+    Ok(Exit::Done)
+}
+
+async fn free_suspects(patch: RolloutId, packages: Vec<String>, write: WriteArgs, app: &App) -> Outcome {
+    let freed = if packages.is_empty() { "the versions".to_owned() } else { packages.join(", ") };
+    let request = v1::FreeSuspectsRequest { rollout_id: patch.to_string(), packages, options: Some(write.into_wire()) };
+    let call = app.client.call(request, async |channel, request| channels(channel).free_suspects(request).await);
+    let revision = call.await.map_err(|failure| failure.or_too_old_for("suspect versions"))?.revision;
+    app.output.show_change(
+        &Changed { revision },
+        &format!("{freed} of {patch} may be installed again at revision {revision}"),
+    )?;
     Ok(Exit::Done)
 }

@@ -229,6 +229,9 @@ impl Watch<'_> {
         let retry = match blocker.reason.as_str() {
             "prefetch_failed" if Instant::now() < self.patient_until => return Ok(()),
             "prefetch_failed" => "\n  the nodes try again at least once a minute",
+            _ if rollout.kind == "patch" => {
+                "\n  it stays queued, and goes on by itself once that ends; with --keep-going or --until, a patch ends"
+            }
             _ if rollout.task.is_some() => "\n  it stays queued, and goes on by itself once that ends",
             _ => "",
         };
@@ -288,6 +291,7 @@ fn pause_failure(rollout: &RolloutView) -> Failure {
     let mut waits = rollout.steps.iter().filter_map(|step| step.waiting_on.as_ref());
     let waiting = waits.find(|waiting| waiting.reason == "no_way_back");
     lines.extend(waiting.map(|waiting| format!("it waits on {}", waiting.text())));
+    lines.extend(task_end::hint_at_keep_going(rollout).map(str::to_owned));
     lines.push(format!("`rollcall explain {id}` shows how to continue"));
     Failure::Failed(lines.join("\n  "))
 }

@@ -47,5 +47,19 @@ pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
         return Err(Failure::Failed(format!("{name} is not drained, because {} has skipped it", rollout.rollout_id)));
     }
     let (id, names) = (&rollout.rollout_id, some_of(page, &missed, ", "));
+    if rollout.left_count() > 0 {
+        return Err(Failure::Failed(format!(
+            "{id} has left {names} for later\n  `rollcall rollout status {id}` says why"
+        )));
+    }
     Err(Failure::Failed(format!("{id} has missed {names}\n  nothing repeats it later; start it again with --nodes")))
+}
+
+/// Names the options with which a patch would not have paused.
+pub fn hint_at_keep_going(rollout: &RolloutView) -> Option<&'static str> {
+    rollout.task.as_ref()?.patch.as_ref().filter(|patch| !patch.keep_going)?;
+    let failures = rollout.steps.iter().filter(|step| step.phase == "failed").filter_map(|step| step.failure.as_ref());
+    let is_harmless = rollout.pause_causes == ["progress_deadline"]
+        || failures.map(|failure| failure.phase.as_str()).any(|phase| matches!(phase, "preparing" | "draining"));
+    is_harmless.then_some("--keep-going leaves such a machine for later, and --until sets the end of the patch")
 }

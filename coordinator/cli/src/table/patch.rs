@@ -21,7 +21,7 @@ pub fn plan_blocks<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a Pa
     folded(plans).into_iter().map(block).collect()
 }
 
-fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 8] {
+fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 9] {
     let list = |names: &[String]| escape_controls(&some_of(page, names, ", ")).into_owned();
     let with = |names: &[String], remark: &str| {
         if names.is_empty() { String::new() } else { format!("{}: {remark}", list(names)) }
@@ -37,6 +37,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 8] {
         ("installs", change_lines(page, plan)),
         ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),
         ("left out", left_out_lines(page, plan)),
+        ("unknown", Vec::from_iter(plan.dead_sources.iter().map(|source| escape_controls(source))).join("\n")),
         ("services", with(&plan.groups, "drained, restarted and verified")),
         ("restarts", list(&plan.restarted_units)),
         ("only listed", with(&plan.listed_units, "left running on replaced files")),
@@ -97,6 +98,8 @@ fn left_out_reason(package: &LeftOutView) -> String {
         "removes" => "would remove another package",
         "not_security" => "no security update",
         "not_offered" => "the machine's sources lack the version of this patch",
+        "suspect" => "suspect; see `rollcall quarantine list`",
+        "dead_source" => "its source could not be refreshed",
         "not_in_set" => "the newest version is not part of this patch",
         other => other,
     };
@@ -115,6 +118,8 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
         (!plan.listed_units.is_empty())
             .then(|| format!("still on replaced files: {}", some_of(page, &plan.listed_units, ", "))),
         plan.reboot_left_out.as_ref().map(|why| format!("a reboot is due: {why}")),
+        (!plan.dead_sources.is_empty())
+            .then(|| format!("updates unknown: {}", some_of(page, &plan.dead_sources, "; "))),
         (!plan.new_config_files.is_empty())
             .then(|| format!("new configuration to merge: {}", some_of(page, &plan.new_config_files, ", "))),
     ];

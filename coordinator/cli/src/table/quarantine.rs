@@ -1,11 +1,34 @@
-//! Releases in quarantine.
+//! Releases in quarantine, and suspect versions.
 
-use crate::output::{Page, Tone, View, cell, table};
+use rollcall_ident::escape_controls;
+
+use crate::output::{Page, Tone, View, cell, key_values, table};
 use crate::table::{or_none, short_minute, with_groups};
-use crate::view::{List, QuarantineView};
+use crate::view::{QuarantineListView, SuspectsView};
 
-impl View for List<QuarantineView> {
+impl View for QuarantineListView {
     fn to_table(&self, page: &Page) -> String {
+        let suspects = self.suspects.iter().map(|suspects| suspects_block(page, suspects));
+        [self.release_table(page)].into_iter().chain(suspects).collect::<Vec<_>>().join("\n\n")
+    }
+}
+
+fn suspects_block(page: &Page, suspects: &SuspectsView) -> String {
+    let id = &suspects.rollout_id;
+    let versions: Vec<String> =
+        suspects.versions.iter().map(|entry| format!("{} {}", entry.name, entry.version)).collect();
+    let rows = [
+        ("patch", with_groups(id, &suspects.groups)),
+        ("suspect", versions.join(", ")),
+        ("since (UTC)", short_minute(suspects.since_at.as_deref()).to_string()),
+        ("why", format!("{} broke: {}", suspects.node_name, suspects.reason)),
+        ("to free them", format!("rollcall quarantine remove {id}")),
+    ];
+    key_values(page, rows.map(|(key, value)| (key, escape_controls(&value).into_owned())))
+}
+
+impl QuarantineListView {
+    fn release_table(&self, page: &Page) -> String {
         if self.items.is_empty() {
             return "no release is in quarantine".to_owned();
         }

@@ -35,7 +35,17 @@ fn patch_options(patch: &PatchJobView) -> Vec<String> {
     let spared = patch.no_restart.iter().map(|pattern| format!("--no-restart {}", quoted(pattern)));
     let reboot = (patch.reboot != "if-needed").then(|| format!("--reboot {}", patch.reboot));
     let kernels = patch.remove_old_kernels.then(|| "--remove-old-kernels".to_owned());
-    security.into_iter().chain(excluded).chain(spared).chain(reboot).chain(kernels).collect()
+    let keep_going = patch.keep_going.then(|| "--keep-going".to_owned());
+    let until = patch.until_at.as_ref().map(|until| format!("--until {until}"));
+    security
+        .into_iter()
+        .chain(excluded)
+        .chain(spared)
+        .chain(reboot)
+        .chain(kernels)
+        .chain(keep_going)
+        .chain(until)
+        .collect()
 }
 
 /// What an approver must see beside the steps: the script of a run, or the packages of a patch.
@@ -100,11 +110,11 @@ pub fn skip_reason(skipped: &str) -> String {
     .to_owned()
 }
 
-/// Says who must approve a planned task, if anybody must.
-pub fn approval_line(page: &Page, machines: &[MachinePlanView]) -> Option<String> {
+/// Says who must approve a planned task, if anybody must. `subject` is what waits for that.
+pub fn approval_line(page: &Page, machines: &[MachinePlanView], subject: &str) -> Option<String> {
     let groups: BTreeSet<_> = machines.iter().flat_map(|machine| machine.approvals.iter().cloned()).collect();
     let groups = some_of(page, &Vec::from_iter(groups), ", ");
-    (!groups.is_empty()).then(|| format!("It begins only when somebody else has approved it for {groups}."))
+    (!groups.is_empty()).then(|| format!("{subject} begins only when somebody else has approved it for {groups}."))
 }
 
 /// `3 machines, one at a time`.
@@ -140,6 +150,7 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
             let exit = exit.filter(|_| step.exit_code() != Some(0));
             ("failed", exit.or_else(|| step.failure.as_ref().map(|failure| failure.reason.replace('_', " "))))
         }
+        "skipped" if step.left_detail().is_some() => ("left for later", step.left_detail().map(str::to_owned)),
         "skipped" if step.failure.is_some() => ("skipped after a failure", exit),
         "skipped" => (undone, step.skipped.as_deref().map(skip_reason)),
         "queued" => (undone, Some("queued".to_owned())),

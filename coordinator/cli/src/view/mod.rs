@@ -62,7 +62,7 @@ pub use out::{OutMemberView, OutView, RedundancyView, TakenOutView};
 pub use package::ReleaseView;
 pub use patch::{LeftOutView, PatchChangeView, PatchPlanView, PendingView};
 pub use plan::{PlanNoteView, PlanView, PlannedRoundView, WindowFitView};
-pub use quarantine::QuarantineView;
+pub use quarantine::{QuarantineListView, QuarantineView, SuspectsView};
 pub use receiver::ReceiverView;
 pub use rollout::{History, RolloutView};
 pub use sets::SetsView;

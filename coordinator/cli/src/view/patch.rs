@@ -29,6 +29,8 @@ pub struct PatchPlanView {
     pub warnings: Vec<String>,
     /// After its turn: the packages' new configuration files that lie beside changed ones.
     pub new_config_files: Vec<String>,
+    /// The sources that could not be refreshed. Their updates are unknown.
+    pub dead_sources: Vec<String>,
 }
 
 /// A package that a patch removes.
@@ -111,6 +113,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             removed: plan.removed.into_iter().map(|it| RemovedView { name: it.name, version: it.from }).collect(),
             warnings: plan.warnings,
             new_config_files: plan.new_config_files,
+            dead_sources: plan.dead_sources,
         }
     }
 }

@@ -181,7 +181,16 @@ impl RolloutView {
 
     /// The status for people.
     pub fn shown_status(&self) -> &str {
-        if self.blocker().is_some() { "blocked" } else { &self.status }
+        match self.status.as_str() {
+            _ if self.blocker().is_some() => "blocked",
+            "succeeded" if self.left_count() > 0 => "incomplete",
+            status => status,
+        }
+    }
+
+    /// The machines that a patch has left for later.
+    pub fn left_count(&self) -> u32 {
+        self.task.as_ref().map_or(0, |task| task.left_count)
     }
 
     /// Whether it is rolling back or has rolled back.
@@ -208,7 +217,9 @@ impl RolloutView {
     /// `2 of 6 done`.
     pub fn progress(&self) -> String {
         let word = if self.is_going_back() { "back" } else { "done" };
-        format!("{} of {} {word}", self.done_count(), self.step_count())
+        let left =
+            if self.left_count() > 0 { format!(", {} left for later", self.left_count()) } else { String::new() };
+        format!("{} of {} {word}{left}", self.done_count(), self.step_count())
     }
 
     /// Returns the command that an operator must run for the rollout to continue.

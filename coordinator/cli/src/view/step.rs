@@ -152,6 +152,11 @@ impl StepView {
         self.machine.as_ref().is_some_and(|machine| machine.unchanged)
     }
 
+    /// Why a patch has left it for later.
+    pub fn left_detail(&self) -> Option<&str> {
+        self.machine.as_ref()?.left_detail.as_deref()
+    }
+
     /// Why it was left out, in words.
     pub fn skipped_text(&self) -> Option<String> {
         Some(match self.skipped.as_deref()? {
@@ -159,6 +164,7 @@ impl StepView {
             "offline" => "left out: it had departed".to_owned(),
             "out" => "its node is out".to_owned(),
             "left" => "left out: no member any more".to_owned(),
+            "left_for_later" => format!("left for later: {}", self.left_detail().unwrap_or_default()),
             "kept" => "keeps its release; see `rollcall explain`".to_owned(),
             "unmanaged" => "left out: its node is not managed".to_owned(),
             "agent_too_old" => "left out: its agent is too old".to_owned(),

@@ -22,6 +22,8 @@ pub struct TaskView {
     pub groups: Vec<String>,
     /// The patch whose versions it installs.
     pub like: Option<String>,
+    /// The machines that a patch has left for later.
+    pub left_count: u32,
     pub patch: Option<PatchJobView>,
     pub run: Option<RunJobView>,
     pub drain: Option<DrainJobView>,
@@ -35,6 +37,8 @@ pub struct PatchJobView {
     pub reboot: String,
     pub no_restart: Vec<String>,
     pub remove_old_kernels: bool,
+    pub keep_going: bool,
+    pub until_at: Option<String>,
     pub timeout_ms: Option<u64>,
 }
 
@@ -78,6 +82,9 @@ pub struct MachineStepView {
     pub is_brought_in: bool,
     /// What has broken there after its turn.
     pub unit_problem: Option<String>,
+    /// If a patch has left it for later: the name of what it waited on, and that in words.
+    pub left_reason: Option<String>,
+    pub left_detail: Option<String>,
 }
 
 /// What a task would do on one machine.
@@ -101,17 +108,26 @@ pub struct MachinePlanView {
 /// Whether a task of this kind fails if it skips a machine for this reason. A script may switch a drained machine off, so
 /// no skip is a success there. A timer's patch must not fail each night because of a machine that somebody has set aside.
 pub fn is_missed(kind: &str, skipped: &str) -> bool {
-    kind != "patch" || matches!(skipped, "offline" | "agent_too_old")
+    kind != "patch" || matches!(skipped, "offline" | "agent_too_old" | "left_for_later")
 }
 
 impl From<v1::TaskDetails> for TaskView {
     fn from(task: v1::TaskDetails) -> Self {
         let title = title_of(&task).to_owned();
-        let v1::TaskDetails { job, parallel, groups, summary, like, .. } = task;
-        let view =
-            Self { summary, title, parallel, groups, like: empty_as_none(like), patch: None, run: None, drain: None };
+        let v1::TaskDetails { job, parallel, groups, summary, like, terms, left_count, .. } = task;
+        let view = Self {
+            summary,
+            title,
+            parallel,
+            groups,
+            like: empty_as_none(like),
+            left_count,
+            patch: None,
+            run: None,
+            drain: None,
+        };
         match job.and_then(|job| job.kind) {
-            Some(Kind::Patch(job)) => Self { patch: Some(job.into()), ..view },
+            Some(Kind::Patch(job)) => Self { patch: Some(PatchJobView::of(job, terms.unwrap_or_default())), ..view },
             Some(Kind::Run(job)) => Self { run: Some(job.into()), ..view },
             Some(Kind::RunNow(job)) => Self { run: Some(RunJobView { now: true, ..job.into() }), ..view },
             Some(Kind::Drain(job)) => Self { drain: Some(job.into()), ..view },
@@ -120,12 +136,21 @@ impl From<v1::TaskDetails> for TaskView {
     }
 }
 
-impl From<v1::PatchJob> for PatchJobView {
-    fn from(job: v1::PatchJob) -> Self {
+impl PatchJobView {
+    fn of(job: v1::PatchJob, terms: v1::PatchTerms) -> Self {
         let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels } =
             job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
-        Self { security, exclude, reboot, no_restart, remove_old_kernels, timeout_ms: zero_as_none(job.timeout_ms) }
+        Self {
+            security,
+            exclude,
+            reboot,
+            no_restart,
+            remove_old_kernels,
+            keep_going: terms.keep_going,
+            until_at: time_of(terms.until_ms),
+            timeout_ms: zero_as_none(job.timeout_ms),
+        }
     }
 }
 
@@ -146,14 +171,27 @@ impl From<v1::RunJob> for RunJobView {
 
 impl From<v1::DrainJob> for DrainJobView {
     fn from(job: v1::DrainJob) -> Self {
-        let until = job.until_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok());
-        Self { until_at: until.map(|until| format!("{until:.3}")), waive_majority: job.waive_majority }
+        Self { until_at: time_of(job.until_ms), waive_majority: job.waive_majority }
     }
+}
+
+fn time_of(epoch_ms: Option<u64>) -> Option<String> {
+    Some(format!("{:.3}", Timestamp::from_millisecond(epoch_ms?.try_into().ok()?).ok()?))
 }
 
 impl From<v1::MachineStep> for MachineStepView {
     fn from(step: v1::MachineStep) -> Self {
-        let v1::MachineStep { plan, unchanged, exit_code, skips_hooks, primary_of, unit_problem, brought_in } = step;
+        let v1::MachineStep {
+            plan,
+            unchanged,
+            exit_code,
+            skips_hooks,
+            primary_of,
+            unit_problem,
+            brought_in,
+            left_reason,
+            left_detail,
+        } = step;
         Self {
             plan: plan.map(Into::into),
             unchanged,
@@ -162,6 +200,8 @@ impl From<v1::MachineStep> for MachineStepView {
             primary_of,
             is_brought_in: brought_in,
             unit_problem: empty_as_none(unit_problem),
+            left_reason: empty_as_none(left_reason),
+            left_detail: empty_as_none(left_detail),
         }
     }
 }

@@ -264,12 +264,23 @@ impl ChannelService for Service {
         &self,
         _: Request<ListQuarantineRequest>,
     ) -> Result<Response<ListQuarantineResponse>, Status> {
-        self.answer(|_| ListQuarantineResponse { revision: REVISION, releases: samples::quarantine() })
+        self.answer(|_| ListQuarantineResponse {
+            revision: REVISION,
+            releases: samples::quarantine(),
+            suspects: Vec::new(),
+        })
     }
 
     async fn add_quarantine(
         &self,
         request: Request<QuarantineRequest>,
+    ) -> Result<Response<QuarantineResponse>, Status> {
+        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION })
+    }
+
+    async fn free_suspects(
+        &self,
+        request: Request<FreeSuspectsRequest>,
     ) -> Result<Response<QuarantineResponse>, Status> {
         self.write(request.into_inner().options, QuarantineResponse { revision: REVISION })
     }

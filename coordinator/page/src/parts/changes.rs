@@ -36,6 +36,7 @@ fn label(kind: &str) -> String {
         "restarted_groups" => "Drains and restarts",
         "removed_packages" => "Removes",
         "patch_warnings" => "Warnings",
+        "dead_sources" => "Unknown updates",
         "reboot" => "Reboots for",
         "reloaded_groups" => "Reloads",
         "affected_groups" => "Also drains",

@@ -63,6 +63,8 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
         Some(Kind::RunNow(run)) => (run.timeout_ms, ""),
         Some(Kind::Drain(_)) | None => (0, ""),
     };
+    let terms = task.terms.unwrap_or_default();
+    let until = terms.until_ms.and_then(|ms| i64::try_from(ms / 1000).ok());
     let pace = if is_now(kind) { "up to " } else { "the first alone, then up to " };
     html! {
         dl.facts {
@@ -78,6 +80,8 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
             @if !only.is_empty() { div { dt { "Drains only" } dd { (group_link(only)) } } }
             @if task.parallel > 1 { div { dt { "At a time" } dd { (pace) (task.parallel) } } }
             @if !task.like.is_empty() { div { dt { "Versions of" } dd { (rollout_link(&task.like)) } } }
+            @if terms.keep_going { div { dt { "A machine in trouble" } dd { "is left for later" } } }
+            @if let Some(seconds) = until { div { dt { "No turn after" } dd { (time(Some(prost_types::Timestamp { seconds, nanos: 0 }))) } } }
             @if timeout_ms > 0 { div { dt { "Limit on a machine" } dd { (duration(timeout_ms)) } } }
         }
     }

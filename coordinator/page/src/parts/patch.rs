@@ -102,6 +102,9 @@ fn total<T>(named: &[T], more_count: u32) -> u32 {
 
 /// What a task does or has done on a machine, in a few words.
 pub fn result(machine: &v1::MachineStep) -> Vec<String> {
+    if !machine.left_detail.is_empty() {
+        return vec![plain(&machine.left_detail).into_owned()];
+    }
     let mut facts = Vec::from_iter(machine.unchanged.then(|| "nothing to do".to_owned()));
     facts.extend((!machine.unit_problem.is_empty()).then(|| format!("not well: {}", brief(&machine.unit_problem))));
     facts.extend(machine.skips_hooks.then(|| "its drain was skipped".to_owned()));
@@ -118,6 +121,7 @@ pub fn result(machine: &v1::MachineStep) -> Vec<String> {
     facts.extend((!plan.reboot.is_empty()).then(|| "reboot".to_owned()));
     facts.extend((left_out_count > 0).then(|| format!("{left_out_count} left out")));
     facts.extend((!plan.reboot_left_out.is_empty()).then(|| "a reboot stays due".to_owned()));
+    facts.extend(plan.dead_sources.first().map(|source| format!("updates unknown: {}", brief(source))));
     facts
 }
 
@@ -143,6 +147,7 @@ pub fn plan(plan: &v1::PatchPlan) -> Markup {
         ("Reboots for", line(plan.reboot.clone()), 0),
         ("Does not reboot for", line(plan.reboot_left_out.clone()), 0),
         ("New configuration to merge", plan.new_config_files.clone(), 0),
+        ("Unknown updates", plan.dead_sources.clone(), 0),
         ("Warnings", plan.warnings.clone(), 0),
     ];
     html! {

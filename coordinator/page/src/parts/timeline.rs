@@ -135,6 +135,7 @@ pub fn was_cancelled(step: &v1::Step) -> bool {
 
 pub fn step_badge(kind: &str, step: &v1::Step) -> Markup {
     match step.phase() {
+        Phase::Skipped if step.skipped == "left_for_later" => badge("left_for_later"),
         Phase::Failed if was_cancelled(step) => badge("cancelled"),
         Phase::Succeeded if step.machine.as_ref().is_some_and(|it| !it.unit_problem.is_empty()) => badge("unhealthy"),
         Phase::Succeeded if step.way == "back" => badge("went_back"),

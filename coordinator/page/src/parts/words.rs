@@ -95,6 +95,7 @@ pub fn tone_of(word: &str) -> (&'static str, &'static str) {
         "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable"
         | "not_drained" => ("bad", "✕"),
         "paused" | "held" | "warning" | "unknown" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
+        "left" | "left_for_later" | "incomplete" => ("warn", "!"),
         "awaiting_approval" | "awaiting_promotion" | "decision" => ("warn", "?"),
         _ => ("idle", "○"),
     }
@@ -105,8 +106,12 @@ pub fn badge(word: &str) -> Markup {
     html! { span.badge.(tone) { span aria-hidden="true" { (sign) " " } (spaced(word)) } }
 }
 
-/// A rollout's status, or `blocked`.
+/// A rollout's status, `blocked`, or `incomplete` for a patch that has left machines.
 pub fn status(rollout: &v1::Rollout) -> String {
+    if rollout.status() == v1::RolloutStatus::Succeeded && rollout.task.as_ref().is_some_and(|task| task.left_count > 0)
+    {
+        return "incomplete".to_owned();
+    }
     let is_blocked = rollout.waiting_on.as_ref().is_some_and(|on| on.blocked);
     if is_blocked { "blocked".to_owned() } else { rollout.status().short_name() }
 }

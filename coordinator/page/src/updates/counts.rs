@@ -21,6 +21,8 @@ pub enum Doubt {
     NoLists,
     /// Its package lists are over a week old.
     OldLists,
+    /// Its last patch could not refresh a source.
+    DeadSource,
     /// Its agent does not count the updates that can't be installed.
     OldAgent,
 }
@@ -33,6 +35,7 @@ impl Doubt {
         match age {
             _ if is_away => Some(Self::Away),
             _ if !pending.problem.is_empty() => None,
+            _ if pending.has_dead_source => Some(Self::DeadSource),
             None => Some(Self::NoLists),
             Some(seconds) if seconds > OLD_LISTS_SECONDS => Some(Self::OldLists),
             Some(_) => pending.omits_left_out.then_some(Self::OldAgent),
@@ -47,6 +50,7 @@ impl fmt::Display for Doubt {
             Self::NoAnswer => "its agent has given no list",
             Self::NoLists => "its package lists were never refreshed",
             Self::OldLists => "its package lists are over a week old",
+            Self::DeadSource => "one of its sources could not be refreshed",
             Self::OldAgent => "its agent is too old to count held updates",
         })
     }

@@ -190,6 +190,7 @@ fn restrictions(overview: &v1::Overview) -> Markup {
                                     "hold" => { "node " (node_link(&it.subject)) " held" }
                                     "out" => { "node " (node_link(&it.subject)) " out" }
                                     "quarantine" => { (it.subject) " in quarantine" }
+                                    "suspect" => { "suspect versions: " (plain(&it.subject)) }
                                     kind => { (kind) " " (brief(&it.subject)) }
                                 }
                             }

@@ -13,7 +13,7 @@ use crate::parts::words::{badge, brief, node_link, plain, spaced, status_in};
 use crate::parts::{bar, filters};
 use crate::route::ViewName;
 
-const STANDINGS: [&str; 5] = ["succeeded", "running", "queued", "skipped", "failed"];
+const STANDINGS: [&str; 6] = ["succeeded", "running", "queued", "skipped", "left", "failed"];
 
 /// `None` if the rollout is no task.
 pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Option<Drawn> {
@@ -83,7 +83,7 @@ fn machines(input: &Input<'_>, rollout: &v1::Rollout, content: &v1::RolloutView)
 
 fn details(step: &v1::Step) -> String {
     let mut facts = step.machine.as_ref().map(result).unwrap_or_default();
-    facts.extend((!step.skipped.is_empty()).then(|| meaning(&step.skipped)));
+    facts.extend((!matches!(step.skipped.as_str(), "" | "left_for_later")).then(|| meaning(&step.skipped)));
     let waiting = step.waiting_on.as_ref().filter(|_| step.phase() == v1::Phase::Queued);
     let waiting = waiting.filter(|on| !matches!(on.reason.as_str(), "nothing" | "ended" | "paused"));
     facts.extend(waiting.map(|on| format!("waits on {}", brief(&in_words(&on.detail)))));

@@ -55,15 +55,17 @@ impl Transition<'_> {
             // Its absence opens the concern.
             DeadlineKey::Standstill(_) => {}
             // The entry itself wakes the planner.
-            DeadlineKey::FinalizeAfter(_) => {}
+            DeadlineKey::FinalizeAfter(_) | DeadlineKey::Downloads(_) => {}
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),
             DeadlineKey::Soak(node) | DeadlineKey::MinHealthyTime(_, node) | DeadlineKey::HealthyDeadline(_, node) => {
                 self.verify(node)
             }
-            DeadlineKey::RebootTimeout(rollout, _) => self.add_pause_cause(rollout, PauseCause::NodeAway),
-            DeadlineKey::ProgressDeadline(rollout) => self.add_pause_cause(rollout, PauseCause::ProgressDeadline),
+            DeadlineKey::RebootTimeout(rollout, node) => self.give_up_waiting_for(rollout, node),
+            DeadlineKey::ProgressDeadline(rollout) => self.time_out_progress(rollout),
+            DeadlineKey::IdlePatch(rollout) => self.leave_waiting_machines(rollout),
+            DeadlineKey::Patience(rollout, node) => self.end_delay(rollout, node),
             DeadlineKey::Delay(rollout) => {
                 let now = self.now;
                 let Some(rollout) = self.state.rollouts.get_mut(&rollout) else { return };

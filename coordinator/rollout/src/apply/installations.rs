@@ -17,6 +17,7 @@ impl Transition<'_> {
         }
         *last = Some((installation.id, installation.part));
         let name = node.name.clone();
+        self.note_installed_versions(id, installation);
         self.emit(Event::PackagesInstalled { node: id, name, installation: Box::new(installation.clone()) });
         Ok(())
     }
@@ -28,6 +29,8 @@ impl Transition<'_> {
             && let Ok(node) = self.node_mut(id)
         {
             node.installations.get_or_insert_default().last_patch = Some(patch);
+            node.left_by_patch = None;
+            node.dormant_versions = None;
         }
     }
 }

@@ -272,6 +272,7 @@ impl Transition<'_> {
             Command::Demote { releases, channel } => self.demote(releases, channel),
             Command::AddQuarantine { release } => self.add_quarantine(release),
             Command::RemoveQuarantine { release } => self.remove_quarantine(release),
+            Command::FreeSuspects { rollout, packages } => self.free_suspects_by_request(*rollout, packages),
             Command::AddWindow { group, window } => self.add_window(group, window),
             Command::RemoveWindow { group, window } => self.remove_window(group, *window),
             Command::CreateFreeze { groups, from, until } => self.create_freeze(groups, *from, *until),

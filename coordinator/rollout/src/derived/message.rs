@@ -4,7 +4,8 @@ use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{
-    adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice, task_advice,
+    adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice,
+    remains_in_words, suspects_advice, task_advice,
 };
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
@@ -55,7 +56,16 @@ impl Notice {
                     Some(task) => task_advice(state, &task_waiting_on(state, task), task),
                     None => Advice::see(format!("rollcall rollout status {}", facts.id)).into(),
                 };
-                (self.cause_in(facts) + &changes, advice, facts.id.to_string())
+                let remains = task.map(|task| remains_in_words(state, task)).unwrap_or_default();
+                (self.cause_in(facts) + &changes + &remains, advice, facts.id.to_string())
+            }
+            Topic::Suspects { rollout, node, why, .. } => {
+                let advice = if state.suspects.contains_key(rollout) { suspects_advice(*rollout) } else { has_ended() };
+                (
+                    format!("--keep-going leaves them out, because {node} broke with them: {why}"),
+                    advice,
+                    rollout.to_string(),
+                )
             }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);

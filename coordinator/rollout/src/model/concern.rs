@@ -55,6 +55,8 @@ pub enum ConcernKind {
     Problem,
     /// A drained machine is running again.
     StillDrained,
+    /// Patches that keep going leave out the versions with which a machine has broken.
+    SuspectVersions,
 }
 
 /// How severe a concern is. The names are part of the API.

@@ -3,8 +3,9 @@
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use crate::model::answer::WaitingOn;
-use crate::model::state::{Group, Node, Phase, Rollout, State, Way};
+use crate::model::state::{Group, Node, Phase, Rollout, State, Step, Way};
 use crate::model::task::Task;
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 
 /// The state of a finished member, from best to worst.
@@ -49,9 +50,15 @@ pub(crate) fn member_not_back<'a>(state: &'a State, rollout: &Rollout) -> Option
     updated.map(|id| &state.nodes[id]).find(|node| Aftermath::of(state, group, node) != Aftermath::Well)
 }
 
+/// Whether the task answers for what the step has verified. With terms, a further turn may be far off, or never come.
+fn is_watched(task: &Task, step: &Step) -> bool {
+    let is_between_turns = matches!(step.phase, Phase::Queued | Phase::Skipped) && step.failures == 0;
+    step.phase == Phase::Succeeded || (is_between_turns && task.ends_by_itself())
+}
+
 /// The worst of the services that the task's turn has verified on the machine, unless all are well or soak again.
 pub(crate) fn worst_service<'a>(state: &'a State, task: &Task, node: &Node) -> Option<(Aftermath, &'a GroupName)> {
-    let verified = &task.steps.get(&node.id).filter(|step| step.phase == Phase::Succeeded)?.machine().verified;
+    let verified = &task.steps.get(&node.id).filter(|step| is_watched(task, step))?.machine().verified;
     let is_judged =
         |name: &&GroupName| node.services.contains_key(name) && state.resoak(task.id, node.id, name).is_none();
     let groups = verified.iter().filter(is_judged).filter_map(|it| state.groups.get(it));
@@ -69,7 +76,9 @@ pub(crate) fn machine_gone_bad<'a>(state: &'a State, task: &Task) -> Option<(&'a
 /// Whether the rollout or task would wait for the member after a planned stop. A rollback waits only for those that it has
 /// taken back.
 pub(crate) fn awaits_planned_stop(state: &State, id: RolloutId, node: NodeId, name: &GroupName) -> bool {
-    let Some(step) = state.step_in(id, node).filter(|step| step.is_verified()) else { return false };
+    let is_finished =
+        |step: &&Step| step.is_verified() || state.tasks.get(&id).is_some_and(|task| is_watched(task, step));
+    let Some(step) = state.step_in(id, node).filter(is_finished) else { return false };
     let Some((member, group)) = state.nodes.get(&node).zip(state.groups.get(name)) else { return false };
     let kind = match state.tasks.get(&id) {
         Some(task) if task.is_active() && step.machine().verified.contains(name) => task.kind.into(),
@@ -81,6 +90,7 @@ pub(crate) fn awaits_planned_stop(state: &State, id: RolloutId, node: NodeId, na
         Some(_) | None => return false,
     };
     state.follows(kind, TurnRule::AwaitsPlannedStops)
+        && !is_planted(Planted::PlannedStopIsCrash)
         && member.services.contains_key(name)
         && !state.is_set_aside(group, member)
 }

@@ -5,7 +5,7 @@
 //! | This concern | Stands for |
 //! | --- | --- |
 //! | A group that is down | The dead agents of its members |
-//! | A pause | The members that have caused it, be they dead agents or a group that is down |
+//! | A pause | The members that have caused it, be they dead agents or a group that is down, and its suspect versions |
 //! | A stuck lock | Its node's services and agent |
 //!
 //! Nothing here scans a group from feature level 7 on, because `apply` asks after each entry.
@@ -132,7 +132,9 @@ impl<'a> Assessment<'a> {
     pub fn all_open(&self) -> impl Iterator<Item = Concern> {
         let groups = self.state.groups.values();
         let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout);
-        let rollouts = rollouts.chain(self.state.open_tasks.keys().copied()).map(Subject::Rollout);
+        let ended_with_suspects = self.state.suspects.keys().filter(|id| !self.state.open_tasks.contains_key(id));
+        let rollouts = rollouts.chain(self.state.open_tasks.keys().chain(ended_with_suspects).copied());
+        let rollouts = rollouts.map(Subject::Rollout);
         let is_unusual = |node: &&Node| {
             node.is_departed()
                 || node.drain.is_some()
@@ -151,10 +153,14 @@ impl<'a> Assessment<'a> {
         let state = self.state;
         let found = match subject {
             Subject::Group(name) => state.groups.get(name).map(|group| self.of_group(group)).unwrap_or_default(),
-            Subject::Rollout(id) => [
-                state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout)),
-                state.tasks.get(id).and_then(|task| self.of_rollout(task)),
-            ],
+            Subject::Rollout(id) => {
+                let of_group = state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout));
+                let has_suspects = !state.suspects.is_empty() && state.suspects.contains_key(id);
+                [
+                    of_group.or(state.tasks.get(id).and_then(|task| self.of_rollout(task))),
+                    has_suspects.then_some((ConcernKind::SuspectVersions, ConcernSeverity::Decision)),
+                ]
+            }
             Subject::Node(id) => {
                 state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
             }
@@ -177,6 +183,7 @@ impl<'a> Assessment<'a> {
                 (has_other_causes && outage_of(state, group).is_some())
                     || !down.keys().take(MAX_COMPARED).all(|id| is_behind_pause(state, group, &state.nodes[id]))
             }
+            (Subject::Rollout(id), ConcernKind::SuspectVersions) => !state.suspects[id].is_undecided,
             (Subject::Node(id), ConcernKind::AgentDead) => {
                 let node = &state.nodes[id];
                 let is_named_by = |group: &'a Group| {

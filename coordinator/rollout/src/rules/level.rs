@@ -84,6 +84,8 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartFinalize { .. } | Command::StartRollout { kind: RolloutKind::Finalize, .. } => {
             Feature::Finalization
         }
+        Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
+        Command::FreeSuspects { .. } => Feature::KeepGoing,
         Command::StartTask(request) if request.job.reloads() => Feature::Reloads,
         Command::StartRollout { kind, .. } if kind.is_restart() => Feature::Restarts,
         Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,

@@ -22,6 +22,13 @@ use crate::rules::waiting::{away_members, bad_members};
 pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
     let notice = |kind, topic| Notice { kind, groups: state.groups_behind(&concern.subject), topic };
     match &concern.subject {
+        Subject::Rollout(id) if concern.kind == ConcernKind::SuspectVersions => {
+            let suspects = &state.suspects[id];
+            let versions = suspects.summary();
+            let topic =
+                Topic::Suspects { rollout: *id, versions, node: suspects.node.clone(), why: suspects.why.clone() };
+            notice(NoticeKind::Problem, topic)
+        }
         Subject::Rollout(id) => match state.tasks.get(id) {
             Some(task) => notice_of_waiting_task(state, task, concern.kind),
             None => notice_of_waiting(state, &state.rollouts[id], concern.kind),

@@ -26,7 +26,7 @@ impl<Of: RolloutOf> Rollout<Of> {
     /// Work that is paused, blocked or waits for a decision has a concern already, and counts as moving.
     pub(crate) fn pace(&self, state: &State) -> Pace {
         let Some(waiting) = self.waiting.as_ref().filter(|_| self.status.is_moving()) else { return Pace::Moves };
-        if self.awaits_next() || self.is_blocked(state) {
+        if self.awaits_next() || self.is_blocked(state) || (self.ends_by_itself() && !self.is_complete()) {
             return Pace::Moves;
         }
         if let Some((_, node)) = self.in_flight.first() {

@@ -17,6 +17,17 @@ pub(crate) fn compare_versions(left: &PackageVersion, right: &PackageVersion) ->
     })
 }
 
+/// Whether both package managers take `version` to be above `other`. A patch's versions don't name their manager.
+pub(crate) fn is_surely_newer(version: &str, other: &str) -> bool {
+    [PackageManager::Dpkg, PackageManager::Rpm].into_iter().all(|manager| {
+        let [version, other] = [version, other].map(|text| {
+            let (epoch, rest) = text.split_once(':').unwrap_or(("0", text));
+            PackageVersion { manager, epoch: epoch.parse().ok(), version: rest.to_owned() }
+        });
+        compare_versions(&version, &other).is_gt()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

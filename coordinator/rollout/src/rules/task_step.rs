@@ -6,11 +6,15 @@ use rollcall_ident::{Feature, GroupName, NodeId, NodeName, natural_key};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::disruption::{Scope, Stage};
-use crate::model::state::{Group, Node, Phase, RolloutStatus, Service, SkipCause, State, Step};
-use crate::model::task::{Duty, Job, JobKind, MachineKind, PatchPlan, Readiness, RunJob, Task, TaskPlace};
+use crate::model::state::{DeadlineKey, Group, Node, Phase, RolloutStatus, Service, SkipCause, State, Step};
+use crate::model::task::{
+    Duty, Job, JobKind, MachineKind, PatchPlan, PatchWait, Precedence, Readiness, RunJob, Task, TaskPlace,
+};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
+use crate::rules::patch_terms::postponement;
 use crate::rules::quorum::may_reach_a_peers_key;
+use crate::rules::suspects::awaited_decision;
 use crate::rules::turn_rules::TurnRule;
 
 /// A task's step with everything that the gates read.
@@ -110,16 +114,28 @@ impl<'a> TaskStep<'a> {
 
     /// Whether the cluster lacks a patch's plan for this try.
     pub fn wants_plan(&self) -> bool {
-        self.task.kind == JobKind::Patch && self.step.phase == Phase::Queued && !self.step.machine().is_planned
+        self.task.kind == JobKind::Patch
+            && self.step.phase == Phase::Queued
+            && !self.step.machine().is_planned
+            && self.postponement().is_none()
+    }
+
+    fn keeps_going(&self) -> bool {
+        self.task.machines.terms.keeps_going
+    }
+
+    fn postponement(&self) -> Option<PatchWait> {
+        postponement(self.state, self.task, self.step, self.node)
     }
 
     pub fn readiness(&self) -> Readiness {
         let node = self.node;
-        if self.state.absence_of(node, self.task.kind).is_some() {
+        let is_skipped = |cause| cause != SkipCause::Offline || !self.keeps_going();
+        if self.state.absence_of(node, self.task.kind).is_some_and(is_skipped) {
             Readiness::Absent
         } else if node.session().is_some() && (self.wants_plan() || node.task_support.is_none()) {
             Readiness::Unplanned
-        } else if node.session().is_none() || node.hold.is_some() {
+        } else if node.session().is_none() || node.hold.is_some() || self.postponement().is_some() {
             Readiness::Stalled
         } else {
             Readiness::Ready
@@ -128,9 +144,10 @@ impl<'a> TaskStep<'a> {
 
     /// The place that the step should have now.
     pub fn place(&self) -> Option<TaskPlace> {
-        if self.step.phase != Phase::Queued || !self.task.is_active() {
-            return None;
-        }
+        (self.step.phase == Phase::Queued && self.task.is_active()).then(|| self.place_if_queued())
+    }
+
+    fn place_if_queued(&self) -> TaskPlace {
         let (scope, readiness) = (self.scope(), self.readiness());
         let groups = self.state.groups_of(self.node).map(|(it, _)| (it.name.clone(), scope.contains(&it.name)));
         let kind = MachineKind {
@@ -139,14 +156,28 @@ impl<'a> TaskStep<'a> {
             duty: self.duty(),
             groups: groups.collect(),
         };
-        // A replica that is planned again after a retry is about to go.
-        let is_coming = readiness <= Readiness::Unplanned && self.node.hold.is_none();
+        let is_coming = if self.keeps_going() {
+            readiness != Readiness::Absent && self.node.session().is_some()
+        } else {
+            // A replica that is planned again after a retry is about to go.
+            let tries_again = readiness == Readiness::Stalled && self.node.session().is_some();
+            (readiness <= Readiness::Unplanned || tries_again) && self.node.hold.is_none()
+        };
         let mut replicas = Vec::new();
         for (group, _) in self.disturbed().filter(|(_, service)| is_coming && !service.primary) {
             let sets = self.sets_in(group).map_or_else(|| vec![String::new()], <[String]>::to_vec);
             replicas.extend(sets.into_iter().map(|set| (group.name.clone(), set)));
         }
-        Some(TaskPlace { readiness, kind, name: natural_key(self.node.name.as_str()), node: self.node.id, replicas })
+        let name = self.precedence_prefix().unwrap_or_default() + &natural_key(self.node.name.as_str());
+        TaskPlace { readiness, kind, name, node: self.node.id, replicas }
+    }
+
+    fn precedence_prefix(&self) -> Option<String> {
+        if let Some(setback) = &self.step.machine().setback {
+            return Some(Precedence::Last.prefix(setback.at.0));
+        }
+        let left = self.node.left_by_patch.as_ref().filter(|_| self.task.kind == JobKind::Patch)?;
+        Some(Precedence::First.prefix(left.out_of_time_in?.0))
     }
 
     /// The task's own conditions for a commit point.
@@ -157,7 +188,34 @@ impl<'a> TaskStep<'a> {
         if !unapproved.is_empty() {
             return Err(WaitingOn::ApprovalOfMachines { groups: unapproved.into_iter().collect() });
         }
+        self.wait_by_terms().map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
         self.primaries_go_last()
+    }
+
+    /// The gates that `--keep-going` and `--until` add.
+    fn wait_by_terms(&self) -> Option<PatchWait> {
+        if self.task.is_out_of_time(self.state) {
+            return Some(PatchWait::OutOfTime);
+        }
+        if !self.keeps_going() {
+            return self.postponement();
+        }
+        let suspected = || awaited_decision(self.state, self.task, self.node);
+        self.postponement()
+            .or_else(|| suspected().map(|rollout| PatchWait::SuspectVersions { rollout }))
+            .or_else(|| self.earlier_fault())
+    }
+
+    /// A service that the turn would verify, and that is not healthy although the patch has not touched it.
+    fn earlier_fault(&self) -> Option<PatchWait> {
+        // A drain may itself fail a check, so commit point B does not ask.
+        let is_untouched = !self.step.is_disturbed && self.step.phase != Phase::Draining;
+        if !is_untouched || self.node.session().is_none() || is_planted(Planted::OldFaultIsDamage) {
+            return None;
+        }
+        let (group, _) =
+            self.disturbed().find(|(group, service)| !self.node.health_of(service).is_good(group.policy.on_warning))?;
+        Some(PatchWait::UnhealthyBefore { node: self.node.name.clone(), group: group.name.clone() })
     }
 
     /// The task's own conditions for a grant.
@@ -189,10 +247,19 @@ impl<'a> TaskStep<'a> {
 
     /// A primary waits for the queued replicas of its own group, or of its own sets.
     fn primaries_go_last(&self) -> Result<(), WaitingOn> {
-        let (queue, duty) = (&self.task.machines.queue, self.duty());
+        let duty = self.duty();
+        let mut queue = self.task.machines.queue.clone();
+        if self.keeps_going() && duty != Duty::NoPrimary {
+            // A replica can still be left for later until it has passed commit point B.
+            let uncommitted = self.task.steps_in_flight().filter(|step| !step.phase.is_past_b());
+            for other in uncommitted.filter_map(|step| Self::new(self.state, self.task, step.node)) {
+                queue.put(&other.place_if_queued(), Some(()));
+            }
+        }
+        let may_repair = !self.keeps_going() || self.step.is_disturbed;
         let primaries = self.disturbed().filter(|(group, service)| group.policy.primary_last && service.primary);
         let mut before = BTreeSet::new();
-        for (group, _) in primaries.filter(|_| !self.is_repair()) {
+        for (group, _) in primaries.filter(|_| !(may_repair && self.is_repair())) {
             let sets: Vec<Option<&str>> = match self.sets_in(group) {
                 Some(sets) => sets.iter().map(String::as_str).chain([""]).map(Some).collect(),
                 None => vec![None],
@@ -226,6 +293,7 @@ impl Job {
 pub(crate) fn task_moves(task: &Task) -> Result<(), WaitingOn> {
     match task.status {
         RolloutStatus::Running => Ok(()),
+        RolloutStatus::AwaitingApproval if task.is_moving() && !is_planted(Planted::ApprovalHoldsAll) => Ok(()),
         RolloutStatus::AwaitingApproval => {
             Err(WaitingOn::ApprovalOfMachines { groups: task.awaited_groups.iter().cloned().collect() })
         }
@@ -236,10 +304,14 @@ pub(crate) fn task_moves(task: &Task) -> Result<(), WaitingOn> {
 
 /// Whether the task as a whole has room for another turn.
 ///
-/// INVARIANT I-55: no machine of a patch goes down before every connected one has its packages. The first goes alone.
+/// INVARIANT I-55: no machine of a patch goes down before every connected one has its packages. One that keeps
+/// going waits only for a short time. The first goes alone.
 pub(crate) fn task_has_room(state: &State, task: &Task) -> Result<(), WaitingOn> {
     task_moves(task)?;
-    let unplanned = task.machines.queue.with(Readiness::Unplanned).take_while(|_| !task.begun);
+    let awaits_downloads = !task.machines.terms.keeps_going
+        || state.deadline(&DeadlineKey::Downloads(task.id)).is_some()
+        || is_planted(Planted::DownloadsAwaited);
+    let unplanned = task.machines.queue.with(Readiness::Unplanned).take_while(|_| !task.begun && awaits_downloads);
     let nodes = names(state, unplanned.map(|place| place.node));
     if !nodes.named().is_empty() && !is_planted(Planted::TaskUnprepared) {
         return Err(WaitingOn::Planning { nodes });
@@ -260,7 +332,10 @@ pub(crate) fn unapproved_of<'g>(
     task: &Task,
     groups: impl IntoIterator<Item = &'g GroupName>,
 ) -> BTreeSet<GroupName> {
-    let is_required = |name: &&GroupName| state.groups.get(name).is_some_and(|group| group.policy.approval_required);
+    let is_required = |name: &&GroupName| {
+        let is_still_awaited = task.machines.terms.keeps_going && task.awaited_groups.contains(name);
+        is_still_awaited || state.groups.get(name).is_some_and(|group| group.policy.approval_required)
+    };
     groups.into_iter().filter(is_required).filter(|name| !task.approved_groups.contains(name)).cloned().collect()
 }
 

@@ -2,7 +2,7 @@
 
 use crate::model::answer::{Cause, NameList, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
-use crate::model::task::{MachineKind, Task, TaskPlace};
+use crate::model::task::{MachineKind, Readiness, Task, TaskPlace};
 use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
@@ -25,9 +25,13 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
         turn_count => ASKED_OF_KIND + ASKED_FOR_TURN * turn_count,
     };
     let step_at = |place: &TaskPlace| TaskStep::new(state, task, place.node);
+    // With terms, a replica that can't go keeps its primary back.
+    let hides_cause = |on: &WaitingOn| task.ends_by_itself() && matches!(on, WaitingOn::PrimaryLast { .. });
     let mut reason: Option<WaitingOn> = None;
     let mut stopped: Vec<&MachineKind> = Vec::new();
-    for first in queue.first_of_each_kind() {
+    let has_precedence = task.machines.has_precedence;
+    let sorted = if has_precedence { queue.firsts_by_precedence() } else { Vec::new() };
+    for first in sorted.into_iter().chain(queue.first_of_each_kind().take_while(|_| !has_precedence)) {
         if first.kind.is_routine && stopped.iter().any(|kind| kind.groups == first.kind.groups) {
             continue;
         }
@@ -35,7 +39,7 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
             let Err(on) = step.admit(Point::Grant) else { return Ok(step) };
             let stops_all = first.kind.is_routine && stops_whole_kind(&on, &step);
             // The leader acts on this reason, so it must not be hidden.
-            if reason.is_none() || matches!(on, WaitingOn::LeaderMoves { .. }) {
+            if reason.as_ref().is_none_or(hides_cause) || matches!(on, WaitingOn::LeaderMoves { .. }) {
                 reason = Some(on);
             }
             if stops_all {
@@ -43,6 +47,11 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
                 break;
             }
         }
+    }
+    if reason.as_ref().is_some_and(hides_cause) {
+        let unready = queue.with(Readiness::Unplanned).chain(queue.with(Readiness::Stalled));
+        let mut replicas = unready.filter(|place| !place.replicas.is_empty()).filter_map(step_at);
+        reason = replicas.next().and_then(|replica| replica.admit(Point::Grant).err()).or(reason);
     }
     let of_unready = || queue.places().next().and_then(step_at)?.admit(Point::Grant).err();
     Err(reason.or_else(of_unready).unwrap_or(WaitingOn::Nothing))
@@ -56,7 +65,7 @@ fn stops_whole_kind(on: &WaitingOn, step: &TaskStep<'_>) -> bool {
             Waiter::Task(*step).uses_budget_of(group)
         }
         WaitingOn::MachineNeeded { on, .. } => stops_whole_kind(on, step),
-        WaitingOn::MemberRestarted { .. } => true,
+        WaitingOn::MemberRestarted { .. } | WaitingOn::ApprovalOfMachines { .. } => true,
         _ => matches!(on, WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } | WaitingOn::Alerts(_)),
     }
 }

@@ -69,7 +69,7 @@ fn next_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
 /// The next steps of the other tasks that share a group with the node.
 fn next_task_steps(waiter: Waiter<'_>) -> impl Iterator<Item = Waiter<'_>> {
     let (state, node) = (waiter.state(), waiter.node());
-    let others = state.open_tasks().filter(move |task| waiter.rollout() != Some(task.id) && task.status.is_moving());
+    let others = state.open_tasks().filter(move |task| waiter.rollout() != Some(task.id) && task.is_moving());
     let sharing = others
         .filter(|task| task.kind.takes_turns() && node.services.keys().any(|name| task.machines.groups.contains(name)));
     sharing.flat_map(move |task| {

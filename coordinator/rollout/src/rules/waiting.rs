@@ -90,7 +90,7 @@ impl<Of: RolloutOf> Rollout<Of> {
     pub fn is_blocked(&self, state: &State) -> bool {
         // Steps in flight go on beside a restriction.
         let blocks = |on: &WaitingOn| if self.in_flight.is_empty() { state.is_blocked_by(on) } else { on.is_lasting() };
-        self.waiting.as_ref().is_some_and(|waiting| blocks(&waiting.on))
+        !self.ends_by_itself() && self.waiting.as_ref().is_some_and(|waiting| blocks(&waiting.on))
     }
 
     /// Whether it is in manual mode, and waits for `rollout next`.

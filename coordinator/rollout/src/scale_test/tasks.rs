@@ -43,7 +43,7 @@ impl Fleet {
         let (job, nodes) = (Arc::new(Job::Patch(PatchJob::default())), self.nodes.iter().copied().collect());
         self.command(
             "start",
-            Command::StartTask(Box::new(StartTask { job, nodes, parallel, like: None, request: None })),
+            Command::StartTask(Box::new(StartTask { parallel, ..StartTask::new(Job::clone(&job), nodes) })),
         );
     }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rollcall_rollout::{AlertWait, PauseCause, Phase, WaitingOn};
+use rollcall_rollout::{AlertWait, PatchWait, PauseCause, Phase, WaitingOn};
 use strum::{IntoEnumIterator as _, VariantNames as _};
 
 use crate::support;
@@ -30,7 +30,8 @@ fn troubleshooting_page_names_every_reason_and_cause() {
     let page = support::docs::read("troubleshooting.md");
     for name in WaitingOn::VARIANTS
         .iter()
-        .filter(|name| **name != "alerts")
+        .filter(|name| !["alerts", "patch"].contains(name))
+        .chain(PatchWait::VARIANTS)
         .chain(AlertWait::VARIANTS)
         .chain(PauseCause::VARIANTS)
     {

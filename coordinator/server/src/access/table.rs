@@ -77,7 +77,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Authority", "Rotate" | "ExportKey") => (Admin, Never),
         ("Channel", "List" | "ListQuarantine") => (Viewer, UntilFinished),
         ("Channel", "Create" | "Delete" | "Promote" | "Demote") => (Operator, UntilFinished),
-        ("Channel", "AddQuarantine" | "RemoveQuarantine") => (Operator, UntilFinished),
+        ("Channel", "AddQuarantine" | "RemoveQuarantine" | "FreeSuspects") => (Operator, UntilFinished),
         // Agents read the feature level from the status.
         ("Cluster", "Status") => (AnyKey, UntilFinished),
         ("Cluster", "Doctor") => (Viewer, UntilFinished),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message as _;
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
-use rollcall_rollout::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSets};
+use rollcall_rollout::{KeepGoingOrder, LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSets};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond, first_units};
@@ -79,15 +79,45 @@ pub fn parse_sets(given: &[v1::VersionSet]) -> Result<VersionSets, FieldError> {
     Ok(sets)
 }
 
+/// Parses the names of packages.
+///
+/// # Errors
+/// They are too many, or one is not a word.
+pub fn parse_package_names(names: &[String]) -> Result<Vec<String>, FieldError> {
+    at_most("packages", names.len(), MAX_VERSIONS)?;
+    names.iter().map(|name| word("packages", name)).collect()
+}
+
 /// The versions of one platform.
 pub fn version_set(platform: &str, versions: &BTreeMap<String, String>) -> v1::VersionSet {
     v1::VersionSet { platform: platform.to_owned(), versions: versions.clone().into_iter().collect() }
 }
 
 /// The question how a machine would be patched.
-pub fn patch_query(given: &PatchRules, sets: &VersionSets, leaves_out_phased: bool) -> v1::PatchQuery {
-    let sets = sets.iter().map(|(platform, versions)| version_set(platform, versions));
-    v1::PatchQuery { rules: Some(rules(given)), sets: sets.collect(), leaves_out_phased }
+pub fn patch_query(
+    given: &PatchRules,
+    sets: &VersionSets,
+    leaves_out_phased: bool,
+    order: Option<&KeepGoingOrder>,
+) -> v1::PatchQuery {
+    let sets: Vec<_> = sets.iter().map(|(platform, versions)| version_set(platform, versions)).collect();
+    let mut rules = rules(given);
+    let keep_going = order.map(|order| keep_going(order, &sets, &mut rules));
+    v1::PatchQuery { rules: Some(rules), sets, leaves_out_phased, keep_going }
+}
+
+/// An older agent ignores the result, so its rules exclude each suspect package, unless the patch has another version of it.
+pub(super) fn keep_going(order: &KeepGoingOrder, sets: &[v1::VersionSet], rules: &mut v1::PatchRules) -> v1::KeepGoing {
+    let mut suspects = Vec::new();
+    for (name, versions) in &order.barred {
+        let may_take = |set: &v1::VersionSet| set.versions.get(name).is_none_or(|listed| versions.contains(listed));
+        if order.has_older_agent && sets.iter().any(may_take) {
+            rules.exclude.push(name.clone());
+        }
+        suspects
+            .extend(versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() }));
+    }
+    v1::KeepGoing { suspects, takes_unlisted: order.takes_unlisted }
 }
 
 /// Approvers read these texts, so none may hide a part of itself or look like two.
@@ -115,6 +145,7 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         removed,
         warnings,
         new_config_files,
+        dead_sources,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -131,6 +162,11 @@ pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         reboot_left_out: cut(reboot_left_out),
         removed: removed.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
         new_config_files: first_units(new_config_files),
+        dead_sources: dead_sources
+            .iter()
+            .take(MAX_PENDING_ITEMS)
+            .map(|text| masked(text, MAX_DETAIL_BYTES, Keep::Begin))
+            .collect(),
         warnings: warnings
             .into_iter()
             .take(MAX_PENDING_ITEMS)
@@ -171,6 +207,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         removed: plan.removed.into_iter().map(change).collect(),
         warnings: plan.warnings,
         new_config_files: plan.new_config_files,
+        dead_sources: plan.dead_sources,
     }
 }
 
@@ -211,5 +248,18 @@ mod tests {
         assert_eq!((shown.left_out.len(), shown.more_left_out), (50, 1));
         assert_eq!(shown.changes[0].name.len(), MAX_NAME_BYTES);
         assert_eq!(shown.groups, ["redis.main", "web.main"]);
+    }
+
+    #[test]
+    fn older_agent_excludes_a_suspect_package_unless_the_patch_has_another_version() {
+        let barred = ["listed", "newer", "unlisted"].map(|name| (name.to_owned(), ["2".to_owned()].into()));
+        let versions = [("listed", "2"), ("newer", "3")].map(|(name, version)| (name.to_owned(), version.to_owned()));
+        let sets = [("debian-12/amd64".to_owned(), versions.into())].into();
+        for (has_older_agent, excluded) in [(true, &["listed", "unlisted"][..]), (false, &[])] {
+            let order = KeepGoingOrder { barred: barred.clone().into(), has_older_agent, takes_unlisted: false };
+            let query = patch_query(&PatchRules::default(), &sets, true, Some(&order));
+            assert_eq!(query.rules.unwrap().exclude, excluded);
+            assert_eq!(query.keep_going.unwrap().suspects.len(), 3);
+        }
     }
 }

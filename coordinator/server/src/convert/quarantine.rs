@@ -1,8 +1,8 @@
-//! Quarantined releases.
+//! Quarantined releases, and suspect versions.
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{ReleaseIdent, RolloutId};
 use rollcall_proto::v1;
-use rollcall_rollout::Quarantine;
+use rollcall_rollout::{Quarantine, Suspects};
 
 use super::moment;
 
@@ -16,5 +16,22 @@ pub fn quarantined(release: &ReleaseIdent, quarantine: &Quarantine) -> v1::Quara
         since: Some(moment(*at)),
         modified_revision: modified_revision.0,
         groups: groups.0.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// Converts the suspect versions of a patch.
+pub fn suspects(rollout: RolloutId, suspects: &Suspects) -> v1::Suspects {
+    let versions = suspects.versions.iter().cloned();
+    let mut versions: Vec<_> =
+        versions.map(|entry| v1::SuspectVersion { name: entry.name, version: entry.version }).collect();
+    versions.dedup();
+    v1::Suspects {
+        rollout_id: rollout.to_string(),
+        versions,
+        node_name: suspects.node.to_string(),
+        reason: suspects.why.to_string(),
+        since: Some(moment(suspects.at)),
+        modified_revision: suspects.modified_revision.0,
+        groups: suspects.groups.0.iter().map(ToString::to_string).collect(),
     }
 }

@@ -149,7 +149,7 @@ pub fn refused(rejection: &Rejection) -> Status {
 
 fn task_code(rejection: &TaskRejection) -> Code {
     match rejection {
-        TaskRejection::NoMachine => Code::NotFound,
+        TaskRejection::NoMachine | TaskRejection::NotSuspect { .. } => Code::NotFound,
         TaskRejection::TooManyTasks { .. } => Code::ResourceExhausted,
         TaskRejection::DrainOfSeveral => Code::InvalidArgument,
         TaskRejection::MachineNeedsAdmin { .. } => Code::PermissionDenied,

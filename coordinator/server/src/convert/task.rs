@@ -2,7 +2,9 @@
 
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
-use rollcall_rollout::{JobKind, Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
+use rollcall_rollout::{
+    JobKind, Phase, State, Step, Task, WaitingOn, task_notes, task_step_waits_on, task_steps_in_order,
+};
 
 use super::job::{job_for, job_outline};
 use super::patch::plan;
@@ -32,6 +34,7 @@ pub fn add_script(shown: &mut v1::Rollout, task: &Task) {
 
 /// Converts a task without the lists that grow with its machines.
 pub fn task_head(state: &State, task: &Task) -> v1::Rollout {
+    let terms = task.machines.terms;
     let details = v1::TaskDetails {
         job: Some(job_outline(&task.target)),
         parallel: task.machines.parallel,
@@ -39,6 +42,10 @@ pub fn task_head(state: &State, task: &Task) -> v1::Rollout {
         summary: task.target.summary(),
         title: task.target.title(),
         like: task.machines.like.map(|id| id.to_string()).unwrap_or_default(),
+        terms: terms
+            .are_set()
+            .then(|| v1::PatchTerms { keep_going: terms.keeps_going, until_ms: terms.until.map(|until| until.0) }),
+        left_count: task.machines.left_count,
     };
     v1::Rollout { kind: task.kind.to_string(), task: Some(details), ..any_head(state, task) }
 }
@@ -54,6 +61,8 @@ pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v
         exit_code: machine.exit_code,
         unit_problem: task.machines.unit_problem_of(step.node).map(ToString::to_string).unwrap_or_default(),
         skips_hooks: step.skips_hooks,
+        left_reason: machine.left_for.as_ref().map(wait_name).unwrap_or_default().to_owned(),
+        left_detail: step.left_reason().unwrap_or_default(),
         brought_in: task.kind == JobKind::Drain && step.phase == Phase::Succeeded && drained.is_none(),
         primary_of: primaries.map(|(group, _)| group.to_string()).collect(),
     };
@@ -65,4 +74,9 @@ pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v
         soak_needed_ms: needed.0,
         ..any_step(state, step, &task_step_waits_on(state, task, step))
     }
+}
+
+/// For a group that can't spare the machine, the name of the group's own reason.
+fn wait_name(wait: &WaitingOn) -> &'static str {
+    if let WaitingOn::MachineNeeded { on, .. } = wait { on.name() } else { wait.name() }
 }

@@ -16,13 +16,31 @@ use super::patch::parse_plan;
 use super::{FieldError, required};
 
 pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
-    let TaskOrder { rollout, job, platform, retries, wants_plan, turn, leaves_out_phased, checks_units, unit_request } =
-        order;
+    let TaskOrder {
+        rollout,
+        job,
+        platform,
+        retries,
+        wants_plan,
+        turn,
+        leaves_out_phased,
+        checks_units,
+        unit_request,
+        keep_going,
+    } = order;
     // A machine that has had its turn needs no versions.
     let is_finished = turn.is_none() && unit_request.is_some();
+    let mut job = job_for(job, platform.as_deref().filter(|_| !is_finished));
+    let keep_going = match (keep_going, &mut job.kind) {
+        (Some(order), Some(v1::job::Kind::Patch(patch))) => {
+            Some(super::patch::keep_going(order, &patch.sets, patch.rules.get_or_insert_default()))
+        }
+        _ => None,
+    };
     let without_turn = v1::TaskOrder {
         rollout_id: rollout.to_string(),
-        job: Some(job_for(job, platform.as_deref().filter(|_| !is_finished))),
+        job: Some(job),
+        keep_going,
         retries: *retries,
         // A plan needs the versions of the platform.
         wants_plan: *wants_plan && platform.is_some(),
@@ -65,6 +83,7 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
         }
         if !Feature::PatchRemarks.is_in(feature_level) {
             plan.new_config_files.clear();
+            plan.dead_sources.clear();
         }
         parse_plan(plan).map(Arc::new)
     };

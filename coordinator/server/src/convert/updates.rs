@@ -34,6 +34,7 @@ pub(super) fn parse_pending(given: v1::PendingUpdates, feature_level: u32) -> Re
         names.iter().map(|name| required(field, name)).collect()
     };
     Ok(PendingUpdates {
+        has_dead_source: given.has_dead_source && Feature::KeepGoing.is_in(feature_level),
         held_count: given.held,
         phased_count: given.phased,
         blocked_count: given.blocked,
@@ -60,6 +61,7 @@ pub fn pending(node: &Node) -> Option<v1::PendingUpdates> {
         lists_refreshed_at: pending.lists_refreshed_at.map(timestamp),
         other_updaters: pending.other_updaters.clone(),
         problem: pending.problem.clone(),
+        has_dead_source: pending.has_dead_source,
         held: pending.held_count,
         phased: pending.phased_count,
         blocked: pending.blocked_count,

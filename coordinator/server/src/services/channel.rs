@@ -91,7 +91,12 @@ impl ChannelService for Services {
         let view = self.api.read(&caller, request.into_inner().options).await?;
         let releases =
             view.state.quarantine().iter().map(|(release, quarantine)| convert::quarantined(release, quarantine));
-        Ok(Response::new(v1::ListQuarantineResponse { revision: view.revision.0, releases: releases.collect() }))
+        let suspects = view.state.suspects().iter().map(|(id, suspects)| convert::suspects(*id, suspects)).collect();
+        Ok(Response::new(v1::ListQuarantineResponse {
+            revision: view.revision.0,
+            releases: releases.collect(),
+            suspects,
+        }))
     }
 
     async fn add_quarantine(
@@ -106,6 +111,19 @@ impl ChannelService for Services {
         request: Request<v1::QuarantineRequest>,
     ) -> Result<Response<v1::QuarantineResponse>, Status> {
         self.quarantine(request, |release| Command::RemoveQuarantine { release }).await
+    }
+
+    async fn free_suspects(
+        &self,
+        request: Request<v1::FreeSuspectsRequest>,
+    ) -> Result<Response<v1::QuarantineResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::FreeSuspectsRequest { rollout_id, packages, options } = request.into_inner();
+        let rollout = convert::required("rollout_id", &rollout_id)?;
+        let packages = convert::parse_package_names(&packages)?;
+        self.api.expect_feature(rollcall_ident::Feature::KeepGoing, "rollout_id")?;
+        let written = self.api.write(&caller, options, Command::FreeSuspects { rollout, packages }).await?;
+        Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0 }))
     }
 }
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use futures::TryStreamExt as _;
 use prost::Message as _;
-use rollcall_ident::{Feature, NodeId, RolloutId};
+use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
-use rollcall_rollout::{Command, Job, StartTask, State};
+use rollcall_rollout::{Command, Job, PatchTerms, StartTask, State};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -52,7 +52,10 @@ impl TaskService for Services {
             let mut patch = patch.clone();
             let asked_at = Instant::now();
             let plans = self.plans(&caller, &view, request.options.clone(), &start).await?;
-            patch.sets = highest_versions(&plans.try_collect::<Vec<_>>().await?)?;
+            let plans: Vec<v1::MachinePlan> = plans.try_collect().await?;
+            patch.sets = highest_versions(&plans, start.terms.keeps_going)?;
+            let unplanned = plans.iter().filter(|machine| start.terms.keeps_going && machine.patch.is_none());
+            start.unplanned_nodes = unplanned.filter_map(|machine| machine.node_id.parse().ok()).collect();
             start.job = Arc::new(Job::Patch(patch));
             // The agents have their own time limit, which is longer than that of a write.
             caller.deadline += asked_at.elapsed();
@@ -64,9 +67,13 @@ impl TaskService for Services {
 impl Services {
     /// Turns a request into a command that the caller may give. A patch may still lack its versions.
     async fn resolve(&self, caller: &Caller, request: &v1::TaskRequest) -> Result<(View, StartTask), Status> {
-        let mut job = convert::parse_job(request.job.clone())?;
+        let mut job = job_of(request)?;
+        let (terms, unplanned_nodes) = terms_of(request)?;
         let like = parse_like(request, &job)?;
         let view = self.api.read(caller, None).await?;
+        if terms.are_set() {
+            self.api.expect_feature(Feature::KeepGoing, if terms.keeps_going { "keep_going" } else { "until" })?;
+        }
         self.expect_support_for(&job)?;
         let state: &State = &view.state;
         let nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
@@ -79,7 +86,7 @@ impl Services {
         let is_all_at_once = request.parallel == 0 && !job.kind().takes_turns();
         let parallel = if is_all_at_once { u32::try_from(nodes.len()).unwrap_or(u32::MAX) } else { request.parallel };
         let request = Some(hash_of(request)?);
-        Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request }))
+        Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request, terms, unplanned_nodes }))
     }
 
     fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
@@ -109,9 +116,32 @@ impl Services {
 
 /// Hashes what the client asks for. The job and the labels are sorted first, because the order of a map's entries varies.
 fn hash_of(request: &v1::TaskRequest) -> Result<[u8; 32], Status> {
-    let rest = v1::TaskRequest { job: None, options: None, labels: HashMap::new(), ..request.clone() };
-    let sorted = (convert::parse_job(request.job.clone())?, request.labels.iter().collect::<BTreeMap<_, _>>());
+    let unattended_patch = request.unattended_patch.clone().map(|given| v1::UnattendedPatch { patch: None, ..given });
+    let rest =
+        v1::TaskRequest { job: None, unattended_patch, options: None, labels: HashMap::new(), ..request.clone() };
+    let sorted = (job_of(request)?, request.labels.iter().collect::<BTreeMap<_, _>>());
     Ok(blake3::Hasher::new().update(&rest.encode_to_vec()).update(format!("{sorted:?}").as_bytes()).finalize().into())
+}
+
+fn job_of(request: &v1::TaskRequest) -> Result<Job, FieldError> {
+    let Some(unattended) = &request.unattended_patch else { return convert::parse_job(request.job.clone()) };
+    if request.job.is_some() {
+        return Err(FieldError::new("unattended_patch", "takes the place of `job`; give only one"));
+    }
+    let patch = unattended.patch.clone().unwrap_or_default();
+    convert::parse_job(Some(v1::Job { kind: Some(v1::job::Kind::Patch(patch)) }))
+}
+
+/// A patch's terms, and its machines without a plan.
+fn terms_of(request: &v1::TaskRequest) -> Result<(PatchTerms, BTreeSet<NodeId>), FieldError> {
+    let Some(unattended) = &request.unattended_patch else { return Ok(Default::default()) };
+    let v1::PatchTerms { keep_going, until_ms } = unattended.terms.unwrap_or_default();
+    let terms = PatchTerms { keeps_going: keep_going, until: until_ms.map(WallTime) };
+    if !terms.are_set() {
+        return Err(FieldError::new("terms", "needs `keep_going` or `until_ms`; a plain patch is a `job`"));
+    }
+    let unplanned = unattended.unplanned_node_ids.iter().map(|id| convert::required("unplanned_node_ids", id));
+    Ok((terms, unplanned.collect::<Result<_, _>>()?))
 }
 
 fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>, FieldError> {

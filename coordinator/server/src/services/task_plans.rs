@@ -1,9 +1,13 @@
 //! Says what a task would do on each of its machines. Only for a patch are the agents asked.
 
+use std::collections::BTreeMap;
+
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{Feature, GroupName, NodeId};
 use rollcall_proto::v1;
-use rollcall_rollout::{Job, Node, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning, loss_of_clients};
+use rollcall_rollout::{
+    Job, KeepGoingOrder, Node, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning, loss_of_clients,
+};
 use tonic::Status;
 
 use super::api::Api;
@@ -38,13 +42,43 @@ pub(super) fn machine_plans(
     }
     let known = stream::iter(known).map(Ok);
     let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
-    let patch = Some(convert::patch_query(&patch.rules, &patch.sets, start.like.is_none()));
-    let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
-    let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
-    let answers = inspection::ask(api, sessions, state, request, None, to_ask)?;
+    let keeps_going = start.terms.keeps_going;
+    let mut nodes_by_order: BTreeMap<Option<KeepGoingOrder>, Vec<&Node>> = BTreeMap::new();
+    for node in to_ask {
+        nodes_by_order.entry(keeps_going.then(|| keep_going_order(state, node))).or_default().push(node);
+    }
+    let mut answers = Vec::new();
+    for (order, nodes) in nodes_by_order {
+        let patch = Some(convert::patch_query(&patch.rules, &patch.sets, start.like.is_none(), order.as_ref()));
+        let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
+        let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
+        answers.push(inspection::ask(api, sessions, state, request, None, nodes)?);
+    }
     let state = state.clone();
-    let asked = answers.try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer))));
+    let asked = stream::select_all(answers)
+        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer, keeps_going))));
     Ok(known.chain(asked).boxed())
+}
+
+fn keep_going_order(state: &State, node: &Node) -> KeepGoingOrder {
+    let has_older_agent = !node.knows(Feature::KeepGoing);
+    KeepGoingOrder { barred: state.barred_versions_on(node), has_older_agent, takes_unlisted: false }
+}
+
+/// One warning for each patch whose suspect versions the plan has. In a patch that keeps going, only an older agent plans any.
+fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan, keeps_going: bool) -> Vec<String> {
+    let verdict = if keeps_going { "this patch leaves them out" } else { "--keep-going would leave them out" };
+    let records = state.suspects_for(node);
+    records
+        .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))
+        .map(|(id, suspects)| {
+            format!(
+                "the plan has suspect versions, with which {} broke in {id}: {}; {verdict}",
+                suspects.node,
+                suspects.summary()
+            )
+        })
+        .collect()
 }
 
 fn outline(state: &State, node: &Node) -> v1::MachinePlan {
@@ -76,7 +110,7 @@ fn losses_on(state: &State, node: &Node, groups: &[String], stop: Stop) -> Vec<S
     members.filter_map(|(name, member)| loss_of_clients(state.groups().get(name)?, member, stop)).collect()
 }
 
-fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan> {
+fn planned(state: &State, answer: v1::InspectResponse, keeps_going: bool) -> Option<v1::MachinePlan> {
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let outline = outline(state, node);
     let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
@@ -90,6 +124,7 @@ fn planned(state: &State, answer: v1::InspectResponse) -> Option<v1::MachinePlan
             };
             let drained_groups = running_groups(node, is_in_scope);
             let mut warnings = warnings_on(state, &drained_groups);
+            warnings.extend(warnings_of_suspects(state, node, &plan, keeps_going));
             warnings.extend(match plan.reboot.is_empty() {
                 true => losses_on(state, node, &plan.groups, Stop::IfNeeded),
                 false => losses_on(state, node, &drained_groups, Stop::Always),

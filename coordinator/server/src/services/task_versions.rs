@@ -1,6 +1,6 @@
 //! Fixes the versions of a patch: those that its machines are offered, or those of an earlier patch.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
@@ -13,16 +13,18 @@ use tonic::{Code, Status};
 use crate::convert::{self, FieldError};
 
 /// The highest version of each package that the machines of each platform would install.
-pub(super) fn highest_versions(plans: &[v1::MachinePlan]) -> Result<VersionSets, Status> {
-    if let Some(failed) = plans.iter().find(|machine| !machine.problem.is_empty()) {
-        return Err(refusal("not_planned", format!("{} can't plan the patch: {}", failed.node_name, failed.problem)));
+pub(super) fn highest_versions(plans: &[v1::MachinePlan], keeps_going: bool) -> Result<VersionSets, Status> {
+    if let Some(failed) = plans.iter().find(|machine| !machine.problem.is_empty() && !keeps_going) {
+        let v1::MachinePlan { node_name, problem, .. } = failed;
+        let message = format!("{node_name} can't plan the patch: {problem}; --keep-going patches the other machines");
+        return Err(refusal("not_planned", message));
     }
     let mut highest = rollcall_upgrades::VersionSets::default();
     for plan in plans.iter().filter_map(|machine| machine.patch.as_ref()) {
         highest.add(&plan.platform, plan.changes.iter().map(|change| (change.name.as_str(), change.to.as_str())));
     }
     let sets: Vec<_> = highest.iter().map(|(platform, versions)| convert::version_set(platform, versions)).collect();
-    if sets.is_empty() {
+    if sets.is_empty() && !keeps_going {
         let message = "none of the machines can be patched now; `rollcall patch --dry-run` says why";
         return Err(refusal("not_planned", message.to_owned()));
     }
@@ -55,8 +57,26 @@ pub(super) fn versions_like(
     if sets.is_empty() {
         return Err(refusal("like_untried", format!("{id} has skipped all its machines, or one that had failed")));
     }
+    if task.ends_by_itself() {
+        sets = installed_part_of(&sets, task)?;
+    }
     expect_health(state, task)?;
     Ok(sets)
+}
+
+/// The versions that a successful step has installed. The others may be those of a machine that was left, or suspect.
+fn installed_part_of(sets: &VersionSets, task: &Task) -> Result<VersionSets, Status> {
+    let mut installed: VersionSets = sets.keys().map(|platform| (platform.clone(), BTreeMap::new())).collect();
+    let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
+    for received in succeeded.flat_map(|step| task.versions_received_by(step)) {
+        if let Some(versions) = installed.get_mut(&received.platform) {
+            versions.insert(received.name, received.version);
+        }
+    }
+    if installed.values().all(BTreeMap::is_empty) {
+        return Err(refusal("like_untried", format!("no successful step of {} has installed a version", task.id)));
+    }
+    Ok(installed)
 }
 
 fn groups_of<'a>(state: &'a State, task: &'a Task) -> impl Iterator<Item = &'a Group> {

@@ -144,5 +144,9 @@ fn restrictions(state: &State) -> impl Iterator<Item = v1::Restriction> {
     let quarantined = state.quarantine().iter().map(move |(release, quarantine)| {
         restriction("quarantine", release.to_string(), &quarantine.by, Some(quarantine.reason.to_string()))
     });
-    freezes.chain(nodes).chain(quarantined)
+    let suspected = state.suspects().iter().map(move |(id, suspects)| {
+        let reason = format!("{} broke in {id}: {}", suspects.node, suspects.why);
+        restriction("suspect", suspects.summary(), &rollcall_rollout::Actor::coordinator(), Some(reason))
+    });
+    freezes.chain(nodes).chain(quarantined).chain(suspected)
 }

@@ -32,7 +32,7 @@ impl Need {
             Self::Reboot => !pending.reboot.is_empty(),
             Self::NewLists => {
                 let is_old = |at: WallTime| now.0.saturating_sub(at.0) / 1_000 > OLD_LISTS_SECONDS;
-                pending.problem.is_empty() && pending.lists_refreshed_at.is_none_or(is_old)
+                pending.problem.is_empty() && (pending.has_dead_source || pending.lists_refreshed_at.is_none_or(is_old))
             }
         }
     }

@@ -28,10 +28,15 @@ enum Standing {
     Running,
     Queued,
     Skipped,
+    Left,
     Failed,
 }
 
 impl Standing {
+    fn of_step(step: &Step) -> Self {
+        if step.machine().left_for.is_some() { Self::Left } else { Self::of(step.phase) }
+    }
+
     fn of(phase: Phase) -> Self {
         match phase {
             Phase::Succeeded => Self::Succeeded,
@@ -74,7 +79,7 @@ impl Context<'_> {
         let scan = self.census.task_scans.of(state, task);
         let standing = choice::<Standing>("standing", &query.standing)?;
         let passes = |step: &&Step| {
-            standing.is_none_or(|standing| standing == Standing::of(step.phase))
+            standing.is_none_or(|standing| standing == Standing::of_step(step))
                 && contains(state.nodes().get(&step.node).map_or("", |node| node.name.as_str()), &query.name)
         };
         let steps = scan.order.iter().map(|node| &task.steps[node]).filter(passes);
@@ -120,13 +125,17 @@ impl Context<'_> {
         for (phase, steps) in task.tally.iter().filter(|(_, steps)| *steps > 0) {
             *standings.entry(Standing::of(phase)).or_default() += steps;
         }
+        let left_count = task.machines.left_count as usize;
+        standings.entry(Standing::Skipped).and_modify(|steps| *steps -= left_count);
+        standings.insert(Standing::Left, left_count);
+        standings.retain(|_, steps| *steps > 0);
         let counted =
             |(standing, steps): (Standing, usize)| v1::Count { name: standing.to_string(), count: count(steps) };
         v1::GroupSummary {
             member_count: count(task.steps.len()),
             standings: standings.into_iter().map(counted).collect(),
             rollout: Some(self.task_in_brief(task)),
-            steps_done: count(task.tally.of_any(&[Phase::Succeeded, Phase::Skipped])),
+            steps_done: count(task.tally.of_any(&[Phase::Succeeded, Phase::Skipped]) - left_count),
             steps_total: count(task.steps.len()),
             ..v1::GroupSummary::default()
         }
@@ -137,6 +146,7 @@ impl Context<'_> {
         let details = v1::TaskDetails {
             summary: task.target.summary(),
             title: task.target.title(),
+            left_count: task.machines.left_count,
             ..v1::TaskDetails::default()
         };
         v1::Rollout { task: Some(details), ..convert::task_head(self.state, task) }

@@ -30,6 +30,10 @@ fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
         (_, Some(StepChange::Failed(_))) => Some("steps of tasks failed"),
         (_, Some(StepChange::Revoked(_))) => Some("turns of tasks revoked"),
         (_, Some(StepChange::Skipped(_))) => Some("machines skipped"),
+        (_, Some(StepChange::SetBack(_))) => Some("steps set back"),
+        (_, Some(StepChange::Left(_))) => Some("machines left for later"),
+        (TaskChange::Suspected { .. }, _) => Some("versions suspected"),
+        (TaskChange::Freed { .. }, _) => Some("versions freed"),
         _ => None,
     }
 }

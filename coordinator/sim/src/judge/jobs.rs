@@ -39,12 +39,23 @@ pub struct Jobs {
     /// The tries for which each machine has started a run's command.
     starts: BTreeMap<(String, RolloutId), Vec<u32>>,
     retry_counts: BTreeMap<RolloutId, usize>,
+    /// The names and versions that have ever been suspect. A patch that keeps going may succeed without them.
+    suspected: BTreeSet<(String, String)>,
 }
 
 impl Jobs {
     /// Records the true versions of a machine that has joined.
     pub fn observed(&mut self, node: &str, level: PatchLevel) {
         self.levels.insert(node.to_owned(), level);
+    }
+
+    pub(super) fn latest(&self) -> Option<&State> {
+        self.latest.as_ref()
+    }
+
+    /// Whether the machine has or runs anything older than `wanted`.
+    pub(super) fn lacks(&self, node: &str, wanted: PackageVersions) -> bool {
+        self.levels[node].lacks(wanted, RebootRule::IfNeeded).is_some()
     }
 
     /// Records that a machine has the packages of a patch.
@@ -102,6 +113,8 @@ impl Jobs {
             return None;
         }
         let before = self.latest.replace(state.clone())?;
+        let suspected = state.suspects().values().flat_map(|suspects| &suspects.versions);
+        self.suspected.extend(suspected.map(|suspect| (suspect.name.clone(), suspect.version.clone())));
         for id in state.tasks().keys() {
             self.joined_before.entry(*id).or_insert_with(|| self.levels.keys().cloned().collect());
         }
@@ -122,7 +135,8 @@ impl Jobs {
 
     /// Checks that the machines which a patch can reach at its first grant have their packages.
     fn check_downloads(&self, before: &State, state: &State, id: RolloutId) -> Option<Violation> {
-        let task = state.tasks().get(&id).filter(|task| matches!(*task.target, Job::Patch(_)))?;
+        let awaits_all = |task: &&Task| matches!(*task.target, Job::Patch(_)) && !task.machines.terms.keeps_going;
+        let task = state.tasks().get(&id).filter(awaits_all)?;
         let is_reachable = |node: &Node| node.session().is_some() && node.hold.is_none() && node.out.is_none();
         let queued = task.steps.values().filter(|step| step.phase == Phase::Queued).map(|step| step.node);
         let reachable = queued.filter(|node| [before, state].iter().all(|it| is_reachable(&it.nodes()[node])));
@@ -139,7 +153,10 @@ impl Jobs {
         let mut fresh = task.steps.values().filter(|step| step.phase == Phase::Succeeded && !had_succeeded(&step.node));
         fresh.find_map(|step| {
             let name = state.nodes()[&step.node].name.as_str();
-            let wanted = PackageVersions::parse(job.sets.values().flatten());
+            let is_required = |&(name, version): &(&String, &String)| {
+                !task.machines.terms.keeps_going || !self.suspected.contains(&(name.clone(), version.clone()))
+            };
+            let wanted = PackageVersions::parse(job.sets.values().flatten().filter(is_required));
             let package = self.levels[name].lacks(wanted, job.rules.reboot)?;
             let what = format!("{name} has succeeded in {}, and has or runs an old {package}", task.id);
             Some(Violation::new("R21", what))

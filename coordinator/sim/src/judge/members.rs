@@ -72,6 +72,9 @@ impl Judge {
     pub fn job_begins(&self, node: &str, task: RolloutId) {
         self.lock().witnesses[0].job_begins(node);
         self.jobs(|jobs| jobs.begins(node, task));
+        let now_ms = self.now_ms();
+        let found = self.lock().nights.installs(node, now_ms);
+        found.into_iter().for_each(|violation| self.report(violation));
     }
 
     /// Records that a member's `undrain` has not succeeded.

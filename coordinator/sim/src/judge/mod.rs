@@ -5,7 +5,7 @@
 //! agrees to go down. `Neighbours` checks that a step stops at a member that it has broken, and `Harms` that a task
 //! stops at a service that it has killed or broken.
 //! [`Jobs`] checks what the machines do for tasks, `AlertCheck` the alerts and silences, and `Needs` the list of concerns.
-//! `Verdicts` checks that alerts fail the bad releases, and no others.
+//! `Verdicts` checks that alerts fail the bad releases, and no others. `NightCheck` and `Creep` judge `--keep-going`.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles. [`Stranded`] checks that agents outlast the peers that they have started with.
 //! The judge also holds the run's clock.
@@ -13,12 +13,14 @@
 mod aftermath;
 mod alerts;
 mod counters;
+mod creep;
 mod forecast;
 mod jobs;
 mod logged_places;
 mod members;
 mod needs;
 mod neighbours;
+mod nights;
 mod permits;
 mod position;
 mod rights;
@@ -112,6 +114,8 @@ struct Inner {
     jobs: Jobs,
     harms: Harms,
     needs: Needs,
+    nights: nights::NightCheck,
+    creep: creep::Creep,
     alerts: AlertCheck,
     states: States,
     writes: Writes,
@@ -148,6 +152,8 @@ impl Judge {
             jobs: Jobs::default(),
             harms: Harms::default(),
             needs: Needs::new(setup.needs_majority),
+            nights: nights::NightCheck::new(setup),
+            creep: creep::Creep::default(),
             alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
             writes: Writes::default(),
@@ -176,7 +182,8 @@ impl Judge {
         let harm = self.lock().harms.reached(state);
         let found = self.lock().alerts.reached(state);
         found.into_iter().chain(harm).for_each(|violation| self.report(violation));
-        let Inner { trails, serving, restored_at, needs, .. } = &mut *self.lock();
+        let Inner { trails, serving, restored_at, needs, creep, .. } = &mut *self.lock();
+        creep.reached(state);
         needs.reached(state);
         serving.iter_mut().for_each(|serving| serving.reached(state));
         if restored_at.is_none() {

@@ -240,8 +240,9 @@ impl Trail {
         let phase = match change {
             StepChange::Entered(phase) => *phase,
             StepChange::Failed(_) => Phase::Failed,
-            StepChange::Skipped(_) => Phase::Skipped,
+            StepChange::Skipped(_) | StepChange::Left(_) => Phase::Skipped,
             StepChange::Granted(_)
+            | StepChange::SetBack(_)
             | StepChange::Forced(_)
             | StepChange::Revoked(_)
             | StepChange::Killed(_)

@@ -16,6 +16,7 @@ use super::{ServiceModel, model};
 use crate::groups::{GROUPS, index_of};
 use crate::growth::addresses_of;
 use crate::judge::{Judge, NO_GROUP};
+use crate::nights::BadUpdate;
 use crate::placement::Place;
 use crate::schedule::{Effect, LockRequest};
 use crate::setup::{Setup, stream};
@@ -32,6 +33,8 @@ pub struct Machine {
     pub(super) packages: Option<Packages>,
     /// What tasks work on, in a run that has some.
     pub system: Option<System>,
+    /// The run's bad update, and whether it breaks this machine.
+    pub(super) bad_update: Option<(BadUpdate, bool)>,
     /// Its agent is from before tasks.
     pub has_old_agent: bool,
     /// Its agent takes new addresses within a session. Released agents don't.
@@ -84,6 +87,7 @@ impl Machine {
             models.iter_mut().for_each(|model| model.say(place.says.clone()));
             models[0].is_primary = place.is_primary;
         }
+        let bad_update = setup.nights.as_ref().and_then(|nights| nights.bad_update.as_ref());
         let has_old_agent = setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1));
         Self {
             name: format!("n{number}"),
@@ -91,6 +95,7 @@ impl Machine {
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
             system: setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults)),
+            bad_update: bad_update.map(|update| (update.clone(), update.victims.contains(&(number - 1)))),
             has_old_agent,
             follows_peers: !has_old_agent && setup.growth.is_none_or(|growth| number > growth.released_agents),
             configured_peers: addresses_of(0..setup.first_peers()),
@@ -197,6 +202,14 @@ impl Machine {
                 service.borrow_mut().broken_in = release;
             }
             Effect::Nothing | Effect::Restart | Effect::Break => {}
+        }
+    }
+
+    /// Repairs what an update has broken, or is about to.
+    pub fn repair_services(&self) {
+        for service in &self.services {
+            service.borrow_mut().broken_in = None;
+            service.borrow_mut().breaks_later = None;
         }
     }
 

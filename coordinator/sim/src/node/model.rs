@@ -367,6 +367,11 @@ impl ServiceModel {
         }
     }
 
+    /// Ends the process as `systemctl restart` does.
+    pub fn stop_on_request(&mut self) {
+        self.facts.planned_stop_pid = self.process.take().map(|process| process.instance.pid);
+    }
+
     /// Breaks it while it has its present release. Returns false if it does not run.
     pub fn break_running(&mut self) -> bool {
         let Some(process) = &self.process else { return false };

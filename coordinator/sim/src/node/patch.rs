@@ -11,8 +11,12 @@ use rollcall_steps::{
 use tokio::time::sleep;
 
 use super::agent::Agent;
-use super::system::{PLATFORM, Package, PackageVersions};
+use super::system::{JobExit, PLATFORM, Package, PackageVersions};
 use super::tasks::{failure, name_of};
+use crate::nights::{Harm, Noise};
+
+/// When a service that has passed its soak breaks, counted from the installation.
+const LATE_HARM_MS: u64 = 8_000;
 
 impl Agent {
     /// Plans and downloads a patch without a turn.
@@ -33,6 +37,7 @@ impl Agent {
         self.system(|system| system.maybe_load_library(wanted));
         match self.prepare(action, id, 600).await {
             Some(Ok(plan)) => {
+                let Some(plan) = self.unless_overtaken(action, self.past_inhibitor(plan)).await else { return };
                 if !self.turn().covers(&plan) {
                     self.judge.count("plans grown before a turn");
                 }
@@ -43,6 +48,25 @@ impl Agent {
         }
     }
 
+    /// For how long the machine still has this noise.
+    fn remaining_ms(&self, noise: Noise) -> u64 {
+        let hindrance = self.system(|system| system.hindrance).filter(|(present, _)| *present == noise);
+        hindrance.map_or(0, |(_, until_ms)| until_ms.saturating_sub(self.judge.now_ms()))
+    }
+
+    /// The part of the plan that a lock allows. With nothing to install, it waits for the lock's end.
+    async fn past_inhibitor(&self, plan: PatchPlan) -> PatchPlan {
+        let blocked_ms = self.remaining_ms(Noise::Inhibitor);
+        if blocked_ms > 0 && !plan.reboot.is_empty() {
+            self.judge.count("reboots inhibited");
+            if let Some(first_part) = plan.before_reboot() {
+                return first_part;
+            }
+            sleep(Duration::from_millis(blocked_ms)).await;
+        }
+        plan
+    }
+
     /// `None` if another action has become due meanwhile.
     async fn prepare(
         &self,
@@ -51,9 +75,9 @@ impl Agent {
         longest_ms: u64,
     ) -> Option<Result<PatchPlan, TaskFailure>> {
         let job = self.patch_job(id);
-        let takes_ms = 20 + self.system(|system| system.draw(longest_ms));
+        let takes_ms = 20 + self.system(|system| system.draw(longest_ms)) + self.remaining_ms(Noise::SlowMirror);
         self.unless_overtaken(action, sleep(Duration::from_millis(takes_ms))).await?;
-        let fails = self.system(|system| system.has_fault(0.03));
+        let fails = self.system(|system| system.has_fault(0.03)) || self.remaining_ms(Noise::FullDisk) > 0;
         Some(if fails { Err(failure(TaskFault::NotPrepared)) } else { Ok(self.plan(&job)) })
     }
 
@@ -99,6 +123,9 @@ impl Agent {
         let plan = self.plan(job);
         if !self.turn().covers(&plan) {
             self.judge.count("plans grown in a turn");
+            if job.rules.keep_going.is_some() && !plan.changes.is_empty() {
+                return self.end_job(id, TaskOutcome::Failed(failure(TaskFault::NotPrepared))).await;
+            }
             return self.end_job(id, TaskOutcome::NeedsTurn(plan)).await;
         }
         self.system(|system| system.transaction = versions_of(job));
@@ -114,6 +141,7 @@ impl Agent {
         let fence = self.record_of(id).fence;
         let ends_at_ms = self.start_process(id);
         self.draw_unit_failure(id);
+        self.suffer_bad_update(id, ends_at_ms);
         let breaks_service = self.system(|system| system.has_fault(0.05));
         let machine = &mut *self.machine.borrow_mut();
         if machine.services.is_empty() {
@@ -123,6 +151,28 @@ impl Agent {
             let group = usize::try_from(machine.draw(machine.services.len() as u64)).unwrap_or(0);
             if machine.services[group].borrow_mut().break_running() {
                 self.judge.for_group(group).broken_by_packages(&self.name, id.rollout, fence);
+            }
+        }
+    }
+
+    fn suffer_bad_update(&self, id: TaskId, ends_at_ms: u64) {
+        let Some((update, is_victim)) = self.machine.borrow().bad_update.clone() else { return };
+        let (installed, wanted) = self.system(|system| (system.installed, system.transaction));
+        if wanted[update.package] != update.version || installed.below(wanted).all(|package| package != update.package)
+        {
+            return;
+        }
+        self.judge.installs_bad_update(&self.name, id.rollout, is_victim);
+        let first_service = || self.machine.borrow().services[0].clone();
+        match update.harm {
+            _ if !is_victim => {}
+            Harm::Installation => {
+                self.system(|system| system.process.iter_mut().for_each(|job| job.exit = JobExit::Failed))
+            }
+            Harm::Unit => self.system(|system| system.unit_fails_at_ms = Some(0)),
+            Harm::Service => drop(first_service().borrow_mut().break_running()),
+            Harm::ServiceLater => {
+                first_service().borrow_mut().breaks_later = Some((id.rollout, ends_at_ms + LATE_HARM_MS))
             }
         }
     }
@@ -158,7 +208,7 @@ impl Agent {
     pub(super) async fn finish_patch(&self, id: TaskId, job: &PatchJob) {
         let done = self.record_of(id).plan.unwrap_or_default();
         let reboot = self.plan(job).reboot;
-        if !reboot.is_empty() && self.turn().is_whole_machine {
+        if !reboot.is_empty() && self.turn().is_whole_machine && self.remaining_ms(Noise::Inhibitor) == 0 {
             self.judge.count("reboots of patches");
             let from = self.machine.borrow().boot_id();
             let plan = Some(PatchPlan { reboot, ..done });
@@ -179,7 +229,7 @@ impl Agent {
                 } else {
                     "reboots that show late"
                 });
-                TaskOutcome::NeedsTurn(rest)
+                TaskOutcome::NeedsTurn(PatchPlan { changes: done.changes, ..rest })
             }
         };
         self.end_job(id, outcome).await;
@@ -187,5 +237,7 @@ impl Agent {
 }
 
 fn versions_of(job: &PatchJob) -> PackageVersions {
-    PackageVersions::parse(job.sets.iter().filter(|set| set.platform == PLATFORM).flat_map(|set| &set.versions))
+    let suspects = || job.rules.keep_going.iter().flat_map(|order| &order.suspects);
+    let listed = job.sets.iter().filter(|set| set.platform == PLATFORM).flat_map(|set| &set.versions);
+    PackageVersions::parse(listed.filter(|entry| suspects().all(|(name, version)| (name, version) != *entry)))
 }

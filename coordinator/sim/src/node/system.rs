@@ -9,6 +9,7 @@ use rand::seq::IteratorRandom as _;
 use rollcall_steps::{TaskId, TaskJournal, TaskKills};
 
 use crate::groups::GROUPS;
+use crate::nights::Noise;
 
 /// The platform of every machine.
 pub const PLATFORM: &str = "debian-12/amd64";
@@ -116,6 +117,8 @@ pub struct System {
     pub process: Option<JobProcess>,
     /// When a unit that no group covers fails because of a patch. An operator repairs it once it is reported.
     pub unit_fails_at_ms: Option<u64>,
+    /// What hinders patches, and until when.
+    pub hindrance: Option<(Noise, u64)>,
     booted: PackageVersions,
     services: [Libraries; GROUPS.len()],
     has_faults: bool,
@@ -144,6 +147,7 @@ impl System {
             restarts: None,
             process: None,
             unit_fails_at_ms: None,
+            hindrance: None,
             booted: installed,
             services: [Package::LibApp, Package::LibDb].map(uses),
             has_faults,

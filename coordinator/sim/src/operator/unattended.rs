@@ -34,7 +34,11 @@ impl Operator {
 
     /// By default that limit is longer than `progress_deadline`, so that a hook which keeps refusing pauses nothing.
     async fn set_ready_timeout(&mut self, timeout_ms: u64) {
-        let policy = v1::Policy { ready_timeout_ms: Some(timeout_ms), ..Default::default() };
+        self.change_policy(v1::Policy { ready_timeout_ms: Some(timeout_ms), ..Default::default() }).await;
+    }
+
+    /// Sets these keys in every group.
+    pub(super) async fn change_policy(&mut self, policy: v1::Policy) {
         for group in &GROUPS[..self.setup.groups] {
             while !matches!(self.caller.apply_group(group.name, group.package, policy.clone()).await, Outcome::Done(_))
             {

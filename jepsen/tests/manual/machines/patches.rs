@@ -1,4 +1,5 @@
-//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`, `whole-machine.sh` and `noise.sh`.
+//! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`, `whole-machine.sh`,
+//! `noise.sh` and `keep-going.sh`.
 
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
@@ -20,7 +21,7 @@ fn apt_patches_reboot_choose_versions_and_survive_faults() {
 /// Each call of dnf takes seconds, so its cases are in several tests.
 fn run_with_dnf(cases: &str) {
     machines_offering(&["dnf", "dnf-plugins-core", "rpm", "createrepo-c"])
-        .run(&format!(". whole-machine.sh; run_cases dnf 'm1 m2' {cases}"));
+        .run(&format!(". keep-going.sh; run_cases dnf 'm1 m2' {cases}"));
 }
 
 #[test]
@@ -69,4 +70,22 @@ fn apt_patch_gets_right_what_plain_apt_does() {
 #[ignore = "needs root and machines with systemd"]
 fn dnf_patch_gets_right_what_plain_dnf_does() {
     run_with_dnf("$SCRIPT_CASES obsolete_package_is_replaced_unless_it_is_protected");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn keep_going_leaves_machines_for_later_and_ends() {
+    SystemdMachines::start().run(". keep-going.sh; run_cases apt 'm1 m2' $LEAVING_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn keep_going_with_apt_does_without_dead_sources_and_suspect_versions() {
+    SystemdMachines::start().run(". keep-going.sh; run_cases apt 'm1 m2' $SELECTION_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn keep_going_with_dnf_does_without_dead_sources_and_suspect_versions() {
+    run_with_dnf("$SELECTION_CASES");
 }

@@ -26,11 +26,19 @@ pub(super) fn refresh() -> Result<Vec<String>> {
         return Err(Error::Busy(format!("apt is locked: {}", ended.quote(&["Could not get lock"]))));
     }
     let problems = parse::refresh_problems(&ended.text);
-    let has_answer = ended.text.lines().any(|line| line.starts_with("Hit:") || line.starts_with("Get:"));
+    let mut of_sources = ended.text.lines().filter(|line| !line.contains(" Mirrorlist"));
+    let has_answer = of_sources.any(|line| line.starts_with("Hit:") || line.starts_with("Get:"));
     if has_answer && !problems.is_empty() {
         return Ok(problems);
     }
     Err(Error::Failed(problems.last().cloned().unwrap_or_else(|| ended.quote(&[]))))
+}
+
+/// The versions of these packages, with their priorities and sources.
+pub(super) fn policy_of<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<BTreeMap<String, Listed>> {
+    let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(names))
+        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
+    Ok(parse::policy(&policy))
 }
 
 pub(super) fn offers(
@@ -42,9 +50,7 @@ pub(super) fn offers(
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(names))
-        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
-    let mut packages = parse::policy(&policy);
+    let mut packages = policy_of(names)?;
     // apt takes an unknown name with a dot or a plus for a regular expression.
     packages.retain(|name, _| names.contains(name));
     let upgrades = upgrades_in_phase(&packages, architecture)?;
@@ -71,7 +77,7 @@ pub(super) fn upgrades_in_phase(packages: &BTreeMap<String, Listed>, architectur
     Ok(parse::simulation(&simulation.text, architecture))
 }
 
-fn sources() -> Result<Vec<Source>> {
+pub(super) fn sources() -> Result<Vec<Source>> {
     let table = read(&mut tool("apt-get", ["indextargets", "--format", SOURCE_FORMAT, "Created-By: Packages"]))?;
     Ok(parse::sources(&table))
 }

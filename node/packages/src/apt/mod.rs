@@ -2,6 +2,7 @@
 
 mod archives;
 mod contents;
+mod dead_sources;
 mod kernels;
 mod lists;
 mod lock;
@@ -210,6 +211,14 @@ impl Manager for Apt {
 
     fn updates(&self, installed: &Installed, _: Asker) -> Result<Updates> {
         updates::updates(installed, &self.architecture)
+    }
+
+    fn remember_sources(&self) -> Result<()> {
+        dead_sources::remember(&self.installed()?, &self.shelves())
+    }
+
+    fn cut_off_versions(&self, updates: &Updates, problems: &[String]) -> Result<BTreeSet<Pin>> {
+        dead_sources::cut_off_versions(updates, problems, &self.shelves())
     }
 
     fn upgradable(&self) -> Result<Option<BTreeSet<String>>> {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use super::archives::Archives;
-use super::lists::{USUAL_PRIORITY, sort_versions, upgrades_in_phase};
+use super::lists::{USUAL_PRIORITY, policy_of, sort_versions, upgrades_in_phase};
 use super::parse::{self, Listed};
 use super::{Apt, FRESH_STATUS};
 use crate::error::{Error, Result};
@@ -15,9 +15,7 @@ use crate::tool::{read, run, tool};
 use crate::updates::{Newer, Standing, Updates, inherit_security};
 
 pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updates> {
-    let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(installed.0.keys()))
-        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
-    let mut packages = parse::policy(&policy);
+    let mut packages = policy_of(installed.0.keys())?;
     packages.retain(|name, package| {
         installed.0.contains_key(name) && package.versions.first().is_some_and(|newest| !newest.is_installed)
     });

@@ -81,8 +81,32 @@ fn refresh_with_dnf4() -> Result<Vec<String>> {
     if !ended.is_ok() {
         return Err(Error::Failed(ended.quote(&[])));
     }
-    let failures = ended.text.lines().filter(|line| line.contains("Failed to download metadata"));
-    Ok(failures.map(|line| line.trim_start_matches("Error: ").to_owned()).collect())
+    Ok(failures_in(&ended.text))
+}
+
+/// dnf 4 ends with a list of the repositories that it skips. Only some errors name theirs.
+fn failures_in(output: &str) -> Vec<String> {
+    let named = output.lines().filter(|line| line.contains("Failed to download metadata"));
+    let mut failures: Vec<String> = named.map(|line| line.trim_start_matches("Error: ").to_owned()).collect();
+    let skipped = output.lines().filter_map(|line| line.strip_prefix("Ignoring repositories: "));
+    for id in skipped.flat_map(|list| list.split(", ")) {
+        if !is_named_in(&failures, id) {
+            failures.push(format!("Failed to download metadata for repo '{id}'"));
+        }
+    }
+    failures
+}
+
+pub(super) fn is_named_in(problems: &[String], repository: &str) -> bool {
+    problems.iter().any(|problem| problem.contains(&format!("'{repository}'")))
+}
+
+/// The builds of these packages. `repository` is the tag of repoquery that names where each is from.
+pub(super) fn builds(names: &[String], selection: Option<&str>, repository: &str, native: &str) -> Result<Vec<Build>> {
+    let format = format!("found %{{name}} %{{arch}} %{{epoch}}:%{{version}}-%{{release}} %{{{repository}}}\n");
+    let ended = run_dnf(dnf(["-q", "--cacheonly", "repoquery", "--qf", &format]).args(selection).args(names))?;
+    let unreadable = || Error::Failed(format!("dnf can't read its package lists: {}", ended.quote(&[])));
+    ended.is_ok().then(|| parse::builds(&ended.text, native)).ok_or_else(unreadable)
 }
 
 pub(super) fn offers(
@@ -94,12 +118,7 @@ pub(super) fn offers(
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let query = |selection: Option<&str>, repository: &str| {
-        let format = format!("found %{{name}} %{{arch}} %{{epoch}}:%{{version}}-%{{release}} %{{{repository}}}\n");
-        let ended = run_dnf(dnf(["-q", "--cacheonly", "repoquery", "--qf", &format]).args(selection).args(names))?;
-        let unreadable = || Error::Failed(format!("dnf can't read its package lists: {}", ended.quote(&[])));
-        ended.is_ok().then(|| parse::builds(&ended.text, native)).ok_or_else(unreadable)
-    };
+    let query = |selection, repository| builds(names, selection, repository, native);
     let found = query(None, "repoid")?;
     let installed = if problems.is_empty() {
         let format = "found %{NAME} %{ARCH} %{EPOCHNUM}:%{VERSION}-%{RELEASE} -\n";
@@ -151,4 +170,19 @@ fn sort_versions(found: &[&Build], installed: &[&Build], candidates: &[&Build]) 
         offer.epochs.entry(build.pin.version.clone()).or_insert(build.epoch);
     }
     Ok(offer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipped_repository_is_a_failure_whatever_its_error_was() {
+        let output = "Error: Failed to download metadata for repo 'gone': 404\nError: no baseurl\nIgnoring repositories: gone, empty\n";
+        let failures = failures_in(output);
+        assert!(
+            failures.len() == 2 && is_named_in(&failures, "gone") && is_named_in(&failures, "empty"),
+            "{failures:?}"
+        );
+    }
 }

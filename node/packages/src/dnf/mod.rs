@@ -1,6 +1,7 @@
 //! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
 
 mod contents;
+mod dead_sources;
 mod generation;
 mod lists;
 mod locks;
@@ -207,6 +208,14 @@ impl Manager for Dnf {
             updates.entry(RELEASE_PACKAGE.to_owned()).or_default().insert(0, newer);
         }
         Ok(updates)
+    }
+
+    fn remember_sources(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn cut_off_versions(&self, updates: &Updates, problems: &[String]) -> Result<BTreeSet<Pin>> {
+        dead_sources::cut_off_versions(updates, problems, &self.architecture)
     }
 
     fn upgradable(&self) -> Result<Option<BTreeSet<String>>> {

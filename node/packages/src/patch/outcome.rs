@@ -38,6 +38,8 @@ pub struct PatchPlan {
     pub basis: String,
     /// The package lists were refreshed for this plan, or for an earlier one of the same patch.
     pub has_fresh_lists: bool,
+    /// The message of each source that this refresh could not read.
+    pub dead_sources: Vec<String>,
 }
 
 /// Whether an update fixes a vulnerability.
@@ -89,6 +91,10 @@ pub enum Omission {
     NotListed,
     /// The exact list has a version that no source of this machine offers.
     NotOffered,
+    /// A machine has broken with this version.
+    Suspect,
+    /// Only a source that is dead has it, or the package would leave such a source for it.
+    DeadSource,
 }
 
 /// Why a machine needs a reboot.
@@ -152,6 +158,8 @@ impl fmt::Display for Omission {
             Self::Adopted(group) => write!(f, "adopted by {group}"),
             Self::NotSecurity => f.write_str("not a security update"),
             Self::NotOffered => f.write_str("not offered"),
+            Self::Suspect => f.write_str("suspect"),
+            Self::DeadSource => f.write_str("affected by a dead source"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

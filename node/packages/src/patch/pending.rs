@@ -13,6 +13,7 @@ use super::restarts::{Needs, reboot_cause};
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
+use crate::known_sources::dead_source_mark;
 use crate::manager::{Installed, Manager, detect};
 use crate::patterns::Patterns;
 use crate::plan::Pin;
@@ -38,6 +39,8 @@ pub struct Pending {
     pub reboot: Option<RebootCause>,
     /// When the package lists were last refreshed. `None` if there are none.
     pub refreshed_at: Option<SystemTime>,
+    /// The last patch could not refresh a source.
+    pub has_dead_source: bool,
     /// The programs that install or restart without asking the cluster.
     pub other_updaters: Vec<Updater>,
 }
@@ -122,6 +125,7 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
         listed_units: needs.listed.into_iter().collect(),
         reboot,
         refreshed_at: manager.refreshed_at()?,
+        has_dead_source: dead_source_mark(&manager.shelves()).exists(),
         other_updaters: updaters::active()?,
     })
 }
@@ -224,7 +228,8 @@ fn present_owner(manager: &dyn Manager, file: &str) -> Result<Option<String>> {
 /// The machine has no package manager.
 pub fn pending_inputs() -> Result<Vec<PathBuf>> {
     let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from);
-    Ok(detect()?.state_paths()?.into_iter().chain(others).collect())
+    let manager = detect()?;
+    Ok(manager.state_paths()?.into_iter().chain([dead_source_mark(&manager.shelves())]).chain(others).collect())
 }
 
 #[cfg(test)]

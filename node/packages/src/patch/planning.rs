@@ -13,6 +13,7 @@ use super::warnings::{Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::History;
+use crate::known_sources::note_dead_source;
 use crate::manager::Installed;
 use crate::patterns::Patterns;
 use crate::plan::{Change, Pin, Plan, Protected, Request};
@@ -42,10 +43,8 @@ impl Transactions {
     /// [`Error::Busy`] if another program has used the package manager for 45 seconds.
     pub fn plan_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
         Patterns::new(&wish.exclude).and(Patterns::new(&wish.no_restart))?;
-        if !wish.keeps_lists {
-            self.refresh_every_source()?;
-        }
-        retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish))
+        let dead_sources = if wish.keeps_lists { None } else { Some(self.refresh_for(wish)?) };
+        retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))
     }
 
     /// Plans, downloads the new packages, and stores the plan for [`Self::install_patch`].
@@ -81,17 +80,26 @@ impl Transactions {
         [PATCH_FILE, PLAN_FILE].into_iter().try_for_each(|file| remove_file(&self.folders.records.join(file)))
     }
 
-    fn refresh_every_source(&self) -> Result<()> {
+    /// Refreshes the lists, and returns the message of each source that the patch does without.
+    fn refresh_for(&self, wish: &PatchWish) -> Result<Vec<String>> {
+        if wish.skips_dead_sources {
+            // ORDER: a refresh may remove the list of a source that has died.
+            self.manager.remember_sources()?;
+        }
         let problem = match retry_while_busy(PLAN_PATIENCE, || self.manager.refresh()) {
-            Ok(problems) => problems.into_iter().next(),
-            Err(Error::Failed(problem)) => Some(problem),
+            Ok(problems) if problems.is_empty() || wish.skips_dead_sources => {
+                note_dead_source(&self.manager.shelves(), !problems.is_empty())?;
+                return Ok(problems);
+            }
+            Ok(mut problems) => problems.swap_remove(0),
+            Err(Error::Failed(problem)) => problem,
             Err(busy) => return Err(busy),
         };
-        let manager = self.manager.name();
-        problem.map_or(Ok(()), |it| Err(Error::Failed(format!("{manager} can't refresh a repository: {it}"))))
+        Err(Error::Failed(format!("{} can't refresh a repository: {problem}", self.manager.name())))
     }
 
-    fn make_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
+    /// `dead_sources` is `None` if the lists were not refreshed for this plan.
+    fn make_patch(&self, wish: &PatchWish, dead_sources: Option<&[String]>) -> Result<PatchPlan> {
         let history = History::load(&self.folders.records)?;
         let begun: Vec<&Change> = history.unfinished().iter().flat_map(|entry| &entry.changes).collect();
         let installed = &{
@@ -107,17 +115,24 @@ impl Transactions {
         // The new plan replaces one that is damaged.
         let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
         let has_fresh_lists = !wish.keeps_lists || earlier.as_ref().is_some_and(|earlier| earlier.has_fresh_lists);
+        let earlier_dead = earlier.as_ref().map(|earlier| earlier.dead_sources.as_slice()).unwrap_or_default();
+        let has_same_sources = dead_sources.is_none_or(|dead| dead == earlier_dead);
+        let dead_sources = dead_sources.unwrap_or(earlier_dead).to_vec();
         let fingerprint = installed.fingerprint();
         // Which kernels are old also depends on the boot loader and on apt's marks.
-        let is_settled = begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels;
+        let is_settled =
+            begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels && has_same_sources;
         let (Selection { changes, left_out }, urgencies) = match earlier {
             Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => {
                 (Selection { changes: earlier.plan.changes, left_out: earlier.left_out }, earlier.urgencies)
             }
-            earlier => self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels)?,
+            earlier => {
+                self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels, &dead_sources)?
+            }
         };
         let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
-        let mut patch = PatchPlan { plan, urgencies, left_out, basis, has_fresh_lists, ..PatchPlan::default() };
+        let mut patch =
+            PatchPlan { plan, urgencies, left_out, basis, has_fresh_lists, dead_sources, ..PatchPlan::default() };
         self.foresee_reboot(&mut patch, kernels)?;
         self.foresee_restarts(&mut patch, wish, installed)?;
         Ok(patch)
@@ -131,9 +146,15 @@ impl Transactions {
         earlier: Option<&PatchPlan>,
         history: &History,
         kept_kernels: &[String],
+        dead_sources: &[String],
     ) -> Result<(Selection, BTreeMap<String, Urgency>)> {
         let begun: Vec<&Change> = history.unfinished().iter().flat_map(|entry| &entry.changes).collect();
         let mut updates = self.manager.updates(installed, Asker::Plan)?;
+        // A successor may come from another origin than the package that it replaces.
+        let (cut_off, successors) = match dead_sources {
+            [] => (BTreeSet::new(), self.manager.successors(Asker::Plan)?),
+            _ => (self.manager.cut_off_versions(&updates, dead_sources)?, BTreeMap::new()),
+        };
         earlier.iter().for_each(|earlier| self.add_downloaded(earlier, wish, installed, &mut updates));
         // A machine with unmet dependencies would only have blocked updates. A request that the solver accepts rules that
         // out, so this is asked only after a refusal, or if there is no request.
@@ -149,7 +170,8 @@ impl Transactions {
             excluded: Patterns::new(&wish.exclude)?,
             installed,
             updates: &updates,
-            successors: &self.manager.successors(Asker::Plan)?,
+            successors: &successors,
+            cut_off: &cut_off,
             solve: &solve,
             is_lower: &|left, right| self.manager.is_lower(left, right),
         };
@@ -199,7 +221,8 @@ impl Transactions {
         for (name, versions) in updates {
             let mut candidates =
                 versions.iter().filter(|it| matches!(it.standing, Standing::Offered | Standing::Phased));
-            let is_wanted = |pin: &Pin| wish.versions.as_ref().is_none_or(|listed| listed.contains(pin));
+            let is_wanted =
+                |pin: &Pin| wish.takes_unlisted || wish.versions.as_ref().is_none_or(|listed| listed.contains(pin));
             let Some(pin) = candidates.find_map(|it| Some(Pin::new(name, &it.version)).filter(is_wanted)) else {
                 continue;
             };

@@ -1,6 +1,6 @@
 //! Chooses the updates of a patch. It runs no program: the solver is a function that the caller passes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::outcome::{LeftOut, Omission, Urgency};
 use super::wish::PatchWish;
@@ -21,6 +21,8 @@ pub(super) struct Selector<'a> {
     pub updates: &'a Updates,
     /// The successor of each obsolete package.
     pub successors: &'a BTreeMap<String, Pin>,
+    /// The updates that dead sources rule out.
+    pub cut_off: &'a BTreeSet<Pin>,
     pub solve: Solver<'a>,
     pub is_lower: &'a dyn Fn(&str, &str) -> bool,
 }
@@ -95,12 +97,39 @@ impl Selector<'_> {
         }
     }
 
-    /// The version that the wish asks for, or why it asks for none.
+    /// Why this version of the package may not be installed.
+    fn ban_on_version(&self, name: &str, version: &str) -> Option<Omission> {
+        let is_suspect =
+            |pin: &Pin| pin.version == version && without_architecture(&pin.name) == without_architecture(name);
+        if self.wish.suspects.iter().any(is_suspect) {
+            return Some(Omission::Suspect);
+        }
+        self.cut_off.contains(&Pin::new(name, version)).then_some(Omission::DeadSource)
+    }
+
+    /// Whether the package may move only to the version in the wish's list.
+    fn is_bound_to_list(&self, name: &str) -> bool {
+        self.wish.versions.is_some() && (!self.wish.takes_unlisted || self.listed_version(name).is_some())
+    }
+
+    /// The version that the patch takes, or why it takes none.
     fn choose<'v>(&self, name: &str, versions: &'v [Newer]) -> std::result::Result<&'v Newer, Omission> {
+        let ban_on = |newer: &Newer| self.ban_on_version(name, &newer.version);
+        let offered = versions.iter().find(|newer| newer.standing == Standing::Offered);
+        match self.ask_for(name, versions) {
+            Ok(newer) => ban_on(newer).map_or(Ok(newer), Err),
+            // The ban is why the list lacks it.
+            Err(Omission::NotListed) => Err(offered.and_then(ban_on).unwrap_or(Omission::NotListed)),
+            Err(reason) => Err(reason),
+        }
+    }
+
+    /// The version that the wish asks for, or why it asks for none.
+    fn ask_for<'v>(&self, name: &str, versions: &'v [Newer]) -> std::result::Result<&'v Newer, Omission> {
         if let Some(ban) = self.ban_on(name) {
             return Err(ban);
         }
-        if self.wish.versions.is_some() {
+        if self.is_bound_to_list(name) {
             let listed = versions.iter().find(|newer| Some(&newer.version) == self.listed_version(name));
             return match listed.map(|newer| (newer, newer.standing)) {
                 Some((_, Standing::Phased)) if self.wish.leaves_out_phased => Err(Omission::Phased),
@@ -109,7 +138,8 @@ impl Selector<'_> {
                 None => Err(Omission::NotListed),
             };
         }
-        match versions.iter().find(|newer| newer.standing == Standing::Offered) {
+        let offered = || versions.iter().filter(|newer| newer.standing == Standing::Offered);
+        match offered().find(|newer| !self.cut_off.contains(&Pin::new(name, &newer.version))).or(offered().next()) {
             Some(newer) if self.wish.is_security_only && newer.urgency != Urgency::Security => {
                 Err(Omission::NotSecurity)
             }
@@ -126,6 +156,7 @@ impl Selector<'_> {
             self.newer(&pin.name, &pin.version).is_none()
                 && self.installed.version_of(&pin.name).is_some_and(is_ahead)
                 && self.ban_on(&pin.name).is_none()
+                && self.ban_on_version(&pin.name, &pin.version).is_none()
         })
     }
 
@@ -156,7 +187,7 @@ impl Selector<'_> {
         match (self.ban_on(obsolete).or_else(|| self.ban_on(&successor.name)), self.listed_version(&successor.name)) {
             (Some(ban), _) => Err(ban),
             (None, Some(listed)) => Ok(Pin::new(&successor.name, listed)),
-            (None, None) if self.wish.versions.is_some() => Err(Omission::NotListed),
+            (None, None) if self.is_bound_to_list(&successor.name) => Err(Omission::NotListed),
             (None, None) if self.wish.is_security_only => Err(Omission::NotSecurity),
             (None, None) => Ok(successor.clone()),
         }
@@ -249,7 +280,7 @@ impl Selector<'_> {
 
     fn objection_to_version(&self, pin: &Pin) -> Option<Omission> {
         let listed = self.listed_version(&pin.name);
-        if let Some(ban) = self.ban_on(&pin.name) {
+        if let Some(ban) = self.ban_on(&pin.name).or_else(|| self.ban_on_version(&pin.name, &pin.version)) {
             return Some(ban);
         }
         if self.installed.version_of(&pin.name).is_none() {
@@ -257,7 +288,7 @@ impl Selector<'_> {
         }
         match self.newer(&pin.name, &pin.version).map(|newer| newer.standing) {
             None => Some(Omission::Blocked(format!("it needs {pin}, which is no upgrade"))),
-            Some(_) if self.wish.versions.is_some() && listed != Some(&pin.version) => Some(Omission::NotListed),
+            Some(_) if self.is_bound_to_list(&pin.name) && listed != Some(&pin.version) => Some(Omission::NotListed),
             Some(Standing::Held | Standing::Optional) => Some(Omission::Held),
             Some(Standing::Phased) if listed.is_none() || self.wish.leaves_out_phased => Some(Omission::Phased),
             Some(Standing::Phased | Standing::Offered) => None,

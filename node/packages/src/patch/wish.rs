@@ -27,6 +27,12 @@ pub struct PatchWish {
     pub units_of_groups: Vec<String>,
     /// Plan with the package lists as they are. Otherwise each source must answer a refresh first.
     pub keeps_lists: bool,
+    /// Go on without the sources that don't answer. No package moves to another origin because of them.
+    pub skips_dead_sources: bool,
+    /// A package that `versions` lacks takes its newest version.
+    pub takes_unlisted: bool,
+    /// The versions that are never installed.
+    pub suspects: Vec<Pin>,
     /// The rollout that asks. Its `release` may be empty.
     pub occasion: Occasion,
 }

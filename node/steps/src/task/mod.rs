@@ -36,7 +36,8 @@ pub use action::TaskAction;
 pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
 pub use kills::TaskKills;
 pub use order::{
-    Job, JobKind, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder, TaskTurn, VersionSet,
+    Job, JobKind, KeepGoing, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder, TaskTurn,
+    VersionSet,
 };
 pub use plan::{LeftOutPackage, PatchChange, PatchPlan, Warnings};
 pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};

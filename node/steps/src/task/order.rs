@@ -30,7 +30,7 @@ pub struct TaskOrder {
 pub struct TaskId {
     /// The task.
     pub rollout: RolloutId,
-    /// How often an operator has repeated the step.
+    /// How often an operator, or a patch that keeps going, has repeated the step.
     pub retries: u32,
 }
 
@@ -110,6 +110,17 @@ pub struct PatchRules {
     pub removes_old_kernels: bool,
     /// A version of the patch is left out while its phase has not reached the machine.
     pub leaves_out_phased: bool,
+    /// Present with `--keep-going`.
+    pub keep_going: Option<KeepGoing>,
+}
+
+/// The patch goes on without a source that it can't refresh, and without a reboot that is blocked.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct KeepGoing {
+    /// The names and versions that it must not install.
+    pub suspects: Vec<(String, String)>,
+    /// A package that the patch's versions lack takes its newest version.
+    pub takes_unlisted: bool,
 }
 
 /// When a patch reboots a machine.

@@ -38,6 +38,8 @@ pub struct PatchPlan {
     pub warnings: Warnings,
     /// After its turn: the packages' new configuration files that lie beside changed ones.
     pub new_config_files: Warnings,
+    /// The sources that could not be refreshed, each with its error.
+    pub dead_sources: Warnings,
 }
 
 /// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.
@@ -105,6 +107,12 @@ impl PatchPlan {
             RebootRule::Always => (cause.unwrap_or_else(|| "--reboot always".to_owned()), String::new()),
         };
         Self { reboot, reboot_left_out, ..self }
+    }
+
+    /// The plan of a turn that installs and restarts, and leaves the reboot to a further one. `None` if it installs nothing.
+    #[must_use]
+    pub fn before_reboot(&self) -> Option<Self> {
+        (!self.changes.is_empty()).then(|| self.clone().with_reboot(RebootRule::Never, Some(self.reboot.clone())))
     }
 
     /// The plan for a machine whose boot loader should take `expected`. If a boot has passed that over, the plan says so.

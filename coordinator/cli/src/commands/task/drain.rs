@@ -62,7 +62,7 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
     let drain = if groups.is_empty() { String::new() } else { format!("drains {} and ", groups.join(", ")) };
     let page = app.output.page();
     let mut lines = vec![format!("In its turn, {name} {drain}goes out {}.", drain_terms(&job.into()))];
-    lines.extend(approval_line(page, &task.machines));
+    lines.extend(approval_line(page, &task.machines, "It"));
     args.roll.consent.show(&wrap(&lines.join("\n"), page.width).join("\n"), app)?;
     let outcome = task.roll(&format!("Drain {name}?"), &args.roll, app).await;
     task.conclude(&task, outcome, app)

@@ -67,12 +67,13 @@ impl Task {
     /// Asks what `request` would do, and narrows it to the machines that it selects now. `command` names the command
     /// for an older peer's refusal.
     async fn plan(request: v1::TaskRequest, roll: &Roll, command: &str, app: &App) -> Result<Self, Failure> {
-        let is_patch = matches!(request.job, Some(v1::Job { kind: Some(v1::job::Kind::Patch(_)) }));
+        let is_patch = request.unattended_patch.is_some()
+            || matches!(request.job, Some(v1::Job { kind: Some(v1::job::Kind::Patch(_)) }));
         let doing = if is_patch { "refreshing the package lists" } else { "asking the cluster" };
         // The actor decides whose approval counts. A plan must not use up the request id of the start.
         let planned = v1::TaskRequest { options: Some(roll.write.for_follow_up().into_wire()), ..request.clone() };
         let open = async || app.client.call(planned.clone(), async |channel, it| tasks(channel).plan(it).await).await;
-        let plans = gather(doing, open, app).await.map_err(|failure| failure.or_too_old_for(command))?;
+        let plans = gather(doing, open, app).await.map_err(|failure| with_unknown_job_explained(failure, command))?;
         let mut machines: Vec<_> = plans.into_iter().map(MachinePlanView::from).collect();
         machines.sort_by_cached_key(|machine| natural_key(&machine.node_name));
         if machines.is_empty() {
@@ -122,5 +123,13 @@ impl Task {
             app.output.show_change(document, "")?;
         }
         outcome
+    }
+}
+
+/// An older peer has no tasks, or does not know the job and says that the request lacks one.
+fn with_unknown_job_explained(failure: Failure, command: &str) -> Failure {
+    match &failure {
+        Failure::Refused { message, .. } if message.starts_with("job: ") => Failure::peer_too_old(command),
+        _ => failure.or_too_old_for(command),
     }
 }

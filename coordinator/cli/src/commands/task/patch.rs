@@ -14,8 +14,9 @@ use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, refuse_problems, say};
 use crate::output::{Page, wrap};
 use crate::table::patch::plan_blocks;
-use crate::table::task::{approval_line, pace_text, skipped_lines};
+use crate::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
 use crate::view::{MachinePlanView, PatchPlanView, is_missed};
+use crate::when::When;
 
 /// Install the pending updates on machine after machine, and restart or reboot only what needs it
 #[derive(Debug, clap::Args)]
@@ -24,11 +25,12 @@ use crate::view::{MachinePlanView, PatchPlanView, is_missed};
 Examples:
   rollcall patch --dry-run
   rollcall patch --security --nodes 'web-*' --parallel 3
+  rollcall patch --keep-going --until 3h --yes
   rollcall patch --like r412 --min-age 24h --label env=prod
 
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`. A patch has no way
-back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is offline or has
-an older agent. Ctrl-C ends only the watching.")]
+back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is left for later,
+is offline or has an older agent. Ctrl-C ends only the watching.")]
 pub struct PatchArgs {
     /// Install only security updates, and the packages that they need
     #[arg(long)]
@@ -45,6 +47,12 @@ pub struct PatchArgs {
     /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
     #[arg(long)]
     remove_old_kernels: bool,
+    /// Leave a machine that can't take its turn for later, go on with the others, and install no suspect version
+    #[arg(long)]
+    keep_going: bool,
+    /// Begin no installation after a duration like 3h, or after a time like 2026-12-01T06:00:00Z
+    #[arg(long, value_name = "T")]
+    until: Option<When>,
     /// Install exactly the versions of this earlier patch
     #[arg(long, value_name = "ROLLOUT", conflicts_with = "security")]
     like: Option<RolloutId>,
@@ -68,7 +76,7 @@ enum Reboot {
 pub async fn run(args: PatchArgs, app: &App) -> Outcome {
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
-    let busy_count = plans_of(&task).filter(|(_, plan)| plan.has_work()).count();
+    let busy_count = plans_of(&task).filter(|(_, plan)| plan.has_work()).count() + postponed(&task).count();
     args.roll.consent.show(&plan_text(&task, busy_count > 0, page), app)?;
     let outcome = if busy_count > 0 {
         let question = format!("Patch {}?", pace_text(busy_count, task.request.parallel));
@@ -93,11 +101,17 @@ fn warn_of_unclassified(task: &Task, app: &App) {
 
 /// Plans the patch, and fixes its versions.
 async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
-    let request = v1::TaskRequest {
+    let mut request = v1::TaskRequest {
         like: args.like.map(|id| id.to_string()).unwrap_or_default(),
         min_age_ms: args.min_age.map_or(0, |age| age.0),
-        ..args.machines.request(job(args, Vec::new(), app))
+        ..args.machines.request(Kind::Patch(job(args, Vec::new(), app)))
     };
+    if args.keep_going || args.until.is_some() {
+        let terms = Some(v1::PatchTerms { keep_going: args.keep_going, until_ms: args.until.map(When::epoch_ms) });
+        let patch = Some(job(args, Vec::new(), app));
+        request.job = None;
+        request.unattended_patch = Some(v1::UnattendedPatch { patch, terms, unplanned_node_ids: Vec::new() });
+    }
     let mut task = plan_everywhere(request, args, app).await?;
     // A plan for fixed versions gives another reason for these.
     warn_of_unclassified(&task, app);
@@ -113,7 +127,14 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
         platform: platform.to_owned(),
         versions: versions.clone().into_iter().collect(),
     });
-    task.request.job = Some(v1::Job { kind: Some(job(args, wire.collect(), app)) });
+    let patch = job(args, wire.collect(), app);
+    if let Some(unattended) = &mut task.request.unattended_patch {
+        let unplanned = task.machines.iter().filter(|machine| machine.patch.is_none());
+        unattended.unplanned_node_ids = unplanned.map(|machine| machine.node_id.clone()).collect();
+        unattended.patch = Some(patch);
+    } else {
+        task.request.job = Some(v1::Job { kind: Some(Kind::Patch(patch)) });
+    }
     // The plan that is shown must be the one for the chosen versions.
     if sets.disputed().is_empty() {
         return if has_other_machines_version(&task, &sets) {
@@ -141,7 +162,7 @@ fn has_other_machines_version(task: &Task, sets: &VersionSets) -> bool {
 fn refuse_withdrawn(task: &Task) -> Result<(), Failure> {
     let changes = plans_of(task).flat_map(|(_, plan)| &plan.changes);
     let offered: BTreeSet<_> = changes.map(|change| (&change.name, &change.to)).collect();
-    let problems = plans_of(task).filter_map(|(node, plan)| {
+    let problems = plans_of(task).filter(|(_, plan)| plan.dead_sources.is_empty()).filter_map(|(node, plan)| {
         let missing = plan.left_out.iter().filter(|it| it.reason == "not_offered");
         let gone = missing.filter(|it| !offered.contains(&(&it.name, &it.version)));
         let gone: Vec<String> = gone.map(|it| format!("{}={}", it.name, it.version)).collect();
@@ -151,16 +172,36 @@ fn refuse_withdrawn(task: &Task) -> Result<(), Failure> {
 }
 
 async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {
-    let task = Task::plan(request, &args.roll, "`rollcall patch`", app).await?;
-    let problem_of = |machine: &MachinePlanView| {
-        machine.problem.clone().or_else(|| machine.patch.is_none().then(|| "it has sent no plan".to_owned()))
+    let command = match (args.keep_going, args.until) {
+        (true, _) => "`rollcall patch --keep-going`",
+        (false, Some(_)) => "`rollcall patch --until`",
+        (false, None) => "`rollcall patch`",
     };
+    let task = Task::plan(request, &args.roll, command, app).await?;
     let problems = task.participants().filter_map(|machine| Some((machine.node_name.as_str(), problem_of(machine)?)));
-    refuse_problems("not every machine can plan the patch; repair these, or choose others with --nodes", problems)?;
+    let refusal =
+        "not every machine can plan the patch; repair these, choose others with --nodes, or pass --keep-going";
+    refuse_problems(refusal, problems.filter(|_| !args.keep_going))?;
     Ok(task)
 }
 
-fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> Kind {
+fn problem_of(machine: &MachinePlanView) -> Option<String> {
+    machine.problem.clone().or_else(|| machine.patch.is_none().then(|| "it has sent no plan".to_owned()))
+}
+
+fn keeps_going(task: &Task) -> bool {
+    task.request.unattended_patch.as_ref().and_then(|patch| patch.terms).is_some_and(|terms| terms.keep_going)
+}
+
+/// The machines without a plan for which a patch that keeps going waits, each with its reason.
+fn postponed(task: &Task) -> impl Iterator<Item = (&MachinePlanView, String)> {
+    task.machines.iter().filter(|_| keeps_going(task)).filter_map(|machine| match machine.skipped.as_deref() {
+        None => Some((machine, problem_of(machine)?)),
+        Some(skipped) => (skipped == "offline").then(|| (machine, "it is offline".to_owned())),
+    })
+}
+
+fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> v1::PatchJob {
     let reboot = match args.reboot {
         Reboot::IfNeeded => "if-needed",
         Reboot::Never => "never",
@@ -173,11 +214,7 @@ fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> Kind {
         no_restart: args.no_restart.clone(),
         remove_old_kernels: args.remove_old_kernels,
     };
-    Kind::Patch(v1::PatchJob {
-        rules: Some(rules),
-        sets,
-        timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0),
-    })
+    v1::PatchJob { rules: Some(rules), sets, timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0) }
 }
 
 fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {
@@ -186,10 +223,17 @@ fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {
 
 fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
     let mut blocks = plan_blocks(page, plans_of(task));
-    blocks.push(skipped_lines(page, &task.machines, "unpatched").join("\n"));
+    let awaited: BTreeSet<&String> = postponed(task).map(|(machine, _)| &machine.node_id).collect();
+    let skipped =
+        task.machines.iter().filter(|machine| machine.skipped.is_some() && !awaited.contains(&machine.node_id));
+    blocks.push(skipped_lines(page, &Vec::from_iter(skipped.cloned()), "unpatched").join("\n"));
+    let reasons = postponed(task)
+        .map(|(machine, why)| (machine.node_name.as_str(), format!("left for later, unless this ends in time: {why}")));
+    blocks.push(machine_lines(page, reasons).join("\n"));
     if has_work {
         let warning = "A patch has no way back: Rollcall does not downgrade these packages.".to_owned();
-        let sentences: Vec<_> = approval_line(page, &task.machines).into_iter().chain([warning]).collect();
+        let subject = if keeps_going(task) { "The turn of a member" } else { "It" };
+        let sentences: Vec<_> = approval_line(page, &task.machines, subject).into_iter().chain([warning]).collect();
         blocks.push(wrap(&sentences.join("\n"), page.width).join("\n"));
     }
     blocks.retain(|block| !block.is_empty());
@@ -199,8 +243,8 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
 /// What the patch leaves to other commands, as the end of a line.
 fn still_pending(task: &Task, page: &Page) -> String {
     let left_out = || plans_of(task).flat_map(|(_, plan)| &plan.left_out);
-    let names_of = |is_adopted: bool| {
-        let packages = left_out().filter(|package| (package.reason == "adopted") == is_adopted);
+    let names_of = |is_wanted: fn(&str) -> bool| {
+        let packages = left_out().filter(|package| is_wanted(&package.reason));
         let names = Vec::from_iter(packages.map(|package| package.name.as_str()).collect::<BTreeSet<_>>());
         (!names.is_empty()).then(|| crate::table::some_names(page, &names))
     };
@@ -210,8 +254,11 @@ fn still_pending(task: &Task, page: &Page) -> String {
     let unbooted = plans_of(task).filter(|(_, plan)| plan.reboot_left_out.is_some());
     let unbooted: Vec<&str> = unbooted.map(|(node, _)| node).collect();
     let parts = [
-        names_of(true).map(|names| format!("{names} (run `rollcall upgrade {groups}`)")),
-        names_of(false).map(|names| format!("{names} (see `rollcall updates`)")),
+        names_of(|reason| reason == "adopted").map(|names| format!("{names} (run `rollcall upgrade {groups}`)")),
+        names_of(|reason| reason == "suspect")
+            .map(|names| format!("{names} (suspect; see `rollcall quarantine list`)")),
+        names_of(|reason| !matches!(reason, "adopted" | "suspect"))
+            .map(|names| format!("{names} (see `rollcall updates`)")),
         (!unbooted.is_empty()).then(|| {
             format!(
                 "a reboot of {} (run `rollcall patch --reboot always` with their --nodes)",
@@ -233,6 +280,9 @@ fn without_work(task: &Task, app: &App) -> Outcome {
             // Without work, the only warnings are about updates that the machine's sources hide.
             (_, 0) if plans_of(task).any(|(_, plan)| !plan.warnings.is_empty()) => {
                 "no update can be installed; see the warnings above".to_owned()
+            }
+            (_, 0) if plans_of(task).any(|(_, plan)| !plan.dead_sources.is_empty()) => {
+                "no update can be installed; those of the sources above are unknown".to_owned()
             }
             (_, 0) => "nothing to patch".to_owned(),
             (0, _) => "no machine takes part, so their updates are unknown".to_owned(),

@@ -80,7 +80,7 @@ pub async fn run(args: RunArgs, app: &App) -> Outcome {
     }
     let mut task = if args.now {
         let request = args.machines.request(v1::job::Kind::RunNow(job.clone()));
-        Task::plan(request, &args.roll, NOW, app).await.map_err(with_unknown_job_explained)?
+        Task::plan(request, &args.roll, NOW, app).await?
     } else {
         let request = args.machines.request(v1::job::Kind::Run(job.clone()));
         Task::plan(request, &args.roll, "`rollcall run`", app).await?
@@ -120,14 +120,6 @@ fn refuse_contradictions(args: &RunArgs) -> Result<(), Failure> {
     Err(Failure::Usage(problem.to_owned()))
 }
 
-/// A peer of version 0.4 does not know the job, and says that the request lacks one.
-fn with_unknown_job_explained(failure: Failure) -> Failure {
-    match &failure {
-        Failure::Refused { message, .. } if message.starts_with("job: ") => Failure::peer_too_old(NOW),
-        _ => failure,
-    }
-}
-
 fn job(args: &RunArgs, app: &App) -> Result<v1::RunJob, Failure> {
     let as_text = |argument: &OsString| {
         argument.to_str().map(str::to_owned).ok_or_else(|| {
@@ -164,7 +156,7 @@ fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
     lines
         .extend(machine_lines(page, task.participants().map(|machine| (machine.node_name.as_str(), turn_of(machine)))));
     lines.extend(skipped_lines(page, &task.machines, "not run"));
-    lines.extend(approval_line(page, &task.machines));
+    lines.extend(approval_line(page, &task.machines, "It"));
     lines.join("\n")
 }
 

@@ -172,3 +172,22 @@ fn approver_sees_the_packages() {
     let fake = cluster(Vec::new(), vec![patch(RolloutStatus::AwaitingApproval, vec![waiting])]);
     assert_snapshot!(stdout(&exits(&fake, "rollout status r42", 0)) + &stdout(&exits(&fake, "rollout list", 0)));
 }
+
+#[test]
+fn keep_going_starts_past_a_machine_without_a_plan_and_fails_if_that_is_left() {
+    let full = MachinePlan { problem: "/var is full".to_owned(), ..machine("m2") };
+    let left = MachineStep { left_detail: "it could not begin: /var is full".to_owned(), ..Default::default() };
+    let mut ended = succeeded();
+    ended.steps[1] = Step { machine: Some(left), ..skipped_step("m2", "left_for_later") };
+    ended.steps.truncate(2);
+    ended.task.as_mut().unwrap().left_count = 1;
+    let fake = cluster(vec![planned("m1", redis_plan()), full], vec![ended]);
+    let output = exits(&fake, "patch --yes --keep-going --until 2099-01-01T06:00:00Z", 1);
+    assert_snapshot!(stdout(&output) + &stderr(&output));
+
+    let request = fake.script().tasks.started[0].clone();
+    assert_eq!(request.job, None, "an older peer would start a plain patch");
+    let unattended = request.unattended_patch.unwrap();
+    assert_eq!(unattended.terms, Some(PatchTerms { keep_going: true, until_ms: Some(4_070_930_400_000) }));
+    assert_eq!(unattended.unplanned_node_ids, [node_id("m2")]);
+}

@@ -161,7 +161,10 @@ impl Transition<'_> {
             Some(rollout) if rollout.pause_causes.is_empty() => {
                 self.apply_failure_action(id, PauseCause::AlertFiring, why);
             }
-            _ => self.add_pause_cause(id, PauseCause::AlertFiring),
+            _ => {
+                self.add_pause_cause(id, PauseCause::AlertFiring);
+                self.suspect_versions_in(id, name, &why);
+            }
         }
     }
 

@@ -40,6 +40,8 @@ impl Transition<'_> {
     pub(in crate::apply) fn steer_task(&mut self, id: RolloutId, verb: &RolloutVerb) -> Result<Reply, Rejection> {
         self.check_task_steering(id, verb)?;
         self.record_verb::<OfMachines>(id, verb);
+        // ORDER: the time may end with this very entry. Only the steps that the verb queues may go after that.
+        self.follow_terms(id);
         match verb {
             RolloutVerb::Approve => self.approve_task(id),
             RolloutVerb::Deny => {
@@ -61,6 +63,9 @@ impl Transition<'_> {
             RolloutVerb::Skip { node } => self.skip_machine(id, *node)?,
             RolloutVerb::PassAlert { name } => self.pass_alert(id, name)?,
             RolloutVerb::Promote { .. } | RolloutVerb::Next => unreachable!("the check has refused them"),
+        }
+        if matches!(verb, RolloutVerb::Resume { .. } | RolloutVerb::Retry { .. } | RolloutVerb::RetryPast { .. }) {
+            self.renew_time(id);
         }
         self.task_mut(id).modified_revision = self.revision;
         Ok(Reply::Done)
@@ -146,6 +151,7 @@ impl Transition<'_> {
         let is_held_up = |step: &Step| match step.phase {
             _ if !task.kind.takes_turns() => false,
             Phase::Preparing | Phase::Draining => true,
+            Phase::Queued if step.machine().setback.is_some() => true,
             Phase::Queued => TaskStep::new(self.state, task, step.node).is_some_and(|it| it.needs_skip_drain()),
             _ => false,
         };
@@ -195,7 +201,11 @@ impl Transition<'_> {
             return Err(Rejection::StepNotSkippable { node: name, phase });
         }
         self.skip_task_step(id, node, SkipCause::Operator);
+        let was_moving = self.state.tasks[&id].is_moving();
         self.remove_resolved_task_pauses(id);
+        if !was_moving && self.state.tasks[&id].is_moving() {
+            self.keep_suspects(id);
+        }
         Ok(())
     }
 

@@ -6,6 +6,8 @@ mod now;
 mod report;
 mod starter;
 mod step;
+mod suspects;
+mod terms;
 
 use std::collections::BTreeSet;
 
@@ -18,11 +20,12 @@ use crate::model::disruption::Disruption;
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{NoticeKind, TaskFacts};
-use crate::model::policy::Policy;
 use crate::model::state::{AlarmKey, DeadlineKey, EndedBy, Group, Node, Phase, RolloutStatus, SkipCause, State, Step};
 use crate::model::task::{
-    Job, JobKind, Machines, OfMachines, Readiness, StartTask, Task, TaskChange, TaskEvent, TaskRejection,
+    Job, JobKind, Machines, OfMachines, PatchTerms, Precedence, Readiness, StartTask, Task, TaskChange, TaskEvent,
+    TaskRejection,
 };
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::alerts::last_watch;
 use crate::rules::notices::{task_facts, task_notice};
@@ -91,18 +94,27 @@ impl Transition<'_> {
             }
         }
         let (parallel, like) = (request.parallel.max(1), request.like);
+        let terms = if kind == JobKind::Patch { request.terms } else { PatchTerms::default() };
         // Without turns, no machine goes first alone.
-        let machines = Machines { parallel, like, is_proven: !kind.takes_turns(), ..Machines::default() };
+        let machines = Machines { parallel, like, terms, is_proven: !kind.takes_turns(), ..Machines::default() };
         let mut task = Task::new(id, ((), request.job.clone(), kind), self.actor.clone(), (self.now, self.revision));
         (task.machines, task.has_own_consent) = (machines, true);
         self.make_caller_starter(&mut task)?;
         task.reason = self.reason.map(str::to_owned);
         request.nodes.iter().for_each(|node| task.put_step(Step::queued(*node, None, self.now)));
+        for node in request.unplanned_nodes.intersection(&request.nodes).filter(|_| terms.keeps_going && like.is_none())
+        {
+            task.change_step(*node, |step| step.machine_mut().was_unplanned = true);
+        }
         self.state.tasks.insert(id, task);
         self.state.open_tasks.insert(id, ());
         let (job, machine_count) = (request.job.description(), request.nodes.len() as u64);
         self.emit_task(id, TaskChange::Started { job, machine_count });
         request.nodes.iter().for_each(|node| self.follow_machine(id, *node));
+        if terms.keeps_going {
+            let due = self.clock() + self.state.tasks[&id].patience_after(self.state, 0);
+            self.state.deadlines.set(DeadlineKey::Downloads(id), due);
+        }
         Ok(Reply::RolloutStarted(id))
     }
 
@@ -111,7 +123,9 @@ impl Transition<'_> {
             return Err(Rejection::UnknownNode(unknown.to_string()));
         }
         let first = &self.state.nodes[request.nodes.first().ok_or(TaskRejection::NoMachine)?];
+        self.expect_future("until", request.terms.until)?;
         match &*request.job {
+            Job::Patch(_) if request.terms.keeps_going && !is_planted(Planted::OtherPatchRefuses) => Ok(()),
             Job::Patch(_) => self.expect_no_other_patch(&request.nodes),
             Job::Run(run) | Job::RunNow(run) => run.group.iter().try_for_each(|name| {
                 let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
@@ -171,8 +185,10 @@ impl Transition<'_> {
             self.watch_finished_machines(*id, &watched);
             self.await_task_approvals(*id);
             self.follow_unit_checks(*id);
+            self.follow_terms(*id);
             self.skip_absent_machines(*id);
             self.follow_alert_watches::<OfMachines>(*id);
+            self.follow_suspects(*id);
             self.end_task_if_complete(*id);
         }
         // A turn that was given back has freed the budgets of its groups.
@@ -213,6 +229,7 @@ impl Transition<'_> {
         before.iter().for_each(|before| machines.queue.put(before, None));
         if let Some(place) = place {
             machines.queue.put(&place, Some(()));
+            machines.has_precedence |= place.precedence() != Precedence::Usual;
             machines.groups.extend(place.kind.groups.into_iter().map(|(group, _)| group));
         }
     }
@@ -259,9 +276,8 @@ impl Transition<'_> {
         let may_end = task.is_active() && task.status != RolloutStatus::Paused;
         let are_all_well = || task.machines.unwell.is_empty() && no_member_soaks_again(self.state, id).is_ok();
         if may_end && task.is_complete() && are_all_well() && last_watch(self.state, task).is_none() {
-            let skipped = task.tally.of(Phase::Skipped) as u64;
             if !self.awaits_last_units(id) {
-                self.end_task(id, RolloutStatus::Succeeded, Cause::AllMachinesDone { skipped }.into());
+                self.end_task(id, RolloutStatus::Succeeded, self.cause_of_success(id).into());
             }
         } else if may_end && !task.kind.takes_turns() {
             self.end_if_failed_without_turn(id);
@@ -287,6 +303,8 @@ impl Transition<'_> {
         }
         self.state.deadlines.clear(&DeadlineKey::ProgressDeadline(id));
         self.state.deadlines.clear(&DeadlineKey::AlertWatch(id));
+        self.end_terms(id);
+        self.settle_suspects(id);
         self.emit_task(id, TaskChange::Ended(status));
         let task = &self.state.tasks[&id];
         let facts = TaskFacts {
@@ -304,12 +322,11 @@ impl Transition<'_> {
         let on = task_waiting_on(state, task);
         let groups = || task.machines.groups.iter().filter_map(|name| state.groups.get(name));
         let openness = groups().map(|group| state.openness_of(group)).chain([state.openness_of_uncovered()]);
-        let next_edge = openness.filter_map(|openness| openness.next_edge).min();
+        let next_edge = openness.filter_map(|openness| openness.next_edge).chain(task.open_until()).min();
         let key = DeadlineKey::ProgressDeadline(id);
-        let due = (task.status.is_moving() && task.in_flight.is_empty() && needs_repair(state, &on)).then(|| {
-            let limit = groups().map(|group| group.policy.progress_deadline).max();
-            state.deadline(&key).unwrap_or(now.cluster_time + limit.unwrap_or(Policy::default().progress_deadline))
-        });
+        let is_timed = task.is_moving() && task.in_flight.is_empty() && (!task.ends_by_itself() || task.is_complete());
+        let due = (is_timed && needs_repair(state, &on))
+            .then(|| state.deadline(&key).unwrap_or(now.cluster_time + task.progress_deadline(state)));
         let since = task.waiting.as_ref().filter(|it| it.on.name() == on.name()).map_or(now, |it| it.since);
         let waiting = Some(Waiting { on, since });
         if task.waiting != waiting {
@@ -325,6 +342,7 @@ impl Transition<'_> {
             self.state.open_tasks.remove(&id);
             let is_ended = |it: &&Task| it.kind == kind && !self.state.open_tasks.contains_key(&it.id);
             let mut ended: Vec<&Task> = self.state.tasks.values().filter(is_ended).collect();
+            ended.retain(|task| self.state.suspects.is_empty() || !self.state.suspects.contains_key(&task.id));
             ended.sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
             for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
                 self.state.tasks.remove(&old);

@@ -62,8 +62,11 @@ impl Transition<'_> {
             }
             (TaskProgress::Done(plan), Some(Stage::Act)) => {
                 let machine = self.step_mut(id, node).machine_mut();
-                machine.plan = plan.clone().or(machine.plan.take()).filter(|_| kind == JobKind::Patch);
+                let earlier = machine.plan.take();
+                let done = plan.as_ref().map(|done| with_dead_sources_of(earlier.as_deref(), done));
+                machine.plan = done.or(earlier).filter(|_| kind == JobKind::Patch);
                 machine.exit_code = (kind == JobKind::Run).then_some(0);
+                self.note_planned_versions(id, node);
                 self.begin_task_verification(id, node);
             }
             // INVARIANT I-57: only an operator's retry lets a run's step pass commit point B again.
@@ -87,8 +90,8 @@ impl Transition<'_> {
     fn succeed_if_unchanged(&mut self, id: RolloutId, node: NodeId) -> bool {
         let step = self.step_mut(id, node);
         let is_unchanged = !step.is_disturbed && step.machine().plan.as_ref().is_some_and(|plan| plan.is_empty());
-        if is_unchanged {
-            step.machine_mut().is_unchanged = true;
+        if is_unchanged && !self.leave_if_not_covered(id, node) {
+            self.step_mut(id, node).machine_mut().is_unchanged = true;
             self.end_task_turn(id, node, Phase::Succeeded);
         }
         is_unchanged
@@ -98,7 +101,7 @@ impl Transition<'_> {
     fn note_acceptance(&mut self, id: RolloutId, node: NodeId, plan: Option<&Arc<PatchPlan>>) {
         let machine = self.step_mut(id, node).machine_mut();
         (machine.is_accepted, machine.plan) = (true, plan.cloned().or(machine.plan.take()));
-        if self.succeed_if_unchanged(id, node) {
+        if self.succeed_if_unchanged(id, node) || self.set_back_if_suspected(id, node) {
             return;
         }
         let step = TaskStep::in_flight(self.state, node).expect("the caller saw its turn");
@@ -123,6 +126,8 @@ impl Transition<'_> {
     }
 
     fn note_unfinished_turn(&mut self, id: RolloutId, node: NodeId, plan: &Arc<PatchPlan>) {
+        self.note_planned_versions(id, node);
+        self.note_dormant_versions(id, node);
         let machine = self.step_mut(id, node).machine_mut();
         (machine.plan, machine.needs_turn) = (Some(plan.clone()), true);
         machine.unfinished_turns += 1;
@@ -140,5 +145,13 @@ impl Transition<'_> {
         // Every viewer may read the state, but not a command's output.
         let output = if is_run { String::new() } else { failure.output.clone() };
         self.fail_task_step(id, node, &failure.reason, failure.detail.as_str().into(), output);
+    }
+}
+
+/// An agent's journal does not keep the dead sources through a reboot.
+fn with_dead_sources_of(earlier: Option<&PatchPlan>, done: &Arc<PatchPlan>) -> Arc<PatchPlan> {
+    match earlier.filter(|earlier| done.dead_sources.is_empty() && !earlier.dead_sources.is_empty()) {
+        Some(earlier) => Arc::new(PatchPlan { dead_sources: earlier.dead_sources.clone(), ..PatchPlan::clone(done) }),
+        None => done.clone(),
     }
 }

@@ -2,13 +2,14 @@
 
 use rollcall_ident::{NodeId, RolloutId};
 
+use super::terms::NOT_PREPARED;
 use crate::apply::Transition;
 use crate::model::answer::{Reason, Rejection, Reply};
 use crate::model::disruption::{Stage, Work};
 use crate::model::notify::NoticeKind;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
 use crate::model::task::{Job, StepChange, TaskChange, TaskPlace};
-use crate::rules::notices::{task_failure_facts, task_notice};
+use crate::rules::notices::{coded, task_failure_facts, task_notice};
 use crate::rules::task_step::TaskStep;
 
 impl Transition<'_> {
@@ -23,6 +24,7 @@ impl Transition<'_> {
             step.begin_attempt(fence);
             let machine = step.machine_mut();
             (machine.is_accepted, machine.needs_turn, machine.owes_pause) = (false, false, false);
+            machine.is_slow = false;
         });
         self.emit_task_step(id, node, StepChange::Granted(fence));
         self.enter_task_phase(id, node, Phase::Preparing);
@@ -36,6 +38,9 @@ impl Transition<'_> {
     /// Lets the job begin, at commit point B.
     pub(in crate::apply) fn begin_job(&mut self, id: RolloutId, node: NodeId) {
         self.step_mut(id, node).is_disturbed = true;
+        if !self.step(id, node).machine().is_slow && !self.state.tasks[&id].machines.slow_nodes.is_empty() {
+            self.task_mut(id).machines.slow_nodes.clear();
+        }
         let job = self.state.tasks[&id].target.clone();
         if let Job::Drain(drain) = &*job {
             return self.leave_drained(id, node, drain);
@@ -76,6 +81,13 @@ impl Transition<'_> {
         detail: Reason,
         output: String,
     ) {
+        if self.is_setback(id, node, reason) {
+            return self.set_back_for_failure(id, node, &detail);
+        }
+        if self.step(id, node).phase.is_past_b() && reason != NOT_PREPARED {
+            self.note_planned_versions(id, node);
+        }
+        let damage = coded(reason, &detail, &output);
         // A step without a turn fails while it is planned.
         let phase = self.step(id, node).phase.max(Phase::Preparing);
         let failure = StepFailure { phase, reason: reason.to_owned(), detail, output };
@@ -87,6 +99,7 @@ impl Transition<'_> {
         }
         self.end_silences_of_node(node);
         self.end_task_turn(id, node, Phase::Failed);
+        self.suspect_versions_of(id, node, &damage);
         let task = &self.state.tasks[&id];
         if !task.pause_causes.contains(&PauseCause::StepFailed) {
             // The message about a new pause names the failure too.
@@ -140,6 +153,7 @@ impl Transition<'_> {
             self.emit_task_step(id, node, StepChange::Entered(phase));
         }
         self.place_task_step(id, node);
+        self.release_to_later_patches(id, node);
     }
 
     pub(in crate::apply) fn emit_task_step(&mut self, id: RolloutId, node: NodeId, change: StepChange) {

@@ -1,12 +1,12 @@
 //! A node that leaves in its turn.
 //!
 //! INVARIANT I-07: it keeps the turn. `reboot_timeout`, or its departure before commit point B, only pauses the rollout or
-//! the task. A lock has neither, and `rules/concerns.rs` reports it.
+//! the task. A lock has neither, and `rules/concerns.rs` reports it. A patch with terms gives a turn before B back.
 
 use rollcall_ident::{ClusterTime, NodeId, RolloutId};
 
 use crate::apply::Transition;
-use crate::model::state::{DeadlineKey, PauseCause, Phase, Presence, SkipCause};
+use crate::model::state::{DeadlineKey, Phase, Presence, SkipCause};
 use crate::model::testing::planted::{Planted, is_planted};
 
 impl Transition<'_> {
@@ -63,13 +63,13 @@ impl Transition<'_> {
         let due = self.latest_return_of(node);
         let is_overdue = due.is_some_and(|due| due <= self.clock());
         self.state.deadlines.put(DeadlineKey::RebootTimeout(id, node), due.filter(|_| !is_overdue));
-        if is_overdue { self.add_pause_cause(id, PauseCause::NodeAway) } else { self.pause_if_lost(id, node) }
+        if is_overdue { self.give_up_waiting_for(id, node) } else { self.pause_if_lost(id, node) }
     }
 
     /// Before commit point B, no reboot explains a departure.
     fn pause_if_lost(&mut self, id: RolloutId, node: NodeId) {
         if self.state.nodes[&node].is_departed() && !self.step(id, node).phase.is_past_b() {
-            self.add_pause_cause(id, PauseCause::NodeAway);
+            self.give_up_waiting_for(id, node);
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::model::policy::FailureAction;
 use crate::model::state::{PauseCause, Phase, RolloutStatus};
 use crate::model::task::StepChange;
 use crate::rules::aftermath::{Aftermath, machine_gone_bad, worst_service};
-use crate::rules::notices::health_detail;
+use crate::rules::notices::{health_detail, service_detail};
 use crate::rules::turn_rules::TurnRule;
 
 impl Transition<'_> {
@@ -33,7 +33,7 @@ impl Transition<'_> {
     /// Looks at the task's finished machines that have changed or were not well, and pauses it if one needs a repair.
     pub(in crate::apply) fn watch_finished_machines(&mut self, id: RolloutId, changed: &BTreeSet<NodeId>) {
         let task = &self.state.tasks[&id];
-        if !task.is_active() || task.tally.of(Phase::Succeeded) == 0 {
+        if !task.is_active() || (task.tally.of(Phase::Succeeded) == 0 && !task.ends_by_itself()) {
             return;
         }
         // BOUND: without this pause, all that are not well are in turns, which the budgets limit.
@@ -43,23 +43,32 @@ impl Transition<'_> {
             |node: &NodeId| self.state.nodes.get(node).is_some_and(|it| worst_service(self.state, task, it).is_some());
         let is_outdated = |node: &&NodeId| is_unwell(node) != task.machines.unwell.contains_key(node);
         let outdated: BTreeSet<NodeId> = changed.iter().chain(earlier).filter(is_outdated).copied().collect();
-        for node in outdated {
+        for &node in &outdated {
             let unwell = &mut self.task_mut(id).machines.unwell;
             unwell.put(node, (!unwell.contains_key(&node)).then_some(()));
         }
         if !is_noted && let Some((node, group)) = machine_gone_bad(self.state, &self.state.tasks[&id]) {
             self.fail_finished_member(id, node.id, &group.clone(), health_detail(self.state, group, node.id));
         }
+        // The pause names one machine, but each broken one may have got other versions.
+        for node in outdated {
+            let worst =
+                self.state.nodes.get(&node).and_then(|it| worst_service(self.state, &self.state.tasks[&id], it));
+            if let Some((_, group)) = worst.filter(|(aftermath, _)| aftermath.needs_repair()) {
+                self.suspect_versions_of(id, node, &service_detail(self.state, group, node));
+            }
+        }
     }
 
     /// Stops a rollout or task because of a member that it has finished with.
     pub(super) fn fail_finished_member(&mut self, id: RolloutId, node: NodeId, group: &GroupName, health: Reason) {
         let Some(task) = self.state.tasks.get(&id) else { return self.fail_updated_member(id, node, health) };
+        let detail = Cause::OfGroup { group: group.clone() }.because(health.causes());
         if !task.pause_causes.contains(&PauseCause::MemberUnhealthy) {
-            let detail = Cause::OfGroup { group: group.clone() }.because(health.causes());
-            self.emit_task_step(id, node, StepChange::WentBad(detail));
+            self.emit_task_step(id, node, StepChange::WentBad(detail.clone()));
             self.pause_task(id, PauseCause::MemberUnhealthy);
         }
+        self.suspect_versions_of(id, node, &detail);
     }
 
     /// Notes whether an updated member is down because of other work. That lasts until it is well again.

@@ -48,7 +48,12 @@ impl Transition<'_> {
             return;
         }
         let (owes_pause, goes_on) = match self.state.tasks.get(&id) {
-            Some(task) => (step.machine().owes_pause, task.status.is_moving() && task.tally.of(Phase::Queued) > 0),
+            // The next patch would kill the services of the machines that this one leaves.
+            Some(task) if task.ends_by_itself() => {
+                let has_others = task.tally.of(Phase::Queued) > 0 || task.machines.left_count > 0;
+                (step.machine().owes_pause, task.is_active() && has_others)
+            }
+            Some(task) => (step.machine().owes_pause, task.is_moving() && task.tally.of(Phase::Queued) > 0),
             None => {
                 let rollout = &self.state.rollouts[&id];
                 let owes_pause = self.policy_of(id).kill_action == KillAction::Pause;
@@ -57,6 +62,7 @@ impl Transition<'_> {
         };
         if owes_pause && goes_on {
             self.add_pause_cause(id, PauseCause::ServiceKilled);
+            self.suspect_versions_of(id, node, &Cause::KilledInPatch.into());
         }
     }
 

@@ -27,8 +27,17 @@ impl Transition<'_> {
         if is_planted(Planted::UnitsUnchecked) {
             return None;
         }
-        // A further turn checks them.
-        (self.state.nodes[&node].knows(Feature::UnitChecks) && !self.step(id, node).machine().needs_turn).then_some(id)
+        // A further turn checks them, unless the patch may end before it.
+        let is_last = !self.step(id, node).machine().needs_turn || self.state.tasks[&id].ends_by_itself();
+        (self.state.nodes[&node].knows(Feature::UnitChecks) && is_last).then_some(id)
+    }
+
+    /// Adds a machine that gets no further turn to the later checks.
+    pub(in crate::apply) fn include_in_unit_rounds(&mut self, id: RolloutId, node: NodeId) {
+        let revision = self.revision;
+        let checks = &mut self.task_mut(id).machines.unit_checks;
+        checks.by_age.insert((Revision(0), node), ());
+        checks.due_from = revision;
     }
 
     fn put_unit_check(&mut self, id: RolloutId, node: NodeId, check: Option<UnitCheck>) {
@@ -52,10 +61,9 @@ impl Transition<'_> {
         let check = self.step(id, node).machine().unit_check.unwrap_or_else(|| self.new_unit_check());
         self.put_unit_check(id, node, Some(check));
         if check.has_passed {
-            let revision = self.revision;
-            let checks = &mut self.task_mut(id).machines.unit_checks;
-            checks.by_age.insert((Revision(0), node), ());
-            checks.due_from = revision;
+            if !self.step(id, node).machine().needs_turn {
+                self.include_in_unit_rounds(id, node);
+            }
         } else if check.due <= self.clock() {
             self.end_turn(owner, node, Outcome::failed(UNIT_FAILED, Cause::UnitsUnknown));
         } else {
@@ -90,7 +98,7 @@ impl Transition<'_> {
             return true;
         }
         let machines = machines_to_check(self.state, task, since);
-        if machines.is_empty() || !task.status.is_moving() {
+        if machines.is_empty() || !task.is_moving() {
             return !machines.is_empty();
         }
         let check = self.new_unit_check();
@@ -146,8 +154,9 @@ impl Transition<'_> {
     fn pause_for_units(&mut self, id: RolloutId, node: NodeId, problem: Reason) {
         self.stop_awaiting_units(id, node, Some(Revision(0)));
         self.task_mut(id).machines.unit_checks.broken = Some((node, problem.clone()));
-        self.emit_task_step(id, node, StepChange::WentBad(problem));
+        self.emit_task_step(id, node, StepChange::WentBad(problem.clone()));
         self.pause_task(id, PauseCause::MemberUnhealthy);
+        self.suspect_versions_of(id, node, &problem);
     }
 
     pub(in crate::apply) fn time_out_unit_checks(&mut self, id: RolloutId) {

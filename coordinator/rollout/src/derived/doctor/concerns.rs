@@ -21,6 +21,10 @@ pub(super) fn drain_mismatch(context: &Context<'_>, found: &mut Findings) {
     report_all(context, ConcernKind::DrainMismatch, found);
 }
 
+pub(super) fn suspect_versions(context: &Context<'_>, found: &mut Findings) {
+    report_all(context, ConcernKind::SuspectVersions, found);
+}
+
 pub(super) fn missed_work(context: &Context<'_>, found: &mut Findings) {
     report_all(context, ConcernKind::MissedWork, found);
 }

@@ -74,7 +74,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 74] = [
+const CHECKS: [(&str, Check); 75] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -84,6 +84,7 @@ const CHECKS: [(&str, Check); 74] = [
     ("lock_stalled", disruptions::lock_stalled),
     ("not_recovered", disruptions::not_recovered),
     ("drain_mismatch", concerns::drain_mismatch),
+    ("suspect_versions", concerns::suspect_versions),
     ("missed_work", concerns::missed_work),
     ("repair_cycle", disruptions::repair_cycle),
     ("rollout_paused", rollouts::rollout_paused),

@@ -190,6 +190,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
+        WaitingOn::Patch(_) => Advice::wait("wait for the patch").into(),
         WaitingOn::HookSwap { node } => {
             AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))
                 .or(skip(node))

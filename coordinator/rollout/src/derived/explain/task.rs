@@ -10,13 +10,14 @@ use super::disruption::{lost_step_advice, recovery_advice};
 use super::drain::out_advice;
 use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
+use super::remains::suspects_advice;
 use super::revert::ignored_order_advice;
 use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, last_line_of};
-use crate::model::task::Task;
+use crate::model::task::{PatchWait, Task};
 use crate::rules::aftermath::machine_gone_bad;
 use crate::rules::task_step::TaskStep;
 use crate::rules::task_turns::{task_wait_after_resume, task_waiting_on};
@@ -39,7 +40,13 @@ pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
 
 /// Every way to end the task's wait for `on`. It has only commands that the state accepts.
 pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
+    // A patch that keeps going may wait on something else too.
+    let is_beside_approval = task.status == RolloutStatus::AwaitingApproval
+        && task.is_moving()
+        && !matches!(on, WaitingOn::ApprovalOfMachines { .. });
+    let approval = WaitingOn::ApprovalOfMachines { groups: task.awaited_groups.iter().cloned().collect() };
     let advice = AdviceList::from(stop_after_later_run(state, task))
+        .or(if is_beside_approval { remedies(state, &approval, task) } else { AdviceList::default() })
         .or(ignored_order_advice(state, on).unwrap_or_else(|| remedies(state, on, task)))
         .or(lost_step_advice(state, on));
     let needs_work = advice.has(|it| matches!(it, Action::Manual | Action::Repair { .. } | Action::StartAgent { .. }));
@@ -92,6 +99,20 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
             state.node_named(node).map(|it| away_advice(state, it, None)).unwrap_or_default().or(skip(node))
         }
         WaitingOn::MemberRestarted { .. } => wait(AWAIT_RESOAK),
+        WaitingOn::Patch(PatchWait::OutOfTime) => wait("wait for the next patch"),
+        WaitingOn::Patch(PatchWait::Setback { node, .. }) => {
+            Advice::manual(format!("remove that cause on {node}; the patch tries again by itself")).or(skip(node))
+        }
+        WaitingOn::Patch(PatchWait::InOtherPatch { node, rollout }) => {
+            Advice::shown_by(format!("rollcall explain {rollout}"), "what that patch waits on").or(skip(node))
+        }
+        WaitingOn::Patch(PatchWait::UnhealthyBefore { node, group }) => {
+            let member = state.node_named(node);
+            member.map(|member| repair(&state.groups[group], member, "")).unwrap_or_default().or(skip(node))
+        }
+        WaitingOn::Patch(PatchWait::SuspectVersions { rollout: other }) => {
+            suspects_advice(*other).or(Advice::run(Action::Stop { rollout }))
+        }
         WaitingOn::Rechecks { .. } => recheck_wait(),
         WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
@@ -247,6 +268,7 @@ impl Chain<'_> {
         for step in task.steps.values().filter(|step| step.was_killed).take(MAX_STEPS) {
             self.kill(task.id, step, depth + 1);
         }
+        self.remains_of(task, depth + 1);
     }
 
     /// Adds the node's steps in open tasks that have no turn. `disruption_of` adds the one that has.
@@ -257,6 +279,7 @@ impl Chain<'_> {
         steps
             .filter(|it| !it.step.phase.is_settled() && state.task_of(node.id) != Some(it.task.id))
             .for_each(|it| self.task_step(&it, depth));
+        self.left_step_of(node, depth);
     }
 
     pub(super) fn task_step(&mut self, current: &TaskStep<'_>, depth: u32) {

@@ -45,6 +45,11 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     if before.feature_level != after.feature_level {
         nodes.extend(after.nodes.keys());
     }
+    let has_suspects = !before.suspects.is_empty() || !after.suspects.is_empty();
+    if has_suspects && before.suspects.changes(&after.suspects).next().is_some() {
+        let heeding = after.open_tasks().filter(|task| task.machines.terms.keeps_going);
+        nodes.extend(heeding.flat_map(|task| task.steps.keys()));
+    }
     if before.quarantine.changes(&after.quarantine).next().is_some() {
         // A quarantine holds up the swap of hooks.
         let active = after.groups.keys().filter_map(|group| after.active_update(group));

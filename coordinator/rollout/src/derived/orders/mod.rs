@@ -19,7 +19,7 @@ use crate::rules::gate::rollout_moves;
 use crate::rules::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
-pub use task::{TaskOrder, TaskTurn};
+pub use task::{KeepGoingOrder, TaskOrder, TaskTurn};
 
 /// All that a node should be doing now.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use rollcall_ident::{Feature, Fence, Revision, RolloutId};
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
 use crate::model::task::Job;
+use crate::rules::suspects::{BarredVersions, barred_versions};
 use crate::rules::task_step::TaskStep;
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::units::open_unit_request;
@@ -32,6 +33,19 @@ pub struct TaskOrder {
     pub checks_units: bool,
     /// Such a request, while it is open.
     pub unit_request: Option<Revision>,
+    /// Present in a patch that keeps going.
+    pub keep_going: Option<KeepGoingOrder>,
+}
+
+/// What `--keep-going` adds to an agent's order, or to the question for its plan.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeepGoingOrder {
+    /// The suspect versions.
+    pub barred: BarredVersions,
+    /// The agent can only leave out whole packages.
+    pub has_older_agent: bool,
+    /// A package that the patch does not list takes its newest version.
+    pub takes_unlisted: bool,
 }
 
 /// A machine's turn in a task, or the grant of a `run --now`.
@@ -66,6 +80,13 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         wants_plan: it.wants_plan() && node.out.is_none(),
         leaves_out_phased: it.task.machines.like.is_none(),
         checks_units: state.follows(it.task.kind.into(), TurnRule::ChecksUnits) && node.knows(Feature::UnitChecks),
+        keep_going: it.task.machines.terms.keeps_going.then(|| KeepGoingOrder {
+            barred: barred_versions(state, it.task, node),
+            has_older_agent: !node.knows(Feature::KeepGoing),
+            // An approver has seen only the listed versions.
+            takes_unlisted: it.step.machine().was_unplanned
+                && !state.groups_of(node).any(|(group, _)| group.policy.approval_required),
+        }),
         unit_request: open_unit_request(it.step),
         turn: it.stage().map(|stage| TaskTurn {
             fence: it.step.fence.unwrap_or_default(),

@@ -35,6 +35,7 @@ impl PlanNote {
             "restarted_units" => "also restarts",
             "removed_packages" => "removes",
             "patch_warnings" => "warns that",
+            "dead_sources" => "lacks the updates of",
             "command" => "runs",
             "reboot" => "reboots for",
             "restarted_groups" => "restarts",

@@ -46,5 +46,6 @@ pub fn task_notes(state: &State, task: &Task) -> Vec<PlanNote> {
     add("restarted_units", |plan| plan.restarted_units.join(", "));
     add("stale_units", |plan| plan.listed_units.join(", "));
     add("patch_warnings", |plan| plan.warnings.join("; "));
+    add("dead_sources", |plan| plan.dead_sources.join("; "));
     notes
 }

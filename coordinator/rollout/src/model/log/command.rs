@@ -352,6 +352,13 @@ pub enum Command {
         /// Its host name.
         host: NodeName,
     },
+    /// Lets patches install the suspect versions of a patch again. Since feature level 9.
+    FreeSuspects {
+        /// That patch.
+        rollout: RolloutId,
+        /// Only these packages, unless it is empty.
+        packages: Vec<String>,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

@@ -67,7 +67,7 @@ pub enum NoticeKind {
     GroupDrained,
     /// A rollout or a task has not moved for `progress_deadline`. Since feature level 8.
     Stalled,
-    /// An error of `doctor` lasts. Since feature level 8.
+    /// An error of `doctor` lasts, or versions stay suspect. Since feature level 8.
     Problem,
     /// A drained machine is running again. Since feature level 8.
     StillDrained,
@@ -104,6 +104,7 @@ pub enum Topic {
     Outage(Box<OutageFacts>),
     Problem(Box<Problem>),
     ProblemEnded { problem: Box<ProblemKey>, lasted: Millis },
+    Suspects { rollout: RolloutId, versions: String, node: NodeName, why: Reason },
 }
 
 /// The part of a group that has stopped serving.
@@ -226,6 +227,7 @@ impl Notice {
             | Topic::Outage(_)
             | Topic::Problem(_)
             | Topic::ProblemEnded { .. }
+            | Topic::Suspects { .. }
             | Topic::Quorum { .. } => None,
         }
     }
@@ -243,6 +245,9 @@ impl Notice {
     /// The id of the rollout or the task that it is about.
     #[must_use]
     pub fn rollout_id(&self) -> Option<RolloutId> {
+        if let Topic::Suspects { rollout, .. } = self.topic {
+            return Some(rollout);
+        }
         self.rollout().map(|facts| facts.id).or(self.task().map(|facts| facts.id))
     }
 
@@ -252,7 +257,10 @@ impl Notice {
         match &self.topic {
             Topic::Rollout(facts) => facts.node.as_ref(),
             Topic::Task(facts) => facts.node.as_ref(),
-            Topic::Lock { node, .. } | Topic::Agent { node } | Topic::Drain { node, .. } => Some(node),
+            Topic::Lock { node, .. }
+            | Topic::Agent { node }
+            | Topic::Drain { node, .. }
+            | Topic::Suspects { node, .. } => Some(node),
             Topic::Ended(ended) => ended.node.as_ref(),
             Topic::Adoption { .. }
             | Topic::Group(_)
@@ -283,6 +291,7 @@ impl Notice {
             Topic::Group(_) | Topic::Outage(_) => Some(ConcernKind::GroupDown),
             Topic::Problem(_) | Topic::ProblemEnded { .. } => Some(ConcernKind::Problem),
             Topic::Drain { .. } if self.kind == NoticeKind::StillDrained => Some(ConcernKind::StillDrained),
+            Topic::Suspects { .. } => Some(ConcernKind::SuspectVersions),
             Topic::Agent { .. } => Some(ConcernKind::AgentDead),
             Topic::Drain { .. } if self.kind == NoticeKind::MissedWork => Some(ConcernKind::MissedWork),
             Topic::Drain { .. } => Some(ConcernKind::DrainMismatch),

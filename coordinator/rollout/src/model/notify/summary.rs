@@ -3,6 +3,7 @@
 use super::{
     EndedConcern, Ending, GroupFacts, LostPart, Notice, NoticeKind, OutageFacts, RolloutFacts, TaskFacts, Topic,
 };
+use crate::model::answer::Cause;
 use crate::model::concern::ConcernKind;
 use crate::model::state::RolloutStatus;
 
@@ -17,6 +18,9 @@ impl Notice {
             Topic::Outage(facts) => return format!("{} {}", self.group_names(), facts.loss()),
             Topic::Problem(problem) => return problem.key.to_string(),
             Topic::ProblemEnded { problem, .. } => return format!("a problem has ended: {problem}"),
+            Topic::Suspects { rollout, versions, .. } => {
+                return format!("patch {rollout} has suspect versions: {versions}");
+            }
             Topic::Agent { node } => return format!("the agent of {node} is dead"),
             Topic::Drain { node, problem } => return problem.summary(node),
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
@@ -31,6 +35,9 @@ impl Notice {
             (NoticeKind::Failed, RolloutStatus::RollingBack) => "has failed and is rolling back",
             (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
+            (NoticeKind::Finished, _) if self.task().is_some_and(TaskFacts::has_left_machines) => {
+                &format!("has patched {done_count} of {step_count} machines")
+            }
             (NoticeKind::Finished, RolloutStatus::Succeeded) if done_count < step_count => {
                 &format!("has succeeded on {done_count} of {step_count} machines")
             }
@@ -58,6 +65,7 @@ impl Notice {
                 Ending::Removed,
             ) => format!("{node} was removed"),
             (ConcernKind::GroupDrained, _) => format!("the drains in {group} no longer need a person"),
+            (ConcernKind::SuspectVersions, _) => format!("{rollout} no longer has suspect versions"),
             (ConcernKind::Stalled, _) => format!("{rollout} is no longer stalled"),
             (ConcernKind::Problem, _) => "a problem has ended".to_owned(),
             (ConcernKind::DrainMismatch | ConcernKind::StillDrained, _) => {
@@ -94,6 +102,10 @@ impl TaskFacts {
     /// `patch r42 (security updates)`
     fn title(&self) -> String {
         format!("{} {} ({})", self.kind, self.id, self.target)
+    }
+
+    fn has_left_machines(&self) -> bool {
+        matches!(self.detail.causes(), [Cause::MachinesLeft { .. }])
     }
 }
 

@@ -7,6 +7,7 @@ use rollcall_ident::{Fence, GroupName, NodeId, ReleaseIdent, Revision, RolloutId
 use super::{Batch, EndRequest, PauseCause, Phase, Rank, Rollout, RolloutKind, RolloutStatus, Source, State, Step};
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
+use crate::model::task::PatchTerms;
 
 /// BOUND: the commands that a rollout remembers. The history has the older ones.
 const MAX_DECISIONS: usize = 20;
@@ -27,6 +28,11 @@ pub trait RolloutOf: Debug + Clone + Eq {
 
     #[doc(hidden)]
     fn table_mut(state: &mut State) -> &mut Map<RolloutId, Rollout<Self>>;
+
+    /// Only a patch has any.
+    fn terms(_machines: &Self::Machines) -> PatchTerms {
+        PatchTerms::default()
+    }
 }
 
 /// The subject of a group's rollout.
@@ -148,6 +154,19 @@ impl<Of: RolloutOf> Rollout<Of> {
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.status.is_active()
+    }
+
+    /// Whether its status lets steps begin. In a patch that keeps going, an approval holds up only the group's machines.
+    #[must_use]
+    pub fn is_moving(&self) -> bool {
+        self.status.is_moving()
+            || (self.status == RolloutStatus::AwaitingApproval && Of::terms(&self.machines).keeps_going)
+    }
+
+    /// Whether its waits end without a person, because it leaves the machines that still wait.
+    #[must_use]
+    pub fn ends_by_itself(&self) -> bool {
+        Of::terms(&self.machines).are_set()
     }
 
     /// Whether it waits for the approval of its own group. Until then, no hook of its release runs.

@@ -49,6 +49,13 @@ pub enum DeadlineKey {
     /// A service of the node that soaks again reaches `min_healthy_time` or `healthy_deadline`. Since feature level 9.
     #[strum(serialize = "healthy_deadline")]
     Resoak(RolloutId, NodeId),
+    /// The patch has had no turn past commit point B for too long. Since feature level 9, as are the keys below.
+    #[strum(serialize = "progress_deadline")]
+    IdlePatch(RolloutId),
+    /// The first turn of a patch that keeps going no longer waits for the other machines' downloads.
+    Downloads(RolloutId),
+    /// The step's turn has made no progress, or the delay after its setback ends.
+    Patience(RolloutId, NodeId),
 }
 
 impl DeadlineKey {
@@ -74,6 +81,6 @@ pub enum AlarmKey {
     WaitingLocks,
     /// A node that is out counts again. Since feature level 6.
     BringNodeIn(NodeId),
-    /// A window or a freeze of a group on a task's machines begins or ends. Since feature level 7.
+    /// A window or a freeze of a group on a task's machines begins or ends, or the task's time does. Since feature level 7.
     TaskOpenness(RolloutId),
 }

@@ -88,7 +88,7 @@ use crate::model::notify::Notifications;
 use crate::model::policy::{Freeze, Openness, covering, openness};
 use crate::model::problem::{Problem, ProblemKey};
 use crate::model::store::Store;
-use crate::model::task::Task;
+use crate::model::task::{Suspects, Task};
 
 /// The replicated state. A clone is cheap because it shares all maps.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -158,6 +158,8 @@ pub struct State {
     pub(crate) claimants: Map<NodeId, Vec<Claimant>>,
     /// The finished members that soak again, for each active rollout and task. Since feature level 9.
     pub(crate) resoaks: Map<(RolloutId, NodeId), Resoaks>,
+    /// Each key is in `tasks`. Since feature level 9.
+    pub(crate) suspects: Map<RolloutId, Suspects>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }

@@ -14,7 +14,7 @@ use crate::model::answer::Reason;
 use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::policy::WarningPolicy;
-use crate::model::task::{Installations, LastPatch, PendingUpdates, TaskSupport};
+use crate::model::task::{Installations, LastPatch, LeftByPatch, PatchedVersion, PendingUpdates, TaskSupport};
 
 /// A registered machine. It leaves the registry only by `node remove`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +81,10 @@ pub struct Node {
     pub(crate) has_unrecorded_drain: bool,
     /// Present after its first installation or patch.
     pub(crate) installations: Option<Box<Installations>>,
+    /// Set from when a patch leaves it for later until one succeeds there. Since feature level 9.
+    pub left_by_patch: Option<Box<LeftByPatch>>,
+    /// What such patches have installed without the restart or the reboot that puts it to use. Since feature level 9.
+    pub(crate) dormant_versions: Option<Arc<Vec<PatchedVersion>>>,
     /// The peer that ran on its machine until a removal or a recovery. Since level 9, as is the field below.
     pub lost_peer: Option<PeerId>,
     /// A revision that its agent knew before the log had reached it. Only a recovery clears it.

@@ -220,6 +220,8 @@ pub enum SkipCause {
     AgentTooOld,
     /// An operator holds the node, and the task is a `run --now`. Since feature level 8.
     Held,
+    /// The time of its patch was over before the machine could take its turn. Since feature level 9.
+    LeftForLater,
 }
 
 /// The phase that a step enters after it has turned back.

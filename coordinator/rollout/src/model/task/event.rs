@@ -6,7 +6,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{Fence, GroupName, NodeId, NodeName, RolloutId};
 
 use super::JobKind;
-use crate::model::answer::Reason;
+use crate::model::answer::{Reason, WaitingOn};
 use crate::model::log::Actor;
 use crate::model::state::{PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
 
@@ -34,6 +34,8 @@ pub enum TaskChange {
     Step { node: NodeId, name: NodeName, change: StepChange },
     TakenOver { from: Actor },
     Joined,
+    Suspected { versions: String },
+    Freed { versions: String, why: Reason },
 }
 
 /// What has happened to a task's step.
@@ -48,6 +50,8 @@ pub enum StepChange {
     Revoked(Fence),
     Killed(Vec<GroupName>),
     WentBad(Reason),
+    SetBack(Reason),
+    Left(WaitingOn),
 }
 
 impl JobKind {
@@ -69,6 +73,8 @@ impl TaskEvent {
             TaskChange::Ended(_) => "rollout_ended",
             TaskChange::TakenOver { .. } => "rollout_taken_over",
             TaskChange::Joined => "rollout_joined",
+            TaskChange::Suspected { .. } => "versions_suspected",
+            TaskChange::Freed { .. } => "versions_freed",
             TaskChange::Step { change, .. } => match change {
                 StepChange::Granted(_) => "token_granted",
                 StepChange::Entered(_) => "step_entered",
@@ -78,6 +84,8 @@ impl TaskEvent {
                 StepChange::Revoked(_) => "token_revoked",
                 StepChange::Killed(_) => "service_killed",
                 StepChange::WentBad(_) => "member_went_bad",
+                StepChange::SetBack(_) => "step_set_back",
+                StepChange::Left(_) => "step_left_for_later",
             },
         }
     }
@@ -100,6 +108,7 @@ impl TaskEvent {
             TaskChange::Paused(cause) => Some(cause.to_string()),
             TaskChange::Ended(status) => Some(status.to_string()),
             TaskChange::Step { change: StepChange::Skipped(cause), .. } => Some(cause.to_string()),
+            TaskChange::Step { change: StepChange::Left(on), .. } => Some(on.name().to_owned()),
             _ => self.failure().map(|failure| failure.reason.clone()),
         }
     }
@@ -126,6 +135,8 @@ impl fmt::Display for TaskEvent {
             TaskChange::Approved(groups) => write!(f, "{rollout} approved for {}", listed(groups)),
             TaskChange::Paused(cause) => write!(f, "{rollout} paused: {cause}"),
             TaskChange::Joined => write!(f, "{rollout} was asked for again"),
+            TaskChange::Suspected { versions } => write!(f, "{rollout} has suspect versions: {versions}"),
+            TaskChange::Freed { versions, why } => write!(f, "no longer suspect in {rollout}: {versions}: {why}"),
             TaskChange::Resumed => write!(f, "{rollout} resumed"),
             TaskChange::Ended(status) => write!(f, "{rollout} ended: {status}"),
             TaskChange::TakenOver { from } => write!(f, "{rollout} was taken over from {}", from.0),
@@ -144,6 +155,8 @@ impl fmt::Display for TaskEvent {
                     write!(f, "{name} failed while {}: {reason}: {detail}", kind.word_for(*phase))
                 }
                 StepChange::Skipped(cause) => write!(f, "{name} left out of {rollout}: {cause}"),
+                StepChange::SetBack(why) => write!(f, "{name} is queued last: {why}"),
+                StepChange::Left(on) => write!(f, "{name} is left for later, waiting on {on}"),
                 StepChange::Revoked(fence) => write!(f, "the token of {name} with fence {fence} was revoked"),
             },
         }

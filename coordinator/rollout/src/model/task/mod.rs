@@ -14,28 +14,35 @@ mod patch;
 mod queue;
 mod rejection;
 mod report;
+mod suspects;
+mod terms;
 mod units;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bincode::record;
-use rollcall_ident::{GroupName, KeyId, NodeId, RolloutId};
+use rollcall_ident::{ClusterTime, GroupName, KeyId, NodeId, RolloutId};
 
 pub use event::{StepChange, TaskChange, TaskEvent};
 pub(crate) use installation::Installations;
 pub use installation::{Installation, LastPatch};
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
 pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
-pub(crate) use queue::{Duty, MachineKind, Readiness, TaskPlace, TaskQueue};
+pub(crate) use queue::{Duty, MachineKind, Precedence, Readiness, TaskPlace, TaskQueue};
 pub use rejection::TaskRejection;
 pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
+pub use suspects::{PatchedVersion, Suspects};
+pub(crate) use suspects::{ReceivedVersions, summary_of};
+pub use terms::{LeftByPatch, PatchTerms, PatchWait};
+pub(crate) use terms::{PatchTime, Setback};
 pub use units::UnitReport;
 pub(crate) use units::{UnitCheck, UnitChecks};
 
+use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Stage, Work};
 use crate::model::map::Map;
-use crate::model::state::{Rollout, RolloutOf, RolloutStatus, State, Step};
+use crate::model::state::{Phase, Rollout, RolloutOf, RolloutStatus, State, Step};
 
 /// A rollout that does a job on a fixed list of machines.
 pub type Task = Rollout<OfMachines>;
@@ -57,6 +64,10 @@ impl RolloutOf for OfMachines {
     fn table_mut(state: &mut State) -> &mut Map<RolloutId, Task> {
         &mut state.tasks
     }
+
+    fn terms(machines: &Machines) -> PatchTerms {
+        machines.terms
+    }
 }
 
 /// The command that starts a task.
@@ -72,14 +83,32 @@ pub struct StartTask {
     pub like: Option<RolloutId>,
     /// A hash of the client's request. It identifies a retry, for which a peer may find other machines or versions.
     pub request: Option<[u8; 32]>,
+    /// Those of a patch. Since feature level 9, as is the field below.
+    pub terms: PatchTerms,
+    /// The machines that had no plan when the versions of a patch that keeps going were chosen.
+    pub unplanned_nodes: BTreeSet<NodeId>,
 }
 
 impl StartTask {
+    /// Starts the job on one machine at a time, without further options.
+    #[must_use]
+    pub fn new(job: Job, nodes: BTreeSet<NodeId>) -> Self {
+        let terms = PatchTerms::default();
+        Self {
+            job: Arc::new(job),
+            nodes,
+            parallel: 1,
+            like: None,
+            request: None,
+            terms,
+            unplanned_nodes: BTreeSet::new(),
+        }
+    }
+
     /// The command that stands for every try of the request with this hash. It names no machine, so it starts nothing.
     #[must_use]
     pub fn retry_of(request: [u8; 32]) -> Self {
-        let job = Arc::new(Job::Drain(DrainJob::default()));
-        Self { job, nodes: BTreeSet::new(), parallel: 1, like: None, request: Some(request) }
+        Self { request: Some(request), ..Self::new(Job::Drain(DrainJob::default()), BTreeSet::new()) }
     }
 }
 
@@ -102,12 +131,21 @@ pub struct Machines {
     /// The key with which it was started or taken over. Since feature level 8.
     pub(crate) starter_key: Option<KeyId>,
     pub(crate) unit_checks: UnitChecks,
+    /// As in [`StartTask`]. Since feature level 9, as are the fields below.
+    pub terms: PatchTerms,
+    pub(crate) time: PatchTime,
+    /// The steps that were left for later.
+    pub left_count: u32,
+    /// A step has had another [`Precedence`] than the usual one.
+    pub(crate) has_precedence: bool,
+    /// The machines that were too slow since a turn has last been quick. Many of them mean that the turns need more time.
+    pub(crate) slow_nodes: BTreeSet<NodeId>,
 }
 
 /// The part of a step that only a task has.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MachineStep {
-    /// How often an operator has repeated it.
+    /// How often an operator, or a patch that keeps going, has repeated it.
     pub retries: u32,
     /// A patch's latest plan. After its turn: what that turn has done.
     pub plan: Option<Arc<PatchPlan>>,
@@ -132,23 +170,39 @@ pub struct MachineStep {
     pub(crate) owes_pause: bool,
     /// The request to check its units, at the end of its turn or in a round.
     pub(crate) unit_check: Option<UnitCheck>,
+    /// What it waited on when it was left for later. Since feature level 9, as are the fields below.
+    pub left_for: Option<WaitingOn>,
+    pub(crate) setback: Option<Setback>,
+    /// Changes whenever its turn gets nearer to commit point B.
+    pub(crate) progress_mark: u64,
+    pub(crate) progress_at: ClusterTime,
+    /// Its present turn has been without progress for the shortest limit.
+    pub(crate) is_slow: bool,
+    pub(crate) received: ReceivedVersions,
+    pub(crate) is_changed: bool,
+    /// The patch's versions were chosen without this machine's plan.
+    pub(crate) was_unplanned: bool,
 }
 
 record! { StartTask {
     required: [job, nodes, parallel],
-    optional: [1 like, 2 request],
+    optional: [1 like, 2 request, 3 terms, 4 unplanned_nodes],
 }}
 
 record! { Machines {
     required: [],
-    optional: [1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks],
+    optional: [
+        1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks,
+        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes,
+    ],
 }}
 
 record! { MachineStep {
     required: [],
     optional: [
         1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
-        9 place, 10 verified, 11 killed, 12 owes_pause, 13 unit_check,
+        9 place, 10 verified, 11 killed, 12 owes_pause, 13 unit_check, 14 left_for, 15 setback, 16 progress_mark,
+        17 received, 18 was_unplanned, 19 is_changed, 20 progress_at, 21 is_slow,
     ],
 }}
 
@@ -156,7 +210,7 @@ impl Step {
     /// What a task adds to its step.
     #[must_use]
     pub fn machine(&self) -> &MachineStep {
-        const OF_GROUP: &MachineStep = &MachineStep {
+        static OF_GROUP: MachineStep = MachineStep {
             retries: 0,
             plan: None,
             is_planned: false,
@@ -170,8 +224,44 @@ impl Step {
             killed: Vec::new(),
             owes_pause: false,
             unit_check: None,
+            left_for: None,
+            setback: None,
+            progress_mark: 0,
+            progress_at: ClusterTime(0),
+            is_slow: false,
+            received: ReceivedVersions::NONE,
+            was_unplanned: false,
+            is_changed: false,
         };
-        self.machine.as_deref().unwrap_or(OF_GROUP)
+        self.machine.as_deref().unwrap_or(&OF_GROUP)
+    }
+
+    /// Why a patch has left it for later, as a sentence about its machine.
+    #[must_use]
+    pub fn left_reason(&self) -> Option<String> {
+        let machine = self.machine();
+        let why = match machine.left_for.as_ref()? {
+            WaitingOn::Patch(PatchWait::OutOfTime) => "the time was over before its turn".to_owned(),
+            WaitingOn::Patch(PatchWait::Setback { why, .. }) => why.to_string(),
+            paused @ WaitingOn::Paused { .. } => format!("the patch was {paused}"),
+            other => format!("it waited on {other}"),
+        };
+        Some(match &machine.plan {
+            _ if !self.is_changed_by_patch() => why,
+            Some(plan) if !plan.reboot.is_empty() => format!("it is partly patched, and its reboot stays due: {why}"),
+            _ => format!("it is partly patched: {why}"),
+        })
+    }
+
+    /// Whether a turn has changed its machine and has ended well, and no further one has passed commit point B.
+    pub(crate) fn is_between_turns(&self) -> bool {
+        let is_waiting = matches!(self.phase, Phase::Queued | Phase::Preparing | Phase::Draining);
+        self.is_changed_by_patch() && self.failures == 0 && (is_waiting || self.machine().left_for.is_some())
+    }
+
+    /// Whether a job that has ended may have changed its machine. One that could not be prepared has not.
+    pub(crate) fn is_changed_by_patch(&self) -> bool {
+        self.machine().is_changed
     }
 
     pub(crate) fn machine_mut(&mut self) -> &mut MachineStep {

@@ -68,6 +68,8 @@ pub struct PatchPlan {
     pub warnings: Vec<String>,
     /// After its turn: the packages' new configuration files that lie beside changed ones. Since feature level 9.
     pub new_config_files: Vec<String>,
+    /// The sources that could not be refreshed, each with its error. Their updates are unknown. Since feature level 9.
+    pub dead_sources: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -131,6 +133,8 @@ pub struct PendingUpdates {
     pub package_groups: Vec<GroupName>,
     /// Those whose packages have updates.
     pub groups_with_updates: Vec<GroupName>,
+    /// The last refresh could not read a source. Since feature level 9.
+    pub has_dead_source: bool,
 }
 
 record! { PatchRules {
@@ -142,7 +146,7 @@ record! { PatchPlan {
     required: [],
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
-        8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files,
+        8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files, 14 dead_sources,
     ],
 }}
 
@@ -152,6 +156,7 @@ record! { PendingUpdates {
         1 update_count, 2 security_count, 3 unclassified_count, 4 stale_units, 5 more_stale_unit_count, 6 reboot,
         7 lists_refreshed_at, 8 other_updaters, 9 problem, 10 held_count, 11 phased_count, 12 blocked_count,
         13 left_out_security_count, 14 left_out_unclassified_count, 15 package_groups, 16 groups_with_updates,
+        17 has_dead_source,
     ],
 }}
 

@@ -22,7 +22,7 @@ pub(crate) struct TaskQueue {
 pub(crate) struct TaskPlace {
     pub readiness: Readiness,
     pub kind: MachineKind,
-    /// The sort key of the node's name.
+    /// The sort key of the node's name, after the prefix of its [`Precedence`].
     pub name: String,
     pub node: NodeId,
     /// The group and the set of each replica that the step takes down.
@@ -37,7 +37,7 @@ pub(crate) enum Readiness {
     Ready,
     /// Its agent has not planned it yet.
     Unplanned,
-    /// Its node is held, or away for a moment.
+    /// Its node is held or away for a moment. In a patch that keeps going, it may also await another try or another patch.
     Stalled,
     /// Its node is out or departed. The task skips it when nothing else is left.
     Absent,
@@ -62,6 +62,43 @@ pub(crate) enum Duty {
     NoPrimary,
     Mixed,
     OnlyPrimaries,
+}
+
+/// Which steps of a patch go before or after the others. FORMAT: a place has fixed fields, so its name carries this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Precedence {
+    /// An earlier patch has run out of time before its turn.
+    First,
+    Usual,
+    /// It has had a setback.
+    Last,
+}
+
+impl Precedence {
+    /// The lowest name that has it. No node's name begins with one of these characters.
+    fn lowest_name(self) -> char {
+        match self {
+            Self::First => '\0',
+            Self::Usual => '\u{1}',
+            Self::Last => '\u{10fffe}',
+        }
+    }
+
+    /// The prefix of a step that has been first or last since this revision. The oldest sorts first.
+    pub fn prefix(self, since: u64) -> String {
+        format!("{}{since:020}", self.lowest_name())
+    }
+}
+
+impl TaskPlace {
+    pub fn precedence(&self) -> Precedence {
+        let mut unusual = [Precedence::First, Precedence::Last].into_iter();
+        unusual.find(|precedence| self.name.starts_with(precedence.lowest_name())).unwrap_or(Precedence::Usual)
+    }
+
+    fn is_like(&self, other: &Self) -> bool {
+        (self.readiness, &self.kind, self.precedence()) == (other.readiness, &other.kind, other.precedence())
+    }
 }
 
 const LAST_NODE: NodeId = NodeId([u8::MAX; 16]);
@@ -94,10 +131,27 @@ impl TaskQueue {
         std::iter::successors(self.places().next(), next_kind).take_while(|it| it.readiness == Readiness::Ready)
     }
 
-    /// This place, and the later ones of its kind.
+    /// The first ready place of each kind and precedence, in the order of their turns.
+    pub fn firsts_by_precedence(&self) -> Vec<&TaskPlace> {
+        let mut firsts = Vec::new();
+        for first in self.first_of_each_kind() {
+            for precedence in [Precedence::First, Precedence::Usual, Precedence::Last] {
+                let lowest = TaskPlace { name: precedence.lowest_name().to_string(), ..first.clone() };
+                firsts.extend(self.starting_at(lowest.clone()).next().filter(|place| place.is_like(&lowest)));
+            }
+        }
+        firsts.sort_by_key(|&place| {
+            let precedence = place.precedence();
+            let age_if = |wanted| (precedence == wanted).then_some(place.name.as_str());
+            let MachineKind { is_routine, is_untouched, .. } = place.kind;
+            (age_if(Precedence::Last), is_routine, is_untouched, precedence, age_if(Precedence::First))
+        });
+        firsts
+    }
+
+    /// This place, and the later ones of its kind and precedence.
     pub fn of_kind<'a>(&'a self, first: &'a TaskPlace) -> impl Iterator<Item = &'a TaskPlace> {
-        let is_alike = |place: &&TaskPlace| (place.readiness, &place.kind) == (first.readiness, &first.kind);
-        self.starting_at(first.clone()).take_while(is_alike)
+        self.starting_at(first.clone()).take_while(|place| place.is_like(first))
     }
 
     fn starting_at(&self, first: TaskPlace) -> impl Iterator<Item = &TaskPlace> {

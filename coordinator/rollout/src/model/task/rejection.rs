@@ -35,7 +35,14 @@ pub enum TaskRejection {
     NotForTasks { rollout: RolloutId, kind: JobKind, verb: String },
     /// Another active patch has not finished with one of the machines.
     #[error(
-        "the patch {rollout} has not finished with {node}; let it end or abort it, and see `rollcall explain {rollout}`"
+        "the patch {rollout} has not finished with {node}; let it end or abort it, and see `rollcall explain {rollout}`; \
+         --keep-going patches the other machines"
     )]
     PatchUnderWay { rollout: RolloutId, node: NodeName },
+    /// There is nothing to free. Since feature level 9.
+    #[error(
+        "{rollout} has no suspect version{}; see `rollcall quarantine list`",
+        .package.as_ref().map(|name| format!(" of {name}")).unwrap_or_default()
+    )]
+    NotSuspect { rollout: RolloutId, package: Option<String> },
 }

@@ -116,6 +116,24 @@ pub enum Planted {
     AlertSourcesForgotten,
     /// An agent hears the peers' addresses only when its session opens.
     PeersOnlyInWelcome,
+    /// A machine that can't prepare pauses a patch that keeps going.
+    UnpreparedPauses,
+    /// A turn of such a patch keeps its place although it makes no progress.
+    SlowTurnKept,
+    /// Such a patch waits for the download of every machine.
+    DownloadsAwaited,
+    /// Such a patch verifies a service that was unhealthy before.
+    OldFaultIsDamage,
+    /// An approval that one group awaits holds up every machine of such a patch.
+    ApprovalHoldsAll,
+    /// Such a patch is refused while another has one of its machines.
+    OtherPatchRefuses,
+    /// A planned stop of a finished member counts as a crash.
+    PlannedStopIsCrash,
+    /// A patch begins turns after its `--until`.
+    UntilIgnored,
+    /// The versions that have broken a machine are not recorded.
+    SuspectsForgotten,
 }
 
 #[cfg(debug_assertions)]

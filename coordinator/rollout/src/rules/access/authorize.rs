@@ -140,6 +140,7 @@ impl Rules<'_> {
             Command::Demote { releases, channel } => self.may_change_channel(channel, releases),
             Command::AddQuarantine { release } => self.may_speak_for_package(release),
             Command::RemoveQuarantine { release } => self.may_end_quarantine(release),
+            Command::FreeSuspects { rollout, .. } => self.may_free_suspects(*rollout),
             // These count in every group of the node.
             Command::HoldNode { node, .. }
             | Command::ReleaseNode { node }

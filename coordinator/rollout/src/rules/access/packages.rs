@@ -7,7 +7,7 @@ use rollcall_ident::{ChannelName, Feature, GroupName, ReleaseIdent};
 
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{KeyHolder, Patterns, Role};
-use crate::model::state::{Group, State};
+use crate::model::state::{Group, Node, State};
 use crate::rules::members::has_say;
 
 impl Rules<'_> {
@@ -76,6 +76,18 @@ impl State {
     /// An operator can make any rollout of their group fail. The failure therefore counts only for the groups that all its
     /// limited operators may change too.
     pub(crate) fn groups_that_trust(&self, group: &GroupName, release: &ReleaseIdent) -> Patterns {
+        self.trusting_among(group, self.groups_running(release))
+    }
+
+    /// The same for the failure of a machine, which an operator of any of its groups can cause.
+    pub(crate) fn groups_that_trust_machine(&self, node: &Node) -> Patterns {
+        let own = || self.groups_of(node).map(|(group, _)| &group.name);
+        let limits = own().map(|group| self.trusting_among(group, self.groups.values()));
+        let limit = limits.filter(|limit| !limit.allow_all()).reduce(|all, limit| all.or(&limit));
+        limit.map_or_else(Patterns::default, |limit| limit.or(&Patterns::only(own())))
+    }
+
+    fn trusting_among<'g>(&self, group: &GroupName, candidates: impl Iterator<Item = &'g Group>) -> Patterns {
         if !self.has(Feature::GroupIsolation) || self.is_admin_only(group) {
             return Patterns::default();
         }
@@ -92,7 +104,7 @@ impl State {
             [first, others @ ..] if others.iter().all(|other| other == first) => (*first).clone(),
             _ => {
                 let is_shared = |name: &&GroupName| limits.iter().all(|limit| limit.allow(name.as_str()));
-                Patterns::only(self.groups_running(release).map(|it| &it.name).filter(is_shared))
+                Patterns::only(candidates.map(|it| &it.name).filter(is_shared))
             }
         }
     }

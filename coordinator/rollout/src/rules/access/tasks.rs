@@ -1,6 +1,6 @@
 //! Who may start and steer a patch, a run or a drain. Each acts on whole machines, so every group on them has a say.
 
-use rollcall_ident::NodeId;
+use rollcall_ident::{NodeId, RolloutId};
 
 use super::Identity;
 use super::authorize::{Rules, Verdict};
@@ -74,5 +74,15 @@ impl Rules<'_> {
             return Ok(());
         }
         self.may_start_task(task.kind, task.steps.keys())
+    }
+
+    /// The caller must be able to patch the broken machines, and to change every group that the record protects.
+    pub(super) fn may_free_suspects(&self, rollout: RolloutId) -> Verdict {
+        let Some(suspects) = self.state.suspects.get(&rollout) else { return self.may_operate([]) };
+        self.may_start_task(JobKind::Patch, &suspects.broken_nodes)?;
+        if suspects.groups.allow_all() {
+            return self.covers(None);
+        }
+        self.may_operate(self.state.groups.keys().filter(|group| suspects.groups.allow(group.as_str())))
     }
 }

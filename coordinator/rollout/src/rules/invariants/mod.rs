@@ -348,7 +348,10 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             | DeadlineKey::MinHealthyTime(rollout, node)
             | DeadlineKey::RebootTimeout(rollout, node) => state.work_of(node) == Some(rollout),
             DeadlineKey::Silence(node, fence) => state.alerting.silences.contains_key(&(node, fence)),
-            DeadlineKey::UnitChecks(id) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
+            DeadlineKey::UnitChecks(id)
+            | DeadlineKey::IdlePatch(id)
+            | DeadlineKey::Downloads(id)
+            | DeadlineKey::Patience(id, _) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
             DeadlineKey::Resoak(id, node) => state.resoaks.contains_key(&(id, node)),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
             DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),

@@ -5,6 +5,7 @@ use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, State, Tally};
 use crate::model::task::{JobKind, Task, TaskQueue};
 use crate::rules::aftermath::{Aftermath, worst_service};
+use crate::rules::suspects::suspected_plan;
 use crate::rules::task_step::TaskStep;
 
 pub(super) fn check_tasks(state: &State, found: &mut Findings) {
@@ -22,6 +23,11 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
         found.require("I-55", task.in_flight.len() <= limit, || format!("{id} has too many turns"));
         check_steps(state, task, found);
         check_units(state, task, found);
+        check_terms(state, task, found);
+    }
+    for (id, suspects) in state.suspects.iter() {
+        let has_patch = state.tasks.get(id).is_some_and(|task| task.is_active() || !suspects.is_undecided);
+        found.require("I-74", has_patch && !suspects.versions.is_empty(), || format!("{id} has an outdated record"));
     }
     for node in state.nodes.values().filter(|node| node.is_drained()) {
         let drains_again = state.task_of(node.id).is_some_and(|id| state.tasks[&id].kind == JobKind::Drain);
@@ -39,11 +45,34 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
     }
 }
 
+fn check_terms(state: &State, task: &Task, found: &mut Findings) {
+    if !task.is_active() || !task.ends_by_itself() {
+        return;
+    }
+    let id = task.id;
+    let waiting_count = task.tally.of_any(&[Phase::Queued, Phase::Preparing, Phase::Draining]);
+    found.require("I-73", waiting_count == 0 || !task.is_out_of_time(state), || {
+        format!("{id} keeps machines after its time")
+    });
+    let has_end = task.open_until().is_some()
+        || state.deadline(&DeadlineKey::IdlePatch(id)).is_some()
+        || task.steps_in_flight().any(|step| step.phase.is_past_b());
+    found.require("I-73", waiting_count == 0 || has_end, || format!("{id} would wait for ever"));
+    found.require("I-73", !task.pause_causes.contains(&PauseCause::ProgressDeadline), || {
+        format!("{id} has paused for waiting")
+    });
+    for step in task.steps_in_flight().filter(|step| !step.phase.is_past_b() && step.machine().is_accepted) {
+        found.require("I-74", suspected_plan(state, task, &state.nodes[&step.node]).is_none(), || {
+            format!("{id} {} is about to install a suspect version", step.node)
+        });
+    }
+}
+
 fn check_units(state: &State, task: &Task, found: &mut Findings) {
     let (id, checks) = (task.id, &task.machines.unit_checks);
     let has_deadline = state.deadline(&DeadlineKey::UnitChecks(id)).is_some();
     let is_open = !checks.awaited.is_empty();
-    found.require("I-65", is_open == has_deadline && (!is_open || task.status.is_moving()), || {
+    found.require("I-65", is_open == has_deadline && (!is_open || task.is_moving()), || {
         format!("{id} waits for units without a deadline, or while it does not move")
     });
     for step in task.steps.values() {
@@ -52,7 +81,7 @@ fn check_units(state: &State, task: &Task, found: &mut Findings) {
         found
             .require("I-65", is_awaited == is_asked, || format!("{id} {} is asked about its units in vain", step.node));
     }
-    found.require("I-65", checks.broken.is_none() || !task.status.is_moving(), || {
+    found.require("I-65", checks.broken.is_none() || !task.is_moving(), || {
         format!("{id} goes on although a unit is broken")
     });
 }
@@ -79,7 +108,7 @@ fn check_steps(state: &State, task: &Task, found: &mut Findings) {
         };
         found.require("I-01", fits, || format!("{id} {node} is {phase}, and its disruption is not"));
         let is_uncommitted = phase.holds_token() && !phase.is_past_b();
-        found.require("I-08", !is_uncommitted || task.status.is_moving(), || {
+        found.require("I-08", !is_uncommitted || task.is_moving(), || {
             format!("{id} {node} may pass a commit point while its task is {}", task.status)
         });
         let is_watched = task.is_active() && !task.pause_causes.contains(&PauseCause::MemberUnhealthy);

@@ -43,6 +43,7 @@ scenarios!(
     store_needs,
     trust,
     publishers,
+    suspects,
     two_persons,
     assigning,
     adopting,

@@ -102,6 +102,14 @@ impl Scenario {
                 let support = TaskSupport { is_managed: true, platform: String::new() };
                 return self.world.report(name, Report::TaskSupport(support));
             }
+            ["installation-fails", name] => {
+                let mut host = crate::maintenance::tasks::Host::default();
+                host.set_needs(&[]);
+                host.set_course(&["fails"]);
+                let names: Vec<String> = world.machines.keys().cloned().collect();
+                let any_agent_acts = |world: &mut World| names.iter().any(|name| agent::act(world, name));
+                while host.act(world, name) || any_agent_acts(world) || !world.plan().is_empty() {}
+            }
             ["because"] => world.reason = Some("a reason".to_owned()),
             ["run"] => world.run(true),
             ["plan"] => drop(world.plan()),
@@ -218,6 +226,7 @@ impl Scenario {
                 own.map(|(task, step)| format!("{} {} {} {}", task.kind, task.status, step.phase, waits_on(task)))
                     .collect()
             }
+            ("suspects-on", name) => state.barred_versions_on(&state.nodes()[&world.id(name)]).into_keys().collect(),
             ("stored", _) => state.store().releases().keys().map(|it| it.version().to_owned()).collect(),
             ("settings", version) => state.store().releases()[&release(version)].settings.values().cloned().collect(),
             ("trusted", _) => {

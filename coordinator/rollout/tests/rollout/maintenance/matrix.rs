@@ -24,7 +24,7 @@ struct Kind {
     begin: &'static str,
 }
 
-const KINDS: [Kind; 13] = [
+const KINDS: [Kind; 14] = [
     Kind { name: "update", preparation: "", begin: "start 3" },
     Kind { name: "rollback", preparation: "start 3; settle", begin: "undo" },
     Kind { name: "catch-up", preparation: "", begin: "runs a 0; act a; runs b 0; act b" },
@@ -34,6 +34,11 @@ const KINDS: [Kind; 13] = [
     Kind { name: "finalize", preparation: "says abcd can_finalize", begin: "rollout finalize" },
     Kind { name: "lock", preparation: "", begin: "lock a; lock b" },
     Kind { name: "patch", preparation: "needs abcd redis.default", begin: "task patch abcd" },
+    Kind {
+        name: "keep-going",
+        preparation: "needs abcd redis.default",
+        begin: "task patch abcd --keep-going --until=9h",
+    },
     Kind { name: "run", preparation: "", begin: "task run abcd" },
     Kind { name: "run-restart", preparation: "", begin: "task run abcd --group --restart" },
     Kind { name: "drain", preparation: "", begin: "task drain a" },
@@ -73,7 +78,7 @@ fn column_of_rollout(kind: RolloutKind) -> &'static str {
 /// The same for a kind of job.
 fn columns_of_job(kind: JobKind) -> &'static [&'static str] {
     match kind {
-        JobKind::Patch => &["patch"],
+        JobKind::Patch => &["patch", "keep-going"],
         JobKind::Run => &["run", "run-restart"],
         JobKind::Drain => &["drain"],
         JobKind::RunNow => &["run-now"],
@@ -130,7 +135,8 @@ fn read_matrix() -> (Vec<Guard>, Vec<String>) {
 fn expanded(name: &str) -> Vec<String> {
     let names = match name {
         "rollouts" => "update rollback catch-up restart reboot reload",
-        "jobs" => "patch run run-restart",
+        "jobs" => "patch keep-going run run-restart",
+        "plain-jobs" => "patch run run-restart",
         single => single,
     };
     names.split(' ').map(str::to_owned).collect()
@@ -278,6 +284,7 @@ columns! {
     finalize_meets_every_guard: "finalize",
     lock_meets_every_guard: "lock",
     patch_meets_every_guard: "patch",
+    patch_that_keeps_going_meets_every_guard: "keep-going",
     run_meets_every_guard: "run",
     run_with_restart_meets_every_guard: "run-restart",
     drain_meets_every_guard: "drain",

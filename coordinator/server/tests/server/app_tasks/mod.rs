@@ -30,6 +30,15 @@ fn patch(nodes: &[&str]) -> v1::TaskRequest {
     request(Kind::Patch(v1::PatchJob::default()), nodes)
 }
 
+fn keep_going(nodes: &[&str]) -> v1::TaskRequest {
+    let terms = Some(v1::PatchTerms { keep_going: true, until_ms: None });
+    v1::TaskRequest {
+        job: None,
+        unattended_patch: Some(v1::UnattendedPatch { terms, ..Default::default() }),
+        ..patch(nodes)
+    }
+}
+
 fn fstrim() -> v1::RunJob {
     v1::RunJob { arguments: vec!["fstrim".to_owned(), "-a".to_owned()], ..Default::default() }
 }

@@ -56,6 +56,7 @@ async fn cluster_with_a_peer_of_level_6_refuses_tasks_and_logs_nothing_of_them()
     }
     let now = super::request(v1::job::Kind::RunNow(super::fstrim()), &[]);
     assert_refused(start(&peer, now).await, "invalid_argument", "run_now: needs feature level 8");
+    assert_refused(start(&peer, super::keep_going(&[])).await, "invalid_argument", "keep_going: needs feature level 9");
     for report in [
         report::Kind::TaskSupport(v1::TaskSupport::default()),
         report::Kind::Task(v1::TaskReport::default()),

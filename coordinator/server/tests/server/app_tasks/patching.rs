@@ -5,7 +5,7 @@ use rollcall_proto::v1::job::Kind;
 use rollcall_proto::v1::report;
 
 use super::machine::{DEBIAN, Machine, PACKAGE, Setup};
-use super::{GROUP, assert_refused, await_status, patch, plan, run, start, succeed, verb};
+use super::{GROUP, assert_refused, await_status, keep_going, patch, plan, run, start, succeed, verb};
 use crate::app_support::agent::{Identity, Session};
 use crate::app_support::cluster::{Cluster, declare};
 
@@ -142,4 +142,51 @@ async fn node_shows_its_pending_updates_within_their_bounds() {
     let kept =
         v1::PendingUpdates { stale_units: units[..20].to_vec(), more_stale_units: 6, omits_left_out: true, ..sent };
     assert_eq!(peer.node("web-1").await.pending, Some(kept));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn patch_that_keeps_going_starts_without_every_plan_and_names_the_machine_that_it_leaves() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let policy =
+        Some(v1::Policy { healthy_deadline_ms: Some(2_000), progress_deadline_ms: Some(3_000), ..Default::default() });
+    let spec = Some(v1::GroupSpec { name: GROUP.to_owned(), policy, ..Default::default() });
+    peer.groups().await.apply(v1::ApplyGroupRequest { spec, options: None }).await.unwrap();
+    let _broken = Setup { problem: "the mirror is down", ..Setup::new(1, GROUP) }.start(&addresses).await;
+    peer.nodes().await.hold(v1::HoldNodeRequest { node: "web-1".to_owned(), ..Default::default() }).await.unwrap();
+
+    let both = v1::TaskRequest { job: patch(&[]).job, ..keep_going(&[]) };
+    assert_refused(start(peer, both).await, "invalid_argument", "give only one");
+    let done = succeed(peer, keep_going(&[])).await;
+    assert_eq!((done.task.unwrap().left_count, done.steps[0].skipped.as_str()), (1, "left_for_later"));
+    assert_ne!(done.steps[0].machine.as_ref().unwrap().left_detail, "");
+    assert_refused(
+        plan(peer, v1::TaskRequest { like: done.rollout_id, ..patch(&[]) }).await,
+        "like_untried",
+        "skipped all",
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn suspect_version_is_listed_warned_of_and_barred_until_it_is_freed() {
+    let cluster = Cluster::steady(1).await;
+    let (peer, addresses) = (&cluster.peers[0], cluster.addresses());
+    declare(peer, GROUP).await;
+    let _broken = Setup { exit_code: 1, ..Setup::new(1, GROUP) }.start(&addresses).await;
+    let other = Setup::new(2, GROUP).start(&addresses).await;
+    let rollout_id = start(peer, patch(&["web-1"])).await.unwrap();
+    await_status(peer, &rollout_id, v1::RolloutStatus::Paused).await;
+
+    let mut channels = v1::channel_service_client::ChannelServiceClient::new(peer.channel().await);
+    let listed = channels.list_quarantine(v1::ListQuarantineRequest::default()).await.unwrap().into_inner();
+    let versions = [v1::SuspectVersion { name: PACKAGE.to_owned(), version: "3.0.2".to_owned() }];
+    assert_eq!(listed.suspects[0].versions, versions);
+    plan(peer, keep_going(&["web-2"])).await.unwrap();
+    assert_eq!(other.diary().queries[0].patch.clone().unwrap().keep_going.unwrap().suspects, versions);
+    let warns =
+        async || plan(peer, patch(&["web-2"])).await.unwrap()["web-2"].warnings.concat().contains("web-1 broke");
+    assert!(warns().await);
+    channels.free_suspects(v1::FreeSuspectsRequest { rollout_id, ..Default::default() }).await.unwrap();
+    assert!(!warns().await);
 }

@@ -161,7 +161,7 @@ impl TaskRunner {
             (TaskAction::Refuse(_, fence, failure), Some(order)) => {
                 Some(TaskEvent::Refused(order.job.kind(), *fence, failure.clone()))
             }
-            (TaskAction::Reboot(_), _) => self.unless_outdated(action, self.reboot(id)).await.map(failed),
+            (TaskAction::Reboot(_), Some(order)) => self.unless_outdated(action, self.reboot(order)).await,
             (TaskAction::Start(_), Some(order)) => match &order.job {
                 Job::Patch(job) => self.start_patch(action, order, job).await,
                 Job::Run(job) | Job::RunNow(job) => self.start_run(action, job).await,

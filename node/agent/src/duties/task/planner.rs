@@ -86,6 +86,7 @@ impl Planner {
             let pins = release.map(|release| pins_of(&release)).unwrap_or_default();
             adopted.extend(pins.into_iter().map(|pin| Adopted { group: group.to_string(), names: pin.names }));
         }
+        let keep_going = rules.keep_going.clone().unwrap_or_default();
         Ok(PatchWish {
             is_security_only: rules.is_security_only,
             exclude: rules.exclude.clone(),
@@ -94,6 +95,9 @@ impl Planner {
             units_of_groups: self.units(),
             leaves_out_phased: rules.leaves_out_phased,
             removes_old_kernels: rules.removes_old_kernels,
+            skips_dead_sources: rules.keep_going.is_some(),
+            takes_unlisted: keep_going.takes_unlisted,
+            suspects: keep_going.suspects.into_iter().map(|(name, version)| Pin { name, version }).collect(),
             ..PatchWish::default()
         })
     }
@@ -205,6 +209,7 @@ impl Planner {
         warnings.extend(patch.warnings.iter().filter(applies).map(ToString::to_string));
         let plan = PatchPlan {
             warnings: Warnings(warnings),
+            dead_sources: Warnings(patch.dead_sources.clone()),
             platform: platform(),
             changes: patch.plan.changes.iter().map(change).collect(),
             left_out: patch.left_out.iter().map(left_out).collect(),
@@ -251,6 +256,8 @@ fn left_out(update: &LeftOut) -> LeftOutPackage {
         Omission::NotSecurity if update.urgency == Urgency::Unclassified => ("not_security", "unclassified".to_owned()),
         Omission::NotSecurity => ("not_security", String::new()),
         Omission::NotOffered => ("not_offered", String::new()),
+        Omission::Suspect => ("suspect", String::new()),
+        Omission::DeadSource => ("dead_source", String::new()),
         Omission::NotListed => ("not_in_set", String::new()),
     };
     LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }

@@ -9,8 +9,10 @@ use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, 
 use super::TaskRunner;
 use super::kill::Kill;
 use crate::duties::roster::KillRecord as _;
-use crate::host::systemd::{is_shutdown_pending_since, shutdown_schedule, until_shutdown_is_cancelled};
-use crate::tools::reboot::RebootCaller;
+use crate::host::systemd::{
+    is_shutdown_pending_since, shutdown_inhibitor, shutdown_schedule, until_shutdown_is_cancelled,
+};
+use crate::tools::reboot::{RebootCaller, StillUp};
 
 /// The task journal has this reboot already, so it records nothing.
 struct PatchReboot<'a> {
@@ -36,6 +38,15 @@ impl RebootCaller for PatchReboot<'_> {
     }
 }
 
+/// Whether the patch keeps going, and a lock of `systemd-inhibit` blocks its reboot. That then waits for a further turn.
+pub(super) async fn postpones_reboot(job: &Job) -> bool {
+    keeps_going(job) && shutdown_inhibitor().await.is_some()
+}
+
+pub(super) fn keeps_going(job: &Job) -> bool {
+    matches!(job, Job::Patch(patch) if patch.rules.keep_going.is_some())
+}
+
 impl TaskRunner {
     fn patch_reboot(&self, id: TaskId) -> PatchReboot<'_> {
         PatchReboot { runner: self, id, earlier: shutdown_schedule() }
@@ -48,9 +59,12 @@ impl TaskRunner {
     }
 
     /// Returns only if the machine stays up.
-    pub(super) async fn reboot(&self, id: TaskId) -> TaskFailure {
-        let Ok(still_up) = self.node.rebooter.reboot(&mut self.patch_reboot(id)).await;
-        TaskFailure::new(TaskFault::RebootFailed, still_up.to_string())
+    pub(super) async fn reboot(&self, order: &TaskOrder) -> TaskEvent {
+        let Ok(still_up) = self.node.rebooter.reboot(&mut self.patch_reboot(order.id)).await;
+        if matches!(still_up, StillUp::Inhibited { .. }) && keeps_going(&order.job) {
+            return TaskEvent::RebootCancelled;
+        }
+        super::failed(TaskFailure::new(TaskFault::RebootFailed, still_up.to_string()))
     }
 
     /// Returns only if the machine stays up. A reboot that `lock --reboot` has announced counts until the turn is revoked.

@@ -57,6 +57,7 @@ pub(super) fn summarize(found: &Result<Pending, String>, groups: &BTreeMap<Strin
         left_out_unclassified_count: of_urgency(Urgency::Unclassified, false),
         package_groups,
         groups_with_updates: outdated.map(|(group, _)| group.clone()).collect(),
+        has_dead_source: pending.has_dead_source,
         stale_units: units.by_ref().take(MAX_UNITS).collect(),
         more_stale_count: units.count().try_into().unwrap_or(u32::MAX),
         reboot: pending.reboot.as_ref().map(ToString::to_string).unwrap_or_default(),

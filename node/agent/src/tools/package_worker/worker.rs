@@ -134,8 +134,13 @@ fn held_lock() -> Option<File> {
 }
 
 fn prepare_patch(folders: Folders, wish: &PatchWish) -> Result<PatchPlan, Error> {
+    let earlier = folders.prepared_patch().unwrap_or_default().filter(|patch| patch.plan.occasion == wish.occasion);
     let transactions = Transactions::open(folders)?;
     retry_while_busy(LOCK_PATIENCE, || {
+        // Only a refresh tells which sources are dead.
+        if wish.skips_dead_sources && earlier.is_none() {
+            return transactions.prepare_patch(wish);
+        }
         match transactions.prepare_patch(&PatchWish { keeps_lists: true, ..wish.clone() }) {
             Ok(patch) if patch.has_fresh_lists => Ok(patch),
             Ok(patch) if patch.lacks_a_version() => transactions.prepare_patch(wish),

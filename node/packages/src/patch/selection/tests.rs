@@ -10,6 +10,7 @@ struct Machine {
     installed: Installed,
     updates: Updates,
     successors: BTreeMap<String, Pin>,
+    cut_off: BTreeSet<Pin>,
     /// An upgrade of the first package needs the newest version of the second.
     needs: Vec<(String, String)>,
     /// An upgrade of the first package removes the second.
@@ -72,6 +73,7 @@ impl Machine {
             installed: &self.installed,
             updates: &self.updates,
             successors: &self.successors,
+            cut_off: &self.cut_off,
             solve: &|pins| self.solve(pins),
             is_lower: &|left, right| left < right,
         };
@@ -162,6 +164,35 @@ fn a_list_fixes_the_versions_of_dependencies_too() {
         "unlisted=3: not in the list",
     ];
     assert_eq!(machine.describe(&exactly("a=2 absent=2 b=2 new=2 phased=3")), expected);
+}
+
+#[test]
+fn suspect_version_is_not_installed_as_a_dependency_and_a_newer_one_is() {
+    let machine = Machine::with_updates("bad fixed plugin user").needing("user", "bad").needing("plugin", "new");
+    let suspects = vec![Pin::new("bad", "3"), Pin::new("fixed", "2"), Pin::new("new", "3")];
+    let expected = [
+        "fixed=3",
+        "bad=3: suspect",
+        "plugin=3: blocked: it needs new=3, which is suspect",
+        "user=3: blocked: it needs bad=3, which is suspect",
+    ];
+    for wish in [PatchWish::default(), exactly("bad=3 fixed=3 new=3 plugin=3 user=3")] {
+        assert_eq!(machine.describe(&PatchWish { suspects: suspects.clone(), ..wish }), expected);
+    }
+}
+
+#[test]
+fn update_of_a_dead_source_gives_way_to_that_of_a_live_one() {
+    let cut_off = [Pin::new("both", "3"), Pin::new("dead", "2"), Pin::new("dead", "3")].into();
+    let machine = Machine { cut_off, ..Machine::with_updates("both dead live") };
+    let expected = ["both=2 live=3", "both=3: affected by a dead source", "dead=3: affected by a dead source"];
+    assert_eq!(machine.describe(&PatchWish::default()), expected);
+}
+
+#[test]
+fn machine_that_had_no_plan_takes_the_listed_versions_and_the_newest_others() {
+    let wish = PatchWish { takes_unlisted: true, ..exactly("listed=2") };
+    assert_eq!(Machine::with_updates("listed own").describe(&wish), ["listed=2 own=3", "listed=3: not in the list"]);
 }
 
 #[test]

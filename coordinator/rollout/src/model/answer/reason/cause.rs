@@ -273,6 +273,19 @@ causes! {
 
     // Planned stops
     149 NotSoakedAgain => "it was stopped or restarted, and has not soaked again within healthy_deadline";
+
+    // Patches that keep going
+    150 MachinesLeft { nodes: NameList } => "left for later: {nodes}";
+    151 NoProgress { limit: Millis } => "its turn made no progress for {limit} while others waited";
+    152 TurnNotReady => "its turn had not begun to install when the time was over";
+    153 TryFailed => "it could not begin";
+    154 LastChecksUnfinished => "its last checks could not finish, so the state of the patched machines is unknown";
+    155 PlanHasSuspects { rollout: RolloutId } => "its plan has a suspect version of {rollout}";
+    156 MachinesRecovered => "the machines are well after a retry or a resume";
+    157 NewerVersionInstalled { rollout: RolloutId } => "{rollout} has installed a newer version";
+    158 TooManySuspects { max: u64 } => "the cluster keeps the suspect versions of only {max} patches";
+    159 KilledInPatch => "a service was killed during its stop";
+    160 UpdatesNotListed => "it had no plan at the start, so the patch lacks its updates";
 }
 
 fn except(skipped: u64) -> String {

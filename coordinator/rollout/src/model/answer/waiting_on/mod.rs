@@ -13,6 +13,7 @@ use super::{NameList, Reason};
 use crate::model::alerts::AlertWait;
 use crate::model::log::Stamp;
 use crate::model::state::{PauseCause, Phase};
+use crate::model::task::PatchWait;
 
 /// What a rollout or a step is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
@@ -406,6 +407,8 @@ pub enum WaitingOn {
         /// Its group.
         group: GroupName,
     },
+    /// A wait of a patch with `--keep-going` or `--until`. Since feature level 9.
+    Patch(PatchWait),
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -420,6 +423,7 @@ impl WaitingOn {
             // The step waits for `ready-to-update`.
             Self::StepRuns { phase: Phase::Preparing, .. } => "not_ready",
             Self::Alerts(wait) => wait.into(),
+            Self::Patch(wait) => wait.into(),
             _ => self.into(),
         }
     }

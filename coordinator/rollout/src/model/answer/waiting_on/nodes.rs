@@ -56,6 +56,7 @@ impl WaitingOn {
             | Self::OtherService { node, .. }
             | Self::MachineNeeded { node, .. }
             | Self::StepFailed { node, .. } => vec![node.clone()],
+            Self::Patch(wait) => wait.node().into_iter().cloned().collect(),
             Self::Paused { .. }
             | Self::Ended
             | Self::Approval

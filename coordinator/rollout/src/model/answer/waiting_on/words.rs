@@ -156,6 +156,7 @@ impl fmt::Display for WaitingOn {
                 write!(f, "{nodes}, which must be healthy on the target, and neither held nor out")
             }
             Self::Alerts(wait) => wait.fmt(f),
+            Self::Patch(wait) => wait.fmt(f),
             Self::Nothing => f.write_str("nothing"),
             Self::MachineNeeded { node, group, on } => {
                 write!(f, "{group}, which can't spare its member on the machine of {node}: {on}")

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use rollcall_ident::{Fence, GroupName, RolloutId};
 use rollcall_rollout::{
-    Job, PatchChange, PatchPlan, Rejection, Report, Scope, Stage, TaskFailure, TaskOrder, TaskProgress, TaskReport,
-    TaskSupport, TaskTurn, UnitReport, orders_for,
+    Job, LeftOutPackage, PatchChange, PatchPlan, Rejection, Report, Scope, Stage, TaskFailure, TaskOrder, TaskProgress,
+    TaskReport, TaskSupport, TaskTurn, UnitReport, orders_for,
 };
 
 use crate::support::{World, agent};
@@ -30,19 +30,31 @@ pub struct Host {
     killed: BTreeMap<(RolloutId, u32), Vec<GroupName>>,
     /// How often each run's command has started.
     pub starts: BTreeMap<RolloutId, u32>,
+    /// Each version whose installation has begun, like `libssl3=2.0`.
+    pub installed: Vec<String>,
 }
 
 impl Host {
-    /// The words are `nothing`, or any of `reboot`, `late-reboot`, a package as `+NAME`, and the groups and other
+    /// The words are `nothing`, or any of `reboot`, `late-reboot`, packages as `+NAME[=VERSION]`, and the groups and other
     /// units to restart.
     pub fn set_needs(&mut self, words: &[&str]) {
-        let name = words.iter().find_map(|word| word.strip_prefix('+')).unwrap_or("libssl3").to_owned();
-        let change = PatchChange { name, from: "1.0".to_owned(), to: "2.0".to_owned(), class: "security".to_owned() };
-        let restarted = words.iter().copied().filter(|word| word.contains('.'));
+        let mut packages: Vec<&str> = words.iter().filter_map(|word| word.strip_prefix('+')).collect();
+        packages.extend((packages.is_empty() && words != ["nothing"]).then_some("libssl3"));
+        let change = |package: &str| {
+            let (name, to) = package.split_once('=').unwrap_or((package, "2.0"));
+            PatchChange {
+                name: name.to_owned(),
+                from: "1.0".to_owned(),
+                to: to.to_owned(),
+                class: "security".to_owned(),
+            }
+        };
+        let restarted = words.iter().copied().filter(|word| word.contains('.') && !word.starts_with('+'));
         let (units, groups): (Vec<&str>, Vec<&str>) = restarted.partition(|word| word.ends_with(".service"));
         self.hides_reboot = words.contains(&"late-reboot");
         self.needs = PatchPlan {
-            changes: Vec::from_iter((words != ["nothing"]).then_some(change)),
+            platform: "debian-12/amd64".to_owned(),
+            changes: packages.into_iter().map(change).collect(),
             groups: groups.into_iter().map(|group| group.parse().unwrap()).collect(),
             restarted_units: units.into_iter().map(str::to_owned).collect(),
             reboot: if words.contains(&"reboot") { "a new kernel" } else { "" }.to_owned(),
@@ -51,7 +63,8 @@ impl Host {
     }
 
     /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `restless`, a group that it breaks,
-    /// and `bad-unit` or `silent-units` for the checks of its units.
+    /// and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that only reboots, `lock-held` fails
+    /// an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds its update missing from the patch.
     pub fn set_course(&mut self, words: &[&str]) {
         self.course = words.iter().map(|word| (*word).to_owned()).collect();
     }
@@ -96,9 +109,32 @@ impl Host {
         false
     }
 
+    /// Its needs without the suspect versions.
+    fn plan_for(&self, order: &TaskOrder) -> PatchPlan {
+        let mut plan = self.needs.clone();
+        if self.goes("unlisted") {
+            let update = LeftOutPackage {
+                name: "curl".to_owned(),
+                version: "2.0".to_owned(),
+                reason: "not_in_set".to_owned(),
+                detail: String::new(),
+            };
+            return PatchPlan { left_out: vec![update], ..PatchPlan::default() };
+        }
+        if let Some(heeded) = order.keep_going.as_ref().filter(|_| !self.goes("stubborn")) {
+            plan.changes
+                .retain(|change| heeded.barred.get(&change.name).is_none_or(|barred| !barred.contains(&change.to)));
+        }
+        if plan.changes.is_empty() && !self.needs.changes.is_empty() { PatchPlan::default() } else { plan }
+    }
+
     fn progress(&mut self, world: &mut World, name: &str, order: &TaskOrder) -> Option<TaskProgress> {
-        let plan = Arc::new(self.needs.clone());
+        let plan = Arc::new(self.plan_for(order));
         match &order.turn {
+            Some(turn) if !turn.is_accepted && self.goes("inhibited") && plan.changes.is_empty() => None,
+            Some(turn) if turn.stage == Stage::Act && self.goes("lock-held") => {
+                Some(failure("not_prepared", "apt is busy", None))
+            }
             None if !order.wants_plan || self.goes("downloads") => None,
             None if self.goes("no-mirror") => Some(failure("not_prepared", "the mirror is down", None)),
             None => Some(TaskProgress::Planned(plan)),
@@ -128,6 +164,10 @@ impl Host {
             }
             *self.starts.entry(order.rollout).or_default() += u32::from(!is_patch);
             self.begun = Some((turn.fence, stopped, None));
+            if is_patch {
+                self.needs.changes = self.plan_for(order).changes;
+                self.installed.extend(self.needs.changes.iter().map(|change| format!("{}={}", change.name, change.to)));
+            }
         }
         let (_, stopped, outcome) = self.begun.clone()?;
         let reboots = reboots && stopped == Scope::Machine;
@@ -170,6 +210,7 @@ impl Host {
             return TaskProgress::NeedsTurn(Arc::new(self.needs.clone()));
         }
         let done = std::mem::take(&mut self.needs);
+        self.needs.platform.clone_from(&done.platform);
         if std::mem::take(&mut self.hides_reboot) {
             self.needs.reboot = "reboot-required".to_owned();
             return TaskProgress::NeedsTurn(Arc::new(self.needs.clone()));

@@ -3,14 +3,13 @@
 //! Each letter of `NODES` is a node.
 
 mod host;
+mod keep_going;
 mod properties;
-
-use std::sync::Arc;
 
 use rollcall_ident::NodeId;
 use rollcall_rollout::{
-    Command, DrainJob, Job, PatchJob, PendingUpdates, Phase, Rejection, Report, RunJob, StartTask, Step, StepChange,
-    Subject, TaskEvent, task_notes,
+    Command, DrainJob, Job, PatchJob, PatchTerms, PendingUpdates, Phase, Rejection, Report, RunJob, StartTask, Step,
+    StepChange, Subject, TaskEvent, task_notes,
 };
 
 pub use self::host::Host;
@@ -31,6 +30,7 @@ pub fn logs() -> Vec<Log> {
         .iter()
         .flat_map(|(_, script)| packages::replay(script).1)
         .chain([properties::turn_at_the_raise()])
+        .chain(keep_going::logs())
         .collect()
 }
 
@@ -38,7 +38,8 @@ fn each(names: &str) -> impl Iterator<Item = &str> {
     names.split_inclusive(char::is_alphabetic)
 }
 
-/// Parses what follows `task`: `patch NODES [PARALLEL]`, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
+/// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned]`,
+/// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
 /// `drain NODES [UNTIL] [--waive-majority]`, a verb for the latest task, or `on NODE VERB` for the node's latest.
 pub fn command(world: &World, words: &[&str]) -> Command {
     let has = |option| words.contains(&option);
@@ -60,12 +61,25 @@ pub fn command(world: &World, words: &[&str]) -> Command {
         "drain" => {
             Job::Drain(DrainJob { until: value.map(|it| script::at(it)), waives_majority: has("--waive-majority") })
         }
+        "free" => {
+            let rollout = world.state.suspects().keys().next().copied().unwrap_or_default();
+            return Command::FreeSuspects {
+                rollout,
+                packages: words[1..].iter().map(|name| (*name).to_owned()).collect(),
+            };
+        }
         _ => return steering(world, words),
     };
     let id = |name| world.machines.get(name).map_or(NodeId([99; 16]), |machine| machine.id);
     let nodes = each(words.get(1).unwrap_or(&"")).map(id).collect();
     let parallel = value.and_then(|count| count.parse().ok()).unwrap_or(1);
-    Command::StartTask(StartTask { job: Arc::new(job), nodes, parallel, like: None, request: None }.into())
+    let until = words.iter().find_map(|word| word.strip_prefix("--until=")).map(script::at);
+    let terms = PatchTerms { keeps_going: has("--keep-going"), until };
+    let mut start = StartTask { parallel, terms, ..StartTask::new(job, nodes) };
+    if has("--unplanned") {
+        start.unplanned_nodes.clone_from(&start.nodes);
+    }
+    Command::StartTask(start.into())
 }
 
 fn steering(world: &World, words: &[&str]) -> Command {
@@ -129,6 +143,14 @@ impl Fleet {
             }
             "notes" => task_notes(state, task()).iter().map(|it| format!("{}: {}\n", it.kind, it.text)).collect(),
             "steps" => list(&|_, id| task().steps.get(&id).map(described)),
+            "status" => {
+                task().pause_causes.iter().fold(task().status.to_string(), |text, cause| format!("{text} {cause}"))
+            }
+            "left" => list(&|_, id| task().steps.get(&id)?.left_reason()),
+            "suspects" => {
+                format!("[{}]", Vec::from_iter(state.suspects().values().map(|record| record.summary())).join(" | "))
+            }
+            "installed" => list(&|name, _| Some(format!("[{}]", self.hosts.get(name)?.installed.join(" ")))),
             "starts" => list(&|name, _| Some(self.hosts.get(name)?.starts.get(&task().id)?.to_string())),
             "out" => list(&|_, id| {
                 let node = state.nodes().get(&id)?;

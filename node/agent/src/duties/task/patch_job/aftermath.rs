@@ -12,6 +12,7 @@ use rollcall_steps::{
 
 use crate::duties::task::TaskRunner;
 use crate::duties::task::planner::{Planner, without_containers};
+use crate::duties::task::reboot::postpones_reboot;
 use crate::host::systemd::{self, until_booted};
 use crate::tools::package_worker::{Question, ask};
 
@@ -41,7 +42,9 @@ impl TaskRunner {
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
-        if !plan.reboot.is_empty() && turn.is_whole_machine {
+        let may_reboot = !plan.reboot.is_empty() && turn.is_whole_machine;
+        let is_postponed = may_reboot && postpones_reboot(&order.job).await;
+        if may_reboot && !is_postponed {
             self.check_before_reboot().await?;
             self.say(order.id, &format!("rebooting: {}", plan.reboot));
             let plan = Some(PatchPlan { restarted_units: Vec::new(), listed_units: Vec::new(), ..plan });
@@ -53,7 +56,7 @@ impl TaskRunner {
             });
         }
         // The machine may have booted since the installation began.
-        if !planned.reboot.is_empty() && job.rules.reboot != RebootRule::Never {
+        if !planned.reboot.is_empty() && job.rules.reboot != RebootRule::Never && !is_postponed {
             check_kernel(check.expected_kernel.as_deref(), &check)?;
         }
         let plan = self.restart_all(order, turn, job, plan, &check).await?;
@@ -83,7 +86,7 @@ impl TaskRunner {
             self.say(order.id, "the packages are installed, and the rest needs a turn that covers more");
             let groups = planner.with_dependents(stale.groups).into_iter().collect();
             let rest = PatchPlan { groups, restarted_units: Vec::new(), ..plan };
-            return Ok(TaskEvent::Ended(TaskOutcome::NeedsTurn(rest)));
+            return self.ask_for_further_turn(order, rest).await;
         }
         let plan = plan.with_kernels(check.expected_kernel.as_deref(), &check.running_kernel);
         if !listed_units.is_empty() {

@@ -18,6 +18,7 @@ use rollcall_steps::{
 use super::keeper::{End, Outcome, Work};
 use super::kill::Kill;
 use super::planner::occasion;
+use super::reboot::{keeps_going, postpones_reboot};
 use super::{TaskRunner, failed};
 use crate::duties::roster::KillRecord as _;
 use crate::host::backoff::Backoff;
@@ -31,6 +32,9 @@ const LEAST_DOWNLOAD_LIMIT: Duration = Duration::from_secs(3600);
 
 /// The longest delay between two tries for the package manager's lock.
 const LOCK_RETRY_LIMIT: Duration = Duration::from_secs(2);
+
+/// BOUND: how long a drained machine of a patch that keeps going waits for that lock. It then gives its turn back.
+const SHORT_LOCK_PATIENCE: Duration = Duration::from_secs(30);
 
 fn not_prepared(why: impl ToString) -> TaskFailure {
     TaskFailure::new(TaskFault::NotPrepared, why.to_string())
@@ -62,6 +66,11 @@ impl TaskRunner {
     pub(super) async fn prepare_turn(&self, order: &TaskOrder) -> Result<PatchPlan, TaskFailure> {
         let plan = self.prepare_patch(order).await?;
         if !plan.reboot.is_empty() && order.turn.as_ref().is_some_and(|turn| turn.is_whole_machine) {
+            if let Some(first_part) = plan.before_reboot()
+                && postpones_reboot(&order.job).await
+            {
+                return Ok(first_part);
+            }
             self.await_inhibitors(order.id).await?;
         }
         Ok(plan)
@@ -96,7 +105,11 @@ impl TaskRunner {
         };
         if !order.turn.as_ref().is_some_and(|turn| turn.covers(&plan)) {
             self.say(order.id, "the patch has grown, and needs a turn that covers more");
-            return Some(TaskEvent::Ended(TaskOutcome::NeedsTurn(plan)));
+            if keeps_going(&order.job) && !plan.changes.is_empty() {
+                // A request for a further turn would count as a change.
+                return Some(failed(not_prepared("its plan has grown")));
+            }
+            return Some(self.ask_for_further_turn(order, plan).await.unwrap_or_else(failed));
         }
         if let Err(error) = self.prepare_installation(order, job) {
             return Some(failed(not_prepared(error)));
@@ -104,11 +117,22 @@ impl TaskRunner {
         self.start_prepared_work(action, Some(plan), lock.file).await
     }
 
+    /// The cluster checks the units now if the patch may end before that turn.
+    async fn ask_for_further_turn(&self, order: &TaskOrder, rest: PatchPlan) -> Result<TaskEvent, TaskFailure> {
+        if order.checks_units {
+            self.soak_units(order).await?;
+        }
+        Ok(TaskEvent::Ended(TaskOutcome::NeedsTurn(rest)))
+    }
+
     /// Takes the package manager's lock, and plans again if the machine has changed.
     async fn secure_plan(&self, order: &TaskOrder) -> Result<(PatchPlan, Lock), TaskFailure> {
         let mut plan = self.record_of(order.id).plan.unwrap_or_default();
         let mut backoff = Backoff::new(Duration::from_millis(250), LOCK_RETRY_LIMIT);
         let mut said = String::new();
+        // A machine that only restarts or reboots was changed before, so its failure would count as damage.
+        let patience =
+            if keeps_going(&order.job) && !plan.changes.is_empty() { SHORT_LOCK_PATIENCE } else { LOCK_PATIENCE };
         let begun = Instant::now();
         loop {
             let why = match self.lock_if_current(order.id).await {
@@ -131,7 +155,7 @@ impl TaskRunner {
                 }
                 Err(Error::Failed(why)) => return Err(not_prepared(why)),
             };
-            if begun.elapsed() > LOCK_PATIENCE {
+            if begun.elapsed() > patience {
                 return Err(not_prepared(why));
             }
         }

@@ -1,0 +1,67 @@
+//! What a patch has not done: the machines that it has left, the sources that it could not read, and its suspect versions.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::RolloutId;
+
+use super::{Chain, MAX_STEPS};
+use crate::derived::advice::{Advice, AdviceList};
+use crate::model::state::{Node, State, Step};
+use crate::model::task::Task;
+
+/// BOUND: the machines, and the sources, that a message describes.
+const MAX_DESCRIBED: usize = 5;
+
+/// What to do about the suspect versions of a patch.
+pub(crate) fn suspects_advice(rollout: RolloutId) -> AdviceList {
+    Advice::shown_by("rollcall quarantine list", "the versions, each of which a newer one frees")
+        .or(Advice::run_line(format!("rollcall quarantine remove {rollout}")).when("if they are not at fault,"))
+}
+
+/// The clauses that a message about the patch ends with. Each begins with a semicolon.
+pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
+    let mut clauses = Vec::new();
+    if task.ends_by_itself() && !task.is_active() {
+        let reason_of = |step: &Step| Some(format!("{}: {}", state.name_of(step.node), step.left_reason()?));
+        clauses.extend(task.steps.values().filter_map(reason_of).take(MAX_DESCRIBED));
+        let plans = task.steps.values().filter_map(|step| step.machine().plan.as_ref());
+        let sources: BTreeSet<&String> = plans.flat_map(|plan| &plan.dead_sources).collect();
+        let unknown = sources.into_iter().map(|source| format!("the updates of a source are unknown: {source}"));
+        clauses.extend(unknown.take(MAX_DESCRIBED));
+    }
+    clauses.extend(state.suspects.get(&task.id).map(|suspects| format!("suspect versions: {}", suspects.summary())));
+    clauses.iter().map(|clause| format!("; {clause}")).collect()
+}
+
+impl Chain<'_> {
+    /// Adds the patch's suspect versions, and the first machines that it has left.
+    pub(super) fn remains_of(&mut self, task: &Task, depth: u32) {
+        if let Some(suspects) = self.state.suspects.get(&task.id) {
+            let text = format!("--keep-going installs none of its suspect versions: {}", suspects.summary());
+            let advice = if suspects.is_undecided {
+                Advice::wait("a successful retry or resume frees them").into()
+            } else {
+                suspects_advice(task.id)
+            };
+            self.link(depth, format!("rollout {}", task.id), "suspect_versions", text, suspects.at, advice);
+        }
+        let left = task.steps.values().filter(|step| step.machine().left_for.is_some());
+        for step in left.take(MAX_STEPS.min(task.machines.left_count as usize)) {
+            self.left_step(task, step, depth);
+        }
+    }
+
+    /// Adds why the last patch has left the node, if it has.
+    pub(super) fn left_step_of(&mut self, node: &Node, depth: u32) {
+        let task = node.left_by_patch.as_ref().and_then(|left| self.state.tasks.get(&left.rollout));
+        if let Some((task, step)) = task.and_then(|task| Some((task, task.steps.get(&node.id)?))) {
+            self.left_step(task, step, depth);
+        }
+    }
+
+    fn left_step(&mut self, task: &Task, step: &Step, depth: u32) {
+        let text = format!("patch {} has left it for later: {}", task.id, step.left_reason().unwrap_or_default());
+        let subject = format!("node {}", self.state.name_of(step.node));
+        self.link(depth, subject, "left_for_later", text, step.phase_since, Advice::wait("the next patch tries again"));
+    }
+}

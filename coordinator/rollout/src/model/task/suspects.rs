@@ -1,0 +1,157 @@
+//! The versions that a patch has put on a machine, and those that are suspect because a machine broke. Since feature level 9.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{NodeId, NodeName, Revision, RolloutId};
+
+use super::{Job, Task};
+use crate::model::access::Patterns;
+use crate::model::answer::Reason;
+use crate::model::log::Stamp;
+use crate::model::map::Map;
+use crate::model::state::{State, Step};
+
+/// BOUND: the versions of one step that its patch does not list.
+const MAX_UNLISTED: usize = 1_000;
+/// BOUND: the versions that a text names.
+const MAX_NAMED: usize = 5;
+
+/// What the broken machines of one patch have got.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Suspects {
+    /// Never empty.
+    pub versions: BTreeSet<PatchedVersion>,
+    /// The groups for whose machines it counts.
+    pub groups: Patterns,
+    /// The first machine that broke.
+    pub node: NodeName,
+    /// What happened to it.
+    pub why: Reason,
+    /// When that was.
+    pub at: Stamp,
+    /// For `expected_revision`.
+    pub modified_revision: Revision,
+    pub(crate) broken_nodes: BTreeSet<NodeId>,
+    /// A `retry` or a `resume` of the patch can still free them.
+    pub(crate) is_undecided: bool,
+}
+
+/// One version of a package.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct PatchedVersion {
+    /// The package.
+    pub name: String,
+    /// Its version.
+    pub version: String,
+    /// That of the machine which got it.
+    pub platform: String,
+}
+
+/// What a step has installed, or has tried to. A plan names only its first changes.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
+pub(crate) struct ReceivedVersions {
+    /// One bit for each entry of the platform's version set.
+    listed: Vec<u8>,
+    unlisted: BTreeMap<String, String>,
+    /// The most changes that one of its plans had.
+    pub expected_count: u32,
+}
+
+record! { Suspects {
+    required: [versions, node, at, modified_revision],
+    optional: [1 groups, 2 why, 3 broken_nodes, 4 is_undecided],
+}}
+
+impl Suspects {
+    /// Whether it has this version. The same version of another platform has the same source, so it counts too.
+    #[must_use]
+    pub fn contains(&self, name: &str, version: &str) -> bool {
+        let first = PatchedVersion { name: name.to_owned(), version: version.to_owned(), platform: String::new() };
+        self.versions.range(first..).next().is_some_and(|found| found.name == name && found.version == version)
+    }
+
+    /// Its first versions, like `libssl3 3.0.17, openssl 3.0.17 and 2 more`.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        summary_of(&self.versions)
+    }
+}
+
+/// FORMAT: events store this text.
+pub(crate) fn summary_of(versions: &BTreeSet<PatchedVersion>) -> String {
+    let mut words: Vec<String> = versions.iter().map(|entry| format!("{} {}", entry.name, entry.version)).collect();
+    words.dedup();
+    let more_count = words.len().saturating_sub(MAX_NAMED);
+    words.truncate(MAX_NAMED);
+    if more_count == 0 { words.join(", ") } else { format!("{} and {more_count} more", words.join(", ")) }
+}
+
+impl ReceivedVersions {
+    pub const NONE: Self = Self { listed: Vec::new(), unlisted: BTreeMap::new(), expected_count: 0 };
+
+    /// Adds versions by their packages' names.
+    pub fn add(&mut self, set: &BTreeMap<String, String>, mut versions: BTreeMap<&String, &String>) {
+        for (index, (name, version)) in set.iter().enumerate() {
+            if versions.get(name) == Some(&version) {
+                versions.remove(name);
+                self.listed.resize(self.listed.len().max(index / 8 + 1), 0);
+                self.listed[index / 8] |= 1 << (index % 8);
+            }
+        }
+        let room = MAX_UNLISTED.saturating_sub(self.unlisted.len());
+        self.unlisted.extend(versions.into_iter().take(room).map(|(name, version)| (name.clone(), version.clone())));
+    }
+
+    fn has(&self, index: usize) -> bool {
+        self.listed.get(index / 8).is_some_and(|byte| byte & (1 << (index % 8)) != 0)
+    }
+
+    fn is_complete(&self) -> bool {
+        let listed_count: u32 = self.listed.iter().map(|byte| byte.count_ones()).sum();
+        listed_count as usize + self.unlisted.len() >= self.expected_count as usize
+    }
+}
+
+impl Task {
+    /// The versions that the patch lists for the platform of the step's plan.
+    pub(crate) fn version_set_of(&self, step: &Step) -> &BTreeMap<String, String> {
+        const NONE: &BTreeMap<String, String> = &BTreeMap::new();
+        let (Job::Patch(patch), Some(plan)) = (&*self.target, &step.machine().plan) else { return NONE };
+        patch.sets.get(&plan.platform).unwrap_or(NONE)
+    }
+
+    /// The versions that the step's machine is known to have got.
+    #[must_use]
+    pub fn versions_received_by(&self, step: &Step) -> Vec<PatchedVersion> {
+        self.versions_of(step, false)
+    }
+
+    /// The same, or the whole set while the agent has not named all of them.
+    pub(crate) fn versions_possibly_received_by(&self, step: &Step) -> Vec<PatchedVersion> {
+        self.versions_of(step, !step.machine().received.is_complete())
+    }
+
+    fn versions_of(&self, step: &Step, takes_whole_set: bool) -> Vec<PatchedVersion> {
+        let received = &step.machine().received;
+        let Some(plan) = step.machine().plan.as_ref().filter(|_| *received != ReceivedVersions::NONE) else {
+            return Vec::new();
+        };
+        let listed = self.version_set_of(step).iter().enumerate();
+        let listed = listed.filter(|(index, _)| takes_whole_set || received.has(*index)).map(|(_, entry)| entry);
+        let patched = |(name, version): (&String, &String)| PatchedVersion {
+            name: name.clone(),
+            version: version.clone(),
+            platform: plan.platform.clone(),
+        };
+        listed.chain(&received.unlisted).map(patched).collect()
+    }
+}
+
+impl State {
+    /// The suspect versions, by the patch in which a machine broke.
+    #[must_use]
+    pub fn suspects(&self) -> &Map<RolloutId, Suspects> {
+        &self.suspects
+    }
+}

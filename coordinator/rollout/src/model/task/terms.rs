@@ -1,0 +1,107 @@
+//! `--keep-going` and `--until`, and the records of the machines that such a patch leaves for later. Since feature level 9.
+
+use std::fmt;
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, WallTime};
+
+use crate::model::answer::Reason;
+
+/// How a patch ends without a person.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PatchTerms {
+    /// A machine that can't take its turn holds up no other.
+    pub keeps_going: bool,
+    /// No turn passes commit point B from this time on.
+    pub until: Option<WallTime>,
+}
+
+/// Whether a patch with terms may still begin turns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Encode, Decode)]
+pub(crate) enum PatchTime {
+    #[default]
+    Open,
+    /// It has left the machines that were still waiting.
+    Over,
+    /// An operator has retried a failed step since. Only `progress_deadline` limits that.
+    Extended,
+}
+
+/// The last try of a step that has ended without harm. The step is queued last.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Setback {
+    pub why: Reason,
+    pub at: Revision,
+    /// The step's setbacks, including this one.
+    pub count: u32,
+    /// Those for a turn without progress.
+    pub slow_count: u32,
+    /// The step may not try again yet.
+    pub is_delayed: bool,
+}
+
+/// What a node's record keeps of the patches that have left it, until one succeeds there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct LeftByPatch {
+    /// The latest.
+    pub rollout: RolloutId,
+    /// The first that has run out of time before the node's turn.
+    pub(crate) out_of_time_in: Option<RolloutId>,
+}
+
+/// The waits that only a patch with terms has.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "the text of each wait says what it is")]
+pub enum PatchWait {
+    OutOfTime,
+    Setback { node: NodeName, why: Reason },
+    InOtherPatch { node: NodeName, rollout: RolloutId },
+    UnhealthyBefore { node: NodeName, group: GroupName },
+    SuspectVersions { rollout: RolloutId },
+}
+
+record! { PatchTerms {
+    required: [],
+    optional: [1 keeps_going, 2 until],
+}}
+
+record! { LeftByPatch {
+    required: [rollout],
+    optional: [1 out_of_time_in],
+}}
+
+impl PatchTerms {
+    /// Whether the patch has either option.
+    #[must_use]
+    pub fn are_set(self) -> bool {
+        self != Self::default()
+    }
+}
+
+impl PatchWait {
+    pub(crate) fn node(&self) -> Option<&NodeName> {
+        match self {
+            Self::Setback { node, .. } | Self::InOtherPatch { node, .. } | Self::UnhealthyBefore { node, .. } => {
+                Some(node)
+            }
+            Self::OutOfTime | Self::SuspectVersions { .. } => None,
+        }
+    }
+}
+
+impl fmt::Display for PatchWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::OutOfTime => f.write_str("the next patch, because the time of this one is over"),
+            Self::Setback { node, why } => write!(f, "another try on {node}: {why}"),
+            Self::InOtherPatch { node, rollout } => {
+                write!(f, "the patch {rollout}, which has not finished with {node}")
+            }
+            Self::UnhealthyBefore { node, group } => {
+                write!(f, "{group} on {node}, which is not healthy before its turn")
+            }
+            Self::SuspectVersions { rollout } => write!(f, "a decision about the suspect versions of {rollout}"),
+        }
+    }
+}

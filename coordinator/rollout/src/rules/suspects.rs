@@ -1,0 +1,110 @@
+//! Which suspect versions count for a machine, and which steps they hold up.
+//!
+//! INVARIANT I-74: no turn of a patch that keeps going passes a commit point with a suspect version, except the retry of a
+//! step that has failed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rollcall_ident::{NodeId, RolloutId};
+
+use crate::model::state::{Node, Phase, State, Step};
+use crate::model::task::{PatchedVersion, Suspects, Task};
+
+/// The versions that an agent must leave out, by package.
+pub type BarredVersions = BTreeMap<String, BTreeSet<String>>;
+
+impl State {
+    /// The records that count for the node, with their patches.
+    pub fn suspects_for<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = (&'a RolloutId, &'a Suspects)> {
+        self.suspects.iter().filter(|(_, suspects)| covers(suspects, node))
+    }
+
+    /// What a new patch that keeps going would leave out on the node.
+    #[must_use]
+    pub fn barred_versions_on(&self, node: &Node) -> BarredVersions {
+        versions_in(self.suspects_for(node))
+    }
+}
+
+fn covers(suspects: &Suspects, node: &Node) -> bool {
+    suspects.groups.allow_all() || node.services.keys().any(|group| suspects.groups.allow(group.as_str()))
+}
+
+fn versions_in<'a>(records: impl Iterator<Item = (&'a RolloutId, &'a Suspects)>) -> BarredVersions {
+    let mut barred = BarredVersions::new();
+    for PatchedVersion { name, version, .. } in records.flat_map(|(_, suspects)| &suspects.versions) {
+        barred.entry(name.clone()).or_default().insert(version.clone());
+    }
+    barred
+}
+
+fn heeds_suspects(state: &State, task: &Task) -> bool {
+    task.machines.terms.keeps_going && !state.suspects.is_empty()
+}
+
+pub(crate) fn has_ended_turn_well(step: &Step) -> bool {
+    step.phase == Phase::Succeeded || step.is_between_turns()
+}
+
+/// The records whose versions the step leaves out. It waits for its own patch's undecided record instead, or retries it.
+fn barring_records<'a>(state: &'a State, task: &Task, node: &Node) -> Vec<(&'a RolloutId, &'a Suspects)> {
+    if !heeds_suspects(state, task) {
+        return Vec::new();
+    }
+    let is_retry = task.steps[&node.id].failures > 0;
+    let bars = |(id, suspects): &(&RolloutId, &Suspects)| {
+        if **id == task.id { !suspects.is_undecided && !is_retry } else { covers(suspects, node) }
+    };
+    state.suspects.iter().filter(bars).collect()
+}
+
+pub(crate) fn barred_versions(state: &State, task: &Task, node: &Node) -> BarredVersions {
+    versions_in(barring_records(state, task, node).into_iter())
+}
+
+/// The patch whose suspect version is in the plan of the node's step. A retry may finish what the step has begun.
+pub(crate) fn suspected_plan(state: &State, task: &Task, node: &Node) -> Option<RolloutId> {
+    let step = &task.steps[&node.id];
+    let changes = &step.machine().plan.as_ref()?.changes;
+    let is_begun = |name: &str| step.failures > 0 && task.versions_received_by(step).iter().any(|got| got.name == name);
+    let is_in = |suspects: &Suspects| {
+        changes.iter().any(|change| suspects.contains(&change.name, &change.to) && !is_begun(&change.name))
+    };
+    barring_records(state, task, node).into_iter().find(|(_, suspects)| is_in(suspects)).map(|(id, _)| *id)
+}
+
+/// The patch whose suspect versions keep the node from its turn.
+pub(crate) fn awaited_decision(state: &State, task: &Task, node: &Node) -> Option<RolloutId> {
+    if !heeds_suspects(state, task) {
+        return None;
+    }
+    let step = &task.steps[&node.id];
+    let is_accepted = step.phase.holds_token() && step.machine().is_accepted;
+    let in_plan = is_accepted.then(|| suspected_plan(state, task, node)).flatten();
+    if step.failures > 0 {
+        return in_plan;
+    }
+    let is_in_doubt = |id: &NodeId| !has_ended_turn_well(&task.steps[id]);
+    let awaits_repair = |own: &Suspects| {
+        own.is_undecided && !own.broken_nodes.contains(&node.id) && own.broken_nodes.iter().any(is_in_doubt)
+    };
+    if state.suspects.get(&task.id).is_some_and(awaits_repair) {
+        return Some(task.id);
+    }
+    // A restart or a reboot would put the versions of an unfinished turn to use, unless this turn replaces them.
+    let mut dormant = versions_received(task, node);
+    let changes = || step.machine().plan.iter().flat_map(|plan| &plan.changes);
+    dormant.retain(|got| !changes().any(|change| change.name == got.name && change.to != got.version));
+    let mut records = barring_records(state, task, node).into_iter();
+    let found = records.find(|(_, suspects)| dormant.iter().any(|got| suspects.contains(&got.name, &got.version)));
+    found.map(|(id, _)| *id).or(in_plan)
+}
+
+/// What the node may have got in this patch, and in earlier ones that have left it partly patched.
+pub(crate) fn versions_received(task: &Task, node: &Node) -> Vec<PatchedVersion> {
+    match task.steps.get(&node.id) {
+        Some(step) if step.is_changed_by_patch() => task.versions_possibly_received_by(step),
+        Some(_) => node.dormant_versions.as_deref().cloned().unwrap_or_default(),
+        None => Vec::new(),
+    }
+}
