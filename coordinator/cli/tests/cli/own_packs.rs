@@ -77,11 +77,16 @@ fn copy_of_a_built_in_pack_has_its_settings() {
 fn mistake_in_a_pack_is_named_with_its_file() {
     let large = "#".repeat(1 << 20);
     for (file, text, message) in [
-        ("settings.sh", "# A port\nport=2181\n", "settings.sh, line 2: expected name='default'"),
-        ("settings.sh", "# A port\nport=\"2181\"\n", "settings.sh, line 2: expected"),
+        ("settings.sh", "# A port\nport=$(cat port)\n", "settings.sh, line 2: expected name='default'"),
+        ("settings.sh", "# A port\nport=\"$PORT\"\n", "settings.sh, line 2: expected"),
+        ("settings.sh", "# A port\nport=2181 start\n", "settings.sh, line 2: expected"),
+        ("settings.sh", "# A port\nport=${OTHER:-2181}\n", "settings.sh, line 2: expected"),
+        ("settings.sh", "# A port\nport=\"${ROLLCALL_CONFIG_PORT:-'2181'}\"\n", "settings.sh, line 2: expected"),
+        ("settings.sh", "# A port\nport=~/port\n", "settings.sh, line 2: expected"),
         ("settings.sh", "port='2181'\n", "settings.sh, line 1: expected"),
         ("settings.sh", "# One\nport='1'\n# Two\nport='2'\n", "line 4: the name port is taken"),
-        ("adopt.toml", "package = [\"db\"]\n", "adopt.toml: unknown field `package`"),
+        ("adopt.toml", "package = [\"db\"]\n", "adopt.toml:1: package: unknown"),
+        ("rollcall.toml", "[service]\nuser = db\n", "rollcall.toml:2: "),
         ("adopt.toml", "packages = []\npins = []\n", "the first of the pins"),
         ("rollcall.toml", "ident = \"acme/db/1\"\n", "leave out ident"),
         ("rollcall-types.toml", "port = \"number\"\n", "rollcall-types.toml"),
@@ -89,7 +94,7 @@ fn mistake_in_a_pack_is_named_with_its_file() {
         ("settings.sh", "# Its data\ndata='/srv'\n", "the name data is taken"),
         ("settings.sh", "# Words\n4lw='ruok'\n", "settings.sh, line 2: expected"),
         ("rollcall-types.toml", "prot = \"port\"\n", "prot is no setting"),
-        ("adopt.toml", "packages = []\n[policy]\nprimary_lst = true\n", "primary_lst"),
+        ("adopt.toml", "packages = []\n\n\n[policy]\nprimary_lst = true\n", "adopt.toml:5: policy.primary_lst"),
         ("hooks/rollcall-pack.toml", "", "holds a release"),
         ("common", "", "common is reserved"),
         ("notes", &large, "300 files and 1 MiB"),
@@ -98,6 +103,35 @@ fn mistake_in_a_pack_is_named_with_its_file() {
         fs::write(folder.path().join("db").join(file), text).unwrap();
         let refused = pack(folder.path(), "./db");
         assert!(code(&refused) == 2 && stderr(&refused).contains(message), "{message}: {}", stderr(&refused));
+    }
+}
+
+#[test]
+fn ordinary_forms_of_a_default_keep_their_meaning_and_can_be_set() {
+    for line in [
+        "port='2181'  ",
+        "port=2181",
+        "  port=\"2181\" # the usual one",
+        "port=${ROLLCALL_CONFIG_PORT:-2181}",
+        "port=\"${ROLLCALL_CONFIG_PORT:-2181}\"",
+        "port=${ROLLCALL_CONFIG_PORT-\"2181\"}",
+    ] {
+        let folder = with_new_pack();
+        fs::write(folder.path().join("db/settings.sh"), format!("# A port\n{line}\n")).unwrap();
+        let release = write_release(folder.path(), "depot");
+        let port_in = |pack: &Path, configured: Option<&str>| {
+            let mut shell = std::process::Command::new("sh");
+            shell.current_dir(pack).envs(configured.map(|port| ("ROLLCALL_CONFIG_PORT", port)));
+            stdout(&shell.args(["-c", ". ./settings.sh; echo $port"]).output().unwrap())
+        };
+        assert_eq!(port_in(&release, None).trim(), "7", "{line}");
+        for configured in [None, Some(""), Some("9")] {
+            assert_eq!(
+                port_in(&release.join("pack"), configured),
+                port_in(&folder.path().join("db"), configured),
+                "{line}"
+            );
+        }
     }
 }
 

@@ -5,13 +5,14 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use rollcall_toml::{ConfigTypes, variable_for};
+use rollcall_toml::{ConfigTypes, TomlSource, variable_for};
 
 use super::catalog::{AdoptionRules, MANIFEST, README, RULES, SCRIPT, TRIAL, built_in_text};
+use super::constant_default::{with_quoted_default, with_quoted_defaults};
 use super::manifest::ManifestText;
 use super::pinning::VERSION;
 use super::recipe::PACK_KEY;
-use super::setting::{Setting, shell_quoted};
+use super::setting::Setting;
 use super::settings::SETTINGS_FILE;
 use crate::group_file;
 
@@ -54,9 +55,11 @@ impl Folder {
             return Err(format!("it has no {RULES}; `rollcall pack new NAME` writes a pack"));
         }
         let mut files = read_texts(path)?;
-        let script = files.remove(SCRIPT).unwrap_or_default();
+        let script = with_quoted_defaults(&files.remove(SCRIPT).unwrap_or_default());
         files.insert(SCRIPT.to_owned(), with_standard_settings(&script));
         let manifest = files.remove(MANIFEST).unwrap_or_default();
+        // ORDER: before the additions, which move its lines.
+        parse_toml::<toml::Table>(MANIFEST, &manifest)?;
         files.insert(MANIFEST.to_owned(), with_manifest_settings(&manifest));
         // ORDER: after the additions, so that the copy in a release is within the limits too.
         check_size(files.len(), files.values().map(|text| text.len() as u64).sum())?;
@@ -114,9 +117,14 @@ impl Folder {
             return Err(format!("{MANIFEST}: leave out {key}, which Rollcall adds to each release"));
         }
         ManifestText::of_pack(self.text(MANIFEST)).map_err(|error| in_file(MANIFEST, error))?;
-        let rules: AdoptionRules = toml::from_str(self.text(RULES)).map_err(|error| in_file(RULES, error))?;
-        let group = format!("[group]\nname = \"any.default\"\n[policy]\n{}", rules.policy);
-        group_file::parse(Path::new(RULES), &group).map_err(|error| error.to_string())?;
+        let rules: AdoptionRules = parse_toml(RULES, self.text(RULES))?;
+        // Only a policy under its own header keeps its line numbers.
+        let error_in = |policy: String| {
+            group_file::parse(Path::new(RULES), &(policy + "\n[group]\nname = \"any.default\"\n")).err()
+        };
+        if let Some(error) = error_in(format!("[policy]\n{}", rules.policy)) {
+            return Err(error_in(policy_lines(self.text(RULES))).unwrap_or(error).to_string());
+        }
         if rules.pins.first().is_none_or(|pin| pin.version_setting != VERSION) {
             return Err(format!("{RULES}: the first of the pins needs version_setting = \"{VERSION}\""));
         }
@@ -142,6 +150,22 @@ impl Folder {
         let types: toml::Table = text.parse().unwrap_or_default();
         types.keys().find(|key| !is_used(key)).map_or(Ok(()), |key| Err(format!("{file}: {key} is no setting")))
     }
+}
+
+fn parse_toml<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, String> {
+    TomlSource::new(Path::new(file), text).parse().map_err(|mistake| mistake.to_string())
+}
+
+/// The text with each line outside `[policy]` emptied.
+fn policy_lines(text: &str) -> String {
+    let mut is_in_policy = false;
+    let lines = text.lines().map(|line| {
+        if let Some(header) = line.trim_start().strip_prefix('[') {
+            is_in_policy = header.trim_start().starts_with("policy");
+        }
+        if is_in_policy { line } else { "" }
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn check_size(file_count: usize, byte_count: u64) -> Result<(), String> {
@@ -221,15 +245,11 @@ fn keys_in(script: &str) -> Result<BTreeSet<String>, String> {
         if line.trim_start().starts_with('#') {
             continue;
         }
-        let is_exact = |setting: &Setting<'_>| {
-            let (key, default) = (setting.key, shell_quoted(setting.default));
-            let forms = [format!("{key}={default}"), format!("{key}=${{{}-{default}}}", variable_for(key))];
-            key.starts_with(|first: char| first.is_ascii_lowercase()) && forms.iter().any(|form| form == line)
-        };
-        let Some(Setting { key, .. }) = Setting::all_in(script).find(|it| it.line == line && is_exact(it)) else {
+        let setting = Setting::all_in(script).find(|setting| setting.line == line);
+        let Some(Setting { key, .. }) = setting.filter(|_| with_quoted_default(line).is_some()) else {
             return Err(format!(
-                "{SCRIPT}, line {}: expected name='default' or name=${{ROLLCALL_CONFIG_NAME-'default'}}, below a comment, \
-                 without quotes in the default and without anything after it",
+                "{SCRIPT}, line {}: expected name='default' or name=${{ROLLCALL_CONFIG_NAME-'default'}}, below a comment; \
+                 the default is a constant without quotes in it",
                 index + 1
             ));
         };

@@ -1,6 +1,7 @@
 //! `rollcall pack`: writes a release from a pack. It needs no cluster.
 
 mod catalog;
+mod constant_default;
 mod draft;
 mod folder;
 mod manifest;
