@@ -91,6 +91,25 @@ case_patch() {
     done
 }
 
+# This case and the next restart nothing, so only `undrain` can bring a member back.
+case_run() {
+    rollcall run --group $GROUP --yes -- sleep 2
+    eventually is_group_healthy
+}
+
+case_return() {
+    local machine
+    machine=$(last_member_that true)
+    rollcall node drain "$machine" --yes
+    rollcall node in "$machine"
+    eventually is_group_healthy
+}
+
+# Configuration management knows nothing of what the service has written into its file.
+case_rewrite() {
+    rollcall run --group $GROUP --restart --yes -- cp /root/first-config "$config_file"
+}
+
 # has_handed_over MACHINE PRIMARY_COUNT: the service has all its primaries on other machines.
 has_handed_over() {
     ! client is_primary "$(address_of "$1")" && [ "$(count_primaries)" -ge "$2" ]

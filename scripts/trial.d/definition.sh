@@ -6,6 +6,7 @@ packages='' client_packages=''
 member_count=3
 cases='upgrade rollback restart patch drain dead silent failover'
 traps=''
+config_file=''
 cases_without_failures=''
 max_gap=''
 drain_hands_over=false
@@ -29,6 +30,7 @@ read_definition() {
     [ -n "$packages" ] || refuse_definition "$1 must set packages"
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
     [[ $drain_hands_over = @(true|false) ]] || refuse_definition "$1: drain_hands_over must be true or false"
+    [[ -n $config_file || " $cases " != *" rewrite "* ]] || refuse_definition "$1 must set config_file for the case rewrite"
     for name in set_up write $traps; do
         declare -F "$name" >/dev/null || refuse_definition "$1 must define the function $name"
     done

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # scripts/trial reads some variables and sets others.
-# Three members with the stock state transfer. Clients need a password and TLS, and root needs a password.
+# Three members with the stock state transfer, on another port than the usual one. Clients need a password and TLS, and root needs a password.
 packages='mariadb-server galera-4 rsync'
 client_packages=mariadb-client
 max_gap=3
@@ -13,7 +13,7 @@ set_up() {
     for machine in $MEMBERS; do
         printf '%s\n' '[mariadbd]' bind_address=0.0.0.0 require_secure_transport=ON ssl_{ca=/mnt/tls/ca.crt,cert=/mnt/tls/tls.crt,key=/mnt/tls/tls.key} \
             wsrep_on=ON wsrep_provider=/usr/lib/galera/libgalera_smm.so wsrep_cluster_address=gcomm://10.0.0.1,10.0.0.2,10.0.0.3 \
-            "wsrep_node_address=$(address_of "$machine")" binlog_format=row '[sst]' ssl-mode=DISABLED >"$SITE/$machine/etc/mysql/mariadb.conf.d/99-trial.cnf"
+            "wsrep_node_address=$(address_of "$machine")" wsrep_provider_options=base_port=5567 binlog_format=row '[sst]' ssl-mode=DISABLED >"$SITE/$machine/etc/mysql/mariadb.conf.d/99-trial.cnf"
     done
     on m1 galera_new_cluster
     on m1 mariadb -e "CREATE DATABASE trial; CREATE TABLE trial.writes (number INT PRIMARY KEY);

@@ -10,6 +10,9 @@
 
 own=$host:$port
 
+# is_ok HOST:PORT COMMAND
+is_ok() { redis "$1" "$2" | tail -n 1 | grep -qx OK; }
+
 # read_info HOST:PORT [COMMAND]: sets $info, or fails and sets $problem. redis-cli exits with 0 on an error reply.
 read_info() {
     info=$(redis "$1" "${2:-INFO}" | tr -d '\r')

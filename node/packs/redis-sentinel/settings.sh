@@ -18,7 +18,9 @@ port=${ROLLCALL_CONFIG_PORT-''}
 username=${ROLLCALL_CONFIG_USERNAME-''}
 # A file on the node with the password; else requirepass from config_file
 password_file=${ROLLCALL_CONFIG_PASSWORD_FILE-''}
-# A file with the sentinels' password; else requirepass from the machine's sentinel.conf, or the server's
+# The sentinels' ACL user; else sentinel-user from the machine's sentinel.conf
+sentinel_username=${ROLLCALL_CONFIG_SENTINEL_USERNAME-''}
+# A file with the sentinels' password; else the one in the machine's sentinel.conf, or the server's
 sentinel_password_file=${ROLLCALL_CONFIG_SENTINEL_PASSWORD_FILE-''}
 # The CA certificate, which turns TLS on; taken from config_file
 tls_ca_file=${ROLLCALL_CONFIG_TLS_CA_FILE-''}

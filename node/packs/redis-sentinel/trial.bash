@@ -1,12 +1,15 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # scripts/trial reads some variables and sets others.
 # A primary and two replicas without snapshots, and a sentinel on each machine.
-# TRIAL_FLAVOR=valkey takes Valkey, and TRIAL_SECURE=1 passwords and TLS.
+# TRIAL_FLAVOR=valkey takes Valkey, TRIAL_SECURE=1 passwords and TLS, and TRIAL_NAMED=1 host names and an ACL user for the sentinels.
 flavor=${TRIAL_FLAVOR:-redis}
 packages="$flavor-server $flavor-sentinel"
 client_packages=$flavor-tools
 max_gap=3
 drain_hands_over=true
+config_file=/etc/$flavor/$flavor.conf
+cases="$cases run return rewrite"
+traps="unwritable_file renamed_config failed_promotion every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
 
 set_up() {
     local machine folder common
@@ -20,6 +23,7 @@ set_up() {
         sed -i '/^sentinel /d' "$folder/sentinel.conf"
         printf '%s\n' "${common[@]}" 'sentinel monitor main 10.0.0.1 6379 2' 'sentinel down-after-milliseconds main 5000' \
             'sentinel failover-timeout main 10000' >>"$folder/sentinel.conf"
+        [ -z "${TRIAL_NAMED:-}" ] || use_names_and_user "$machine"
         [ -n "${TRIAL_SECURE:-}" ] || continue
         printf '%s\n' 'tls-port 6379' 'requirepass secret' 'masterauth secret' >>"$folder/$flavor.conf"
         printf '%s\n' 'tls-port 26379' 'requirepass other' 'sentinel auth-pass main secret' >>"$folder/sentinel.conf"
@@ -32,17 +36,87 @@ set_up() {
     done
 }
 
+use_names_and_user() {
+    sed -i -e '/^user /d; /^SENTINEL .*-hostnames/d' -e 's/^sentinel monitor main 10.0.0.1/sentinel monitor main m1/' "$SITE/$1/etc/$flavor/sentinel.conf"
+    printf '%s\n' 'sentinel '{resolve,announce}'-hostnames yes' 'user default off' 'user watcher on >other allchannels +@all' \
+        'sentinel sentinel-user watcher' 'sentinel sentinel-pass other' >>"$SITE/$1/etc/$flavor/sentinel.conf"
+    [ "$1" != m3 ] || echo 'replica-priority 0' >>"$SITE/m3$config_file"
+}
+
 # ask PORT PASSWORD ADDRESS COMMAND…
 ask() {
     "$flavor-cli" ${TRIAL_SECURE:+--tls --cacert /mnt/tls/ca.crt --cert /mnt/tls/tls.crt --key /mnt/tls/tls.key -a "$2"} \
         --no-auth-warning -p "$1" -h "${@:3}"
 }
 server() { ask 6379 secret "$@"; }
-sentinel() { ask 26379 other "$@"; }
+sentinel() { ask 26379 other "$1" ${TRIAL_NAMED:+--user watcher --pass other} "${@:2}"; }
 
+# Any server that calls itself the primary gets writes, as behind a proxy that checks for role:master.
 write() {
     local primary
+    [ "$(server "$1" sadd trial "$2")" != 1 ] || return 0
     primary=$(sentinel "$1" sentinel get-master-addr-by-name main) && [ "$(server "${primary%%$'\n'*}" sadd trial "$2")" = 1 ]
 }
 read_all() { server "$1" smembers trial; }
 is_primary() { [[ $(server "$1" role) = master* ]]; }
+
+# on_servers COMMAND…
+on_servers() {
+    local address
+    for address in $ADDRESSES; do client server "$address" "$@"; done
+}
+
+# expect_refusal RISK: the primary's turn names the risk, and it stays the primary.
+expect_refusal() {
+    local primary turn
+    primary=$(last_member_that true)
+    turn=$(rollcall run --nodes "$primary" --yes --no-watch -o json -- true | jq -r .rollout.rollout_id)
+    eventually expect "*\"$1\"*" rollcall explain "$turn" || fail_case "the handover was not refused for $1"
+    client is_primary "$(address_of "$primary")" || fail_case "the primary has handed over in spite of $1"
+    rollcall rollout stop "$turn"
+}
+
+unwritable_file() {
+    on_each "$MEMBERS" chmod a-w "$config_file" "${config_file%/*}"
+    expect_refusal second-primary
+    on_each "$MEMBERS" chmod u+w "$config_file" "${config_file%/*}"
+}
+
+renamed_config() {
+    local restart=(rollcall run --group "$GROUP" --restart --nodes "$(last_member_that false)" --yes --)
+    # shellcheck disable=SC2016 # sed reads the dollar sign.
+    "${restart[@]}" sed -i '$a rename-command CONFIG ""' "$config_file"
+    expect_refusal no-promotion
+    "${restart[@]}" sed -i '/^rename-command/d' "$config_file"
+}
+
+# It needs passwords, so only TRIAL_SECURE=1 has it.
+missing_masterauth() {
+    local primary
+    primary=$(address_of "$(last_member_that true)")
+    client server "$primary" config set masterauth ''
+    expect_refusal no-masterauth
+    client server "$primary" config set masterauth secret
+}
+
+count_failovers() { cat "$SITE"/m?/var/log/"$flavor"/*sentinel.log | grep -cF +try-failover; }
+
+# Only a try shows that the sentinels lack a right.
+failed_promotion() {
+    local count
+    note_fault
+    on_servers acl setuser default -slaveof
+    expect_refusal failed-handover
+    count=$(count_failovers)
+    expect_refusal failed-handover
+    expect "$count" count_failovers || fail_case "a failed handover was repeated"
+    on_servers acl setuser default +@all
+    on_each "$MEMBERS" rm -f "/var/lib/rollcall-node/svc/$GROUP.default/data/failed-handovers"
+    case_return
+}
+
+every_replica_needed() {
+    on_each "$MEMBERS" sh -c "echo 'min-replicas-to-write 2' >>$config_file"
+    eventually expect '*min-replicas-to-write*' rollcall patch --reboot always --dry-run
+    on_each "$MEMBERS" sed -i '/^min-replicas-to-write/d' "$config_file"
+}

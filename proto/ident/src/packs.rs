@@ -9,15 +9,15 @@ pub const SHARED_FUNCTIONS: &str = "common";
 pub const PACK_REVISIONS: [(&str, u32); 11] = [
     (SHARED_FUNCTIONS, 4),
     ("etcd", 4),
-    ("galera", 4),
+    ("galera", 5),
     ("generic", 4),
-    ("haproxy", 4),
+    ("haproxy", 5),
     ("nginx", 4),
     ("patroni", 4),
     ("postgresql", 4),
     ("rabbitmq", 4),
     ("redis-cluster", 4),
-    ("redis-sentinel", 4),
+    ("redis-sentinel", 5),
 ];
 
 /// The revision of the pack with this name. Of a pack without a name, only [`PACK_REVISION`] is known.

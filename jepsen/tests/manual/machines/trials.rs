@@ -42,9 +42,12 @@ passes! {
     rabbitmq_passes_planned_work: "scripts/trial rabbitmq upgrade rollback restart patch drain",
     rabbitmq_passes_faults: "scripts/trial rabbitmq dead silent failover queue_with_two_members",
     redis_cluster_passes: "scripts/trial redis-cluster",
-    redis_sentinel_passes: "scripts/trial redis-sentinel",
+    redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover",
+    sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
+        "scripts/trial redis-sentinel rewrite run unwritable_file renamed_config failed_promotion every_replica_needed",
+    sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart",
     zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
-    valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain",
+    valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth",
     rabbitmq_goes_from_3_12_to_4: "folder=jepsen/tests/machines/rabbitmq-hops
         TRIAL_SERVERS=$(jepsen/tests/cluster/packs/servers $folder/trial.bash) scripts/trial $folder",
 }
