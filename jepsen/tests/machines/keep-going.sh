@@ -36,13 +36,30 @@ nothing_is_installed_after_the_time_and_like_takes_only_what_was() {
     pending_library libleft m2
     rollcall node hold m2 --reason test
     start_patch --keep-going --until 45s
-    answers 1 "m1: patched*m2: left for later*holds" rollout status "$patch" --watch --fail-on-pause
+    answers 1 "m1: patched*m2: left for later*held it" rollout status "$patch" --watch --fail-on-pause
     rollcall node release m2
     expect_package m2 libtried 1
     answers 0 succeeded patch --yes --like "$patch"
     expect_package m2 libtried 2
     expect_package m2 libleft 1
     answers 0 succeeded patch --yes
+}
+
+fault_that_no_check_has_seen_yet_is_no_damage() {
+    daemon ailing 1
+    pending_library libailing m2
+    install_shipped m2 ailing
+    start_user ailing libailing m2
+    adopt_unit ailing m2 ailing ailing 'test ! -e /mnt/ailing'
+    rollcall node hold m2 --reason test
+    start_patch --keep-going --until 5m
+    eventually answers 0 "libailing" rollout status "$patch"
+    touch "$SITE/shared/ailing"
+    rollcall node release m2
+    eventually answers 0 "ailing.default on m2, which is not healthy before its turn" explain "$patch"
+    expect_package m2 libailing 1
+    rm "$SITE/shared/ailing"
+    finishes "$patch"
 }
 
 blocked_reboot_stays_due_and_is_no_damage() {
@@ -98,6 +115,7 @@ dead_source_keeps_back_only_its_own_packages() {
     answers 0 "libvendor: its source could not be refreshed*m2: patched*updates unknown*vendor" patch --yes --keep-going --nodes m2
     expect_package m2 libalive 2
     expect_package m2 libvendor 1
+    answers 0 "the updates of a source are unknown on m2" explain "$(rollcall rollout list | grep -om 1 '^r[0-9]*')"
     answers 0 "those of the sources above are unknown" patch --yes --keep-going --nodes m2
     eventually answers 0 "one of its sources could not be refreshed" updates
     answers 1 "can't refresh a repository" patch --yes --nodes m2
@@ -135,5 +153,5 @@ bad_version_reaches_no_second_machine() {
 
 LEAVING_CASES="shorten_the_nights machine_with_a_full_disk_is_left_and_the_other_is_patched
     nothing_is_installed_after_the_time_and_like_takes_only_what_was blocked_reboot_stays_due_and_is_no_damage
-    machines_without_a_plan_begin_no_release_upgrade"
+    machines_without_a_plan_begin_no_release_upgrade fault_that_no_check_has_seen_yet_is_no_damage"
 SELECTION_CASES="dead_source_keeps_back_only_its_own_packages bad_version_reaches_no_second_machine"

@@ -30,7 +30,8 @@ pub fn summary(page: &Page, rollout: &RolloutView) -> String {
 /// A task that has succeeded can still have missed machines.
 pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     let was_missed = |step: &&StepView| step.skipped.as_ref().is_some_and(|why| is_missed(&rollout.kind, why));
-    let missed: Vec<_> = rollout.steps.iter().filter(was_missed).map(|step| step.node_name.clone()).collect();
+    let mut missed: Vec<_> = rollout.steps.iter().filter(was_missed).map(|step| step.node_name.clone()).collect();
+    missed.sort_by_cached_key(|name| rollcall_ident::natural_key(name));
     if let [StepView { node_name: name, machine: Some(machine), .. }] = &rollout.steps[..]
         && rollout.kind == "drain"
         && (machine.skips_hooks || machine.is_brought_in)

@@ -9,7 +9,8 @@ use crate::view::{QuarantineListView, SuspectsView};
 impl View for QuarantineListView {
     fn to_table(&self, page: &Page) -> String {
         let suspects = self.suspects.iter().map(|suspects| suspects_block(page, suspects));
-        [self.release_table(page)].into_iter().chain(suspects).collect::<Vec<_>>().join("\n\n")
+        let releases = (self.suspects.is_empty() || !self.items.is_empty()).then(|| self.release_table(page));
+        releases.into_iter().chain(suspects).collect::<Vec<_>>().join("\n\n")
     }
 }
 

@@ -58,6 +58,7 @@ fn left_undone(plan: &PatchPlanView) -> String {
         (!plan.listed_units.is_empty())
             .then(|| format!("; {} on replaced files", counted(plan.listed_units.len(), "unit"))),
         plan.reboot_left_out.as_ref().map(|_| "; a reboot is due".to_owned()),
+        (!plan.dead_sources.is_empty()).then(|| "; the updates of a source are unknown".to_owned()),
     ];
     clauses.into_iter().flatten().collect()
 }

@@ -5,7 +5,7 @@ use rollcall_ident::{Millis, NodeName};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{
     adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice,
-    remains_in_words, suspects_advice, task_advice,
+    remains_in_words, shown_status, suspects_advice, task_advice,
 };
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::status::lock_waits_for;
@@ -212,6 +212,9 @@ fn cause_of_end(ended: &EndedConcern, state: &State) -> String {
         return "its agent is away, so it is unknown whether the machine still serves".to_owned();
     }
     let status = ended.rollout.as_ref().map(|it| it.status).or(ended.task.as_ref().map(|it| it.status));
+    let task =
+        ended.task.as_ref().and_then(|facts| state.tasks.get(&facts.id)).filter(|task| Some(task.status) == status);
+    let status = task.map(shown_status).or(status.map(|status| status.to_string()));
     let status = status.map(|status| format!("; its status is now {status}").replace('_', " "));
     format!("it needed a person for {}{}", rounded(ended.lasted), status.unwrap_or_default())
 }

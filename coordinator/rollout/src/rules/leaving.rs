@@ -54,8 +54,15 @@ pub(crate) fn progress_mark(step: &TaskStep<'_>) -> u64 {
     hasher.update(&open.fence.0.to_le_bytes());
     hasher.update(&[is_draining, step.step.machine().is_accepted, awaits_round(step)].map(u8::from));
     hasher.update(open.awaited.as_ref().map_or("", |hook| hook.group.as_str()).as_bytes());
-    hasher.update(refusal_of_hook(step.state, step.node.id).filter(|_| is_draining).unwrap_or_default().as_bytes());
+    let refusal = refusal_of_hook(step.state, step.node.id).filter(|_| is_draining).unwrap_or_default();
+    for word in refusal.split_whitespace().filter(|word| !has_time_of_day(word)) {
+        hasher.update(word.as_bytes());
+    }
     u64::from_le_bytes(*hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 bytes"))
+}
+
+fn has_time_of_day(word: &str) -> bool {
+    word.as_bytes().windows(3).any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'9']))
 }
 
 /// Whether the turn waits only for the checks of the finished machines, as any other turn would.
@@ -99,8 +106,23 @@ fn reason_to_leave(current: &TaskStep<'_>) -> Option<WaitingOn> {
         {
             last_setback.or_else(|| own_obstacle(current))
         }
-        Phase::Queued => own_obstacle(current).or(last_setback),
+        Phase::Queued => match (own_obstacle(current), current.admit(Point::Grant)) {
+            // Only the gate of a grant names the missing members.
+            (Some(WaitingOn::MachineNeeded { .. }), Err(named @ WaitingOn::MachineNeeded { .. })) => Some(named),
+            (obstacle, _) => obstacle.or(last_setback),
+        },
         _ => return None,
     };
     Some(reason.unwrap_or(WaitingOn::Patch(PatchWait::OutOfTime)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_of_day_is_no_progress_and_a_count_is() {
+        assert!(["04:15:32", "[2027-01-01T04:15:32.5Z]"].into_iter().all(has_time_of_day));
+        assert!(!["12", "left:12", "75:"].into_iter().any(has_time_of_day));
+    }
 }

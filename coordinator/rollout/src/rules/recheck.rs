@@ -15,7 +15,7 @@ use crate::rules::waiter::Waiter;
 /// BOUND: the members that one turn asks in each group.
 const MAX_RECHECKED: usize = 16;
 
-/// The other members on which the turn's budgets rely.
+/// The other members on which the turn's budgets rely. A patch that keeps going also asks its own machine before the drain.
 pub(crate) fn members_to_recheck(waiter: &Waiter<'_>, is_widening: bool) -> BTreeSet<(NodeId, GroupName)> {
     let (state, node) = (waiter.state(), waiter.node());
     let relies_on_others = |group: &&Group| {
@@ -28,6 +28,12 @@ pub(crate) fn members_to_recheck(waiter: &Waiter<'_>, is_widening: bool) -> BTre
     for group in state.groups_of(node).map(|(group, _)| group).filter(relies_on_others) {
         let asked = closest_members(group, node.id).into_iter().filter(|id| can_be_rechecked(state, group, *id));
         members.extend(asked.map(|id| (id, group.name.clone())));
+    }
+    if matches!(waiter, Waiter::Task(step) if step.looks_for_earlier_fault()) && answers_rechecks(node) {
+        let healthy = state.groups_of(node).filter(|(group, service)| {
+            service.instance.is_some() && node.health_of(service).is_good(group.policy.on_warning)
+        });
+        members.extend(healthy.map(|(group, _)| (node.id, group.name.clone())));
     }
     members
 }

@@ -150,10 +150,11 @@ impl<'a> TaskStep<'a> {
     fn place_if_queued(&self) -> TaskPlace {
         let (scope, readiness) = (self.scope(), self.readiness());
         let groups = self.state.groups_of(self.node).map(|(it, _)| (it.name.clone(), scope.contains(&it.name)));
+        let needs_no_budget = self.keeps_going() && scope == Scope::Services(Vec::new()) && !self.uses_every_budget();
         let kind = MachineKind {
             is_routine: !self.is_repair(),
             is_untouched: !self.step.is_disturbed,
-            duty: self.duty(),
+            duty: if needs_no_budget { Duty::NeedsNoBudget } else { self.duty() },
             groups: groups.collect(),
         };
         let is_coming = if self.keeps_going() {
@@ -206,15 +207,22 @@ impl<'a> TaskStep<'a> {
             .or_else(|| self.earlier_fault())
     }
 
-    /// A service that the turn would verify, and that is not healthy although the patch has not touched it.
+    /// Whether a fault that its machine has now keeps it from the turn. A retry may be the repair, and a drain may itself fail a check.
+    pub fn looks_for_earlier_fault(&self) -> bool {
+        let may_ask = self.step.failures == 0 && self.step.phase != Phase::Draining;
+        self.keeps_going() && may_ask && self.node.session().is_some() && !is_planted(Planted::OldFaultIsDamage)
+    }
+
+    /// A service that the turn would verify, and that is not healthy before it begins.
     fn earlier_fault(&self) -> Option<PatchWait> {
-        // A drain may itself fail a check, so commit point B does not ask.
-        let is_untouched = !self.step.is_disturbed && self.step.phase != Phase::Draining;
-        if !is_untouched || self.node.session().is_none() || is_planted(Planted::OldFaultIsDamage) {
+        if !self.looks_for_earlier_fault() {
             return None;
         }
-        let (group, _) =
-            self.disturbed().find(|(group, service)| !self.node.health_of(service).is_good(group.policy.on_warning))?;
+        let unhealthy =
+            self.disturbed().find(|(group, service)| !self.node.health_of(service).is_good(group.policy.on_warning));
+        // The turn also verifies each other service that still counts as healthy.
+        let doubtful = || self.state.groups_of(self.node).find(|(_, service)| service.missed_recheck.is_some());
+        let (group, _) = unhealthy.or_else(doubtful)?;
         Some(PatchWait::UnhealthyBefore { node: self.node.name.clone(), group: group.name.clone() })
     }
 
@@ -256,7 +264,7 @@ impl<'a> TaskStep<'a> {
                 queue.put(&other.place_if_queued(), Some(()));
             }
         }
-        let may_repair = !self.keeps_going() || self.step.is_disturbed;
+        let may_repair = !self.keeps_going() || self.step.failures > 0;
         let primaries = self.disturbed().filter(|(group, service)| group.policy.primary_last && service.primary);
         let mut before = BTreeSet::new();
         for (group, _) in primaries.filter(|_| !(may_repair && self.is_repair())) {

@@ -2,7 +2,7 @@
 
 use crate::model::answer::{Cause, NameList, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
-use crate::model::task::{MachineKind, Readiness, Task, TaskPlace};
+use crate::model::task::{Duty, MachineKind, Readiness, Task, TaskPlace};
 use crate::rules::aftermath::no_member_soaks_again;
 use crate::rules::alerts::last_watch;
 use crate::rules::gate::Point;
@@ -32,7 +32,8 @@ pub(crate) fn next_turn<'a>(state: &'a State, task: &'a Task) -> Result<TaskStep
     let has_precedence = task.machines.has_precedence;
     let sorted = if has_precedence { queue.firsts_by_precedence() } else { Vec::new() };
     for first in sorted.into_iter().chain(queue.first_of_each_kind().take_while(|_| !has_precedence)) {
-        if first.kind.is_routine && stopped.iter().any(|kind| kind.groups == first.kind.groups) {
+        let shares_gates = first.kind.is_routine && first.kind.duty != Duty::NeedsNoBudget;
+        if shares_gates && stopped.iter().any(|kind| kind.groups == first.kind.groups) {
             continue;
         }
         for step in queue.of_kind(first).take(limit).filter_map(step_at) {

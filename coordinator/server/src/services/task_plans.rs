@@ -65,9 +65,9 @@ fn keep_going_order(state: &State, node: &Node) -> KeepGoingOrder {
     KeepGoingOrder { barred: state.barred_versions_on(node), has_older_agent, takes_unlisted: false }
 }
 
-/// One warning for each patch whose suspect versions the plan has. In a patch that keeps going, only an older agent plans any.
+/// One warning for each patch whose suspect versions the plan has.
 fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan, keeps_going: bool) -> Vec<String> {
-    let verdict = if keeps_going { "this patch leaves them out" } else { "--keep-going would leave them out" };
+    let verdict = if keeps_going { "this patch does not install them" } else { "--keep-going would leave them out" };
     let records = state.suspects_for(node);
     records
         .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))

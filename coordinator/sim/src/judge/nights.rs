@@ -108,7 +108,7 @@ impl Tonight {
         }
         let is_late = now_ms > self.end_ms().max(self.worked_at_ms) + LAST_CHECKS_MS;
         let keeps_machines = self.phases.contains(&Phase::Queued);
-        (is_late && task.is_active() && (!is_paused || keeps_machines))
+        (is_late && task.is_active() && (!self.has_damage || keeps_machines))
             .then(|| Violation::new("R29", format_args!("{id} is still {} after its time", task.status)))
     }
 }

@@ -171,6 +171,8 @@ impl Agent {
             }
             Harm::Unit => self.system(|system| system.unit_fails_at_ms = Some(0)),
             Harm::Service => drop(first_service().borrow_mut().break_running()),
+            // The patch does not answer for a service that it has never seen healthy.
+            Harm::ServiceLater if !first_service().borrow_mut().is_well(self.judge.now_ms()) => {}
             Harm::ServiceLater => {
                 first_service().borrow_mut().breaks_later = Some((id.rollout, ends_at_ms + LATE_HARM_MS))
             }

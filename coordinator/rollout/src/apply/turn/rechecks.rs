@@ -93,9 +93,11 @@ impl Transition<'_> {
         if is_unhealthy {
             return self.end_rechecks_of_unhealthy(id, name);
         }
+        let asks_itself =
+            service.recheck_askers.contains_key(&id) && node.session().is_some() && answers_rechecks(node);
         if service.missed_recheck.is_some() && !answers_rechecks(node) {
             self.forget_missed_recheck(id, name);
-        } else if !group.is_some_and(|group| can_be_rechecked(self.state, group, id)) {
+        } else if !asks_itself && !group.is_some_and(|group| can_be_rechecked(self.state, group, id)) {
             self.end_rechecks_of(id, name);
         } else if service.facts.has_failed_recheck {
             self.miss_recheck(id, name, true);

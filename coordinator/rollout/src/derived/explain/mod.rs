@@ -35,7 +35,7 @@ pub(crate) use member::{any_release, away_advice, clear_health, hosts_peer_advic
 use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
-pub(crate) use remains::{remains_in_words, suspects_advice};
+pub(crate) use remains::{remains_in_words, shown_status, suspects_advice};
 pub(crate) use revert::revert_advice;
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 pub(crate) use task::task_advice;

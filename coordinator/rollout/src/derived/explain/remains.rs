@@ -1,12 +1,13 @@
 //! What a patch has not done: the machines that it has left, the sources that it could not read, and its suspect versions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::RolloutId;
+use rollcall_ident::{NodeName, RolloutId};
 
 use super::{Chain, MAX_STEPS};
 use crate::derived::advice::{Advice, AdviceList};
-use crate::model::state::{Node, State, Step};
+use crate::model::answer::NameList;
+use crate::model::state::{Node, RolloutStatus, State, Step};
 use crate::model::task::Task;
 
 /// BOUND: the machines, and the sources, that a message describes.
@@ -18,16 +19,34 @@ pub(crate) fn suspects_advice(rollout: RolloutId) -> AdviceList {
         .or(Advice::run_line(format!("rollcall quarantine remove {rollout}")).when("if they are not at fault,"))
 }
 
+/// Its status for people.
+pub(crate) fn shown_status(task: &Task) -> String {
+    let is_incomplete = task.status == RolloutStatus::Succeeded && task.machines.left_count > 0;
+    if is_incomplete { "incomplete".to_owned() } else { task.status.to_string() }
+}
+
+fn dead_sources_in_words(state: &State, task: &Task) -> Vec<String> {
+    let mut nodes_by_source: BTreeMap<&String, BTreeSet<NodeName>> = BTreeMap::new();
+    for step in task.steps.values().take_while(|_| task.machines.terms.keeps_going && !task.is_active()) {
+        for source in step.machine().plan.iter().flat_map(|plan| &plan.dead_sources) {
+            nodes_by_source.entry(source).or_default().insert(state.name_of(step.node));
+        }
+    }
+    let sources = nodes_by_source.into_iter().take(MAX_DESCRIBED);
+    sources
+        .map(|(source, nodes)| {
+            format!("the updates of a source are unknown on {}: {source}", NameList::of(&nodes, nodes.len()))
+        })
+        .collect()
+}
+
 /// The clauses that a message about the patch ends with. Each begins with a semicolon.
 pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
     let mut clauses = Vec::new();
     if task.ends_by_itself() && !task.is_active() {
         let reason_of = |step: &Step| Some(format!("{}: {}", state.name_of(step.node), step.left_reason()?));
         clauses.extend(task.steps.values().filter_map(reason_of).take(MAX_DESCRIBED));
-        let plans = task.steps.values().filter_map(|step| step.machine().plan.as_ref());
-        let sources: BTreeSet<&String> = plans.flat_map(|plan| &plan.dead_sources).collect();
-        let unknown = sources.into_iter().map(|source| format!("the updates of a source are unknown: {source}"));
-        clauses.extend(unknown.take(MAX_DESCRIBED));
+        clauses.extend(dead_sources_in_words(state, task));
     }
     clauses.extend(state.suspects.get(&task.id).map(|suspects| format!("suspect versions: {}", suspects.summary())));
     clauses.iter().map(|clause| format!("; {clause}")).collect()
@@ -44,6 +63,10 @@ impl Chain<'_> {
                 suspects_advice(task.id)
             };
             self.link(depth, format!("rollout {}", task.id), "suspect_versions", text, suspects.at, advice);
+        }
+        for text in dead_sources_in_words(self.state, task) {
+            let advice = Advice::manual("repair that source, or remove it");
+            self.link(depth, format!("rollout {}", task.id), "dead_source", text, task.progress_at, advice);
         }
         let left = task.steps.values().filter(|step| step.machine().left_for.is_some());
         for step in left.take(MAX_STEPS.min(task.machines.left_count as usize)) {

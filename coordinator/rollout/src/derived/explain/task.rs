@@ -10,7 +10,7 @@ use super::disruption::{lost_step_advice, recovery_advice};
 use super::drain::out_advice;
 use super::member::{away_advice, clear_health, let_go_advice, quorum_advice, repair};
 use super::placement::budget_advice;
-use super::remains::suspects_advice;
+use super::remains::{shown_status, suspects_advice};
 use super::revert::ignored_order_advice;
 use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
@@ -224,8 +224,13 @@ impl Chain<'_> {
     pub(super) fn task(&mut self, task: &Task, depth: u32) {
         let (state, subject) = (self.state, format!("rollout {}", task.id));
         if let Some(ended) = &task.ended {
-            let text = format!("it has ended, {}: {}", task.status, ended.why);
-            self.link(depth, subject, "ended", text, ended.at, Advice::none());
+            let text = format!("it has ended, {}: {}", shown_status(task), ended.why);
+            let advice = if task.machines.left_count == 0 {
+                Advice::none()
+            } else {
+                Advice::manual("remove the causes below, and patch again")
+            };
+            self.link(depth, subject, "ended", text, ended.at, advice);
         } else {
             let on = task_waiting_on(state, task);
             let since = task.waiting.as_ref().map_or(task.started_at, |waiting| waiting.since);

@@ -36,7 +36,7 @@ impl Notice {
             (NoticeKind::Failed, _) if self.task().is_some() => "has failed on a machine",
             (NoticeKind::Failed, _) => "has a failed member",
             (NoticeKind::Finished, _) if self.task().is_some_and(TaskFacts::has_left_machines) => {
-                &format!("has patched {done_count} of {step_count} machines")
+                &format!("is incomplete, with {done_count} of {step_count} machines done")
             }
             (NoticeKind::Finished, RolloutStatus::Succeeded) if done_count < step_count => {
                 &format!("has succeeded on {done_count} of {step_count} machines")

@@ -243,6 +243,11 @@ impl Step {
         let why = match machine.left_for.as_ref()? {
             WaitingOn::Patch(PatchWait::OutOfTime) => "the time was over before its turn".to_owned(),
             WaitingOn::Patch(PatchWait::Setback { why, .. }) => why.to_string(),
+            WaitingOn::NodeAway { .. } => "it was not connected".to_owned(),
+            WaitingOn::NodeHeld { by, .. } => format!("{by} held it"),
+            WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::OutsideWindow { .. }) => {
+                format!("{group} waited on {}", *on.0)
+            }
             paused @ WaitingOn::Paused { .. } => format!("the patch was {paused}"),
             other => format!("it waited on {other}"),
         };

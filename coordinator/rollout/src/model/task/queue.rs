@@ -62,6 +62,8 @@ pub(crate) enum Duty {
     NoPrimary,
     Mixed,
     OnlyPrimaries,
+    /// Its turn restarts nothing, so a budget that stops the others may not stop it. Only in a patch that keeps going.
+    NeedsNoBudget,
 }
 
 /// Which steps of a patch go before or after the others. FORMAT: a place has fixed fields, so its name carries this.
