@@ -158,10 +158,11 @@ impl NightCheck {
             }
             // Nobody can tell such an outage from the update's fault.
             let is_hit = tonight.outage_on(node, now_ms).is_some_and(|trouble| trouble.from_ms > 0);
-            // The same holds for a hook that fails in a machine's second turn.
-            let has_bad_hook =
-                tonight.trouble_on(node, now_ms).is_some_and(|trouble| trouble.noise == Noise::DrainFails);
-            let is_hit = is_hit || (has_bad_hook && step.phase == Phase::Failed);
+            // The same holds for a hook or a preparation that fails in a machine's second turn.
+            let fails_turns = tonight
+                .trouble_on(node, now_ms)
+                .is_some_and(|trouble| matches!(trouble.noise, Noise::DrainFails | Noise::FullDisk));
+            let is_hit = is_hit || (fails_turns && step.phase == Phase::Failed);
             if tonight.changed.contains(&node) && (is_hit || self.damaged.contains(&node)) {
                 self.damaged.insert(node);
                 tonight.has_damage = true;
