@@ -107,7 +107,7 @@ case_return() {
 
 # Configuration management knows nothing of what the service has written into its file.
 case_rewrite() {
-    rollcall run --group $GROUP --restart --yes -- cp /root/first-config "$config_file"
+    rollcall run --group $GROUP --restart --yes -- cp /var/tmp/first-config "$config_file"
 }
 
 # has_handed_over MACHINE PRIMARY_COUNT: the service has all its primaries on other machines.

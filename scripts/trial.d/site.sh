@@ -54,7 +54,7 @@ start_machines() {
 }
 
 join_members() {
-    [ -z "$config_file" ] || on_each "$MEMBERS" cp "$config_file" /root/first-config
+    [ -z "$config_file" ] || on_each "$MEMBERS" cp "$config_file" /var/tmp/first-config
     on_each "$MEMBERS" apt-get install -qy rollcall-node
     on m9 rollcall-coordinator init >"$SITE/invitations"
     grep rollcall-user- "$SITE/invitations" | on m9 bash -e
