@@ -74,7 +74,7 @@ impl Transition<'_> {
 
     /// Records a hello that was refused for its name.
     pub(super) fn note_claimant(&mut self, command: &Command, rejection: &Rejection) {
-        let Command::OpenSession { hello, .. } = command.without_proof() else { return };
+        let Some(hello) = command.without_proof().hello() else { return };
         let is_for_name = matches!(
             rejection,
             Rejection::IdentityInUse { .. } | Rejection::Access(AccessRejection::NameNotInvited { .. })

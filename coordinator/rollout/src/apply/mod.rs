@@ -297,7 +297,8 @@ impl Transition<'_> {
             }
             Command::Steer { rollout, verb } => self.steer(*rollout, verb),
             Command::GrantToken { rollout, node, based_on: _ } => self.grant_token(*rollout, *node),
-            Command::OpenSession { host, hello } => self.open_session(*host, hello),
+            Command::OpenSession { host, hello } => self.open_session(*host, hello, &[]),
+            Command::OpenSessionAfterStops { host, hello, stops } => self.open_session(*host, hello, stops),
             Command::CloseSession { node, epoch, silent_for } => self.close_session(*node, *epoch, *silent_for),
             Command::OrphanSessions { host, silent_for, up_to } => self.orphan_sessions(*host, *silent_for, *up_to),
             Command::Reports { reports } => Ok(self.apply_reports(reports)),

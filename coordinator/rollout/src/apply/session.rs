@@ -19,11 +19,17 @@ const MAX_FORMER_BOOTS: usize = 32;
 
 impl Transition<'_> {
     /// INVARIANT I-22: a session's epoch is the revision of its entry, so it is unique.
-    pub(super) fn open_session(&mut self, host: PeerId, hello: &Hello) -> Result<Reply, Rejection> {
+    pub(super) fn open_session(
+        &mut self,
+        host: PeerId,
+        hello: &Hello,
+        stops: &[(GroupName, u32)],
+    ) -> Result<Reply, Rejection> {
         self.check_identity(hello)?;
         if let Some(node) = self.state.nodes.get(&hello.node) {
             self.expect_unchanged_since(node.modified_revision)?;
         }
+        self.note_stops_before_hello(hello.node, stops);
         let former = self.state.nodes.get(&hello.node).and_then(|node| node.session());
         let epoch = match former {
             Some(former) if is_planted(Planted::EpochReused) => former.epoch,
@@ -123,6 +129,7 @@ impl Transition<'_> {
             open.services.values_mut().for_each(|service| service.due = None);
         }
         self.update_memberships(hello, before.as_ref())?;
+        stops.iter().for_each(|(group, _)| self.follow_resoaks(id, group, None));
         self.note_return(id);
         self.refresh_lock(id);
         self.verify(id);

@@ -86,6 +86,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         }
         Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
         Command::FreeSuspects { .. } => Feature::KeepGoing,
+        Command::OpenSessionAfterStops { .. } => Feature::PlannedStops,
         Command::StartTask(request) if request.job.reloads() => Feature::Reloads,
         Command::StartRollout { kind, .. } if kind.is_restart() => Feature::Restarts,
         Command::ConfirmPeerHost { .. } => Feature::ConfirmedHosts,

@@ -174,8 +174,13 @@ impl World {
             agent: None,
         });
         machine.connected = true;
+        let stops = machine
+            .services
+            .iter()
+            .filter_map(|(group, it)| Some((group.clone(), it.facts.planned_stop_pid?)))
+            .collect();
         let hello = self.hello(name);
-        let applied = self.propose(Command::OpenSession { host: PeerId(1), hello });
+        let applied = self.propose(Command::open_session(PeerId(1), hello, stops, self.state.feature_level()));
         if let Ok(Reply::SessionOpened(epoch)) = applied.outcome {
             self.machine(name).epoch = epoch;
         }

@@ -37,6 +37,8 @@ pub struct Greeting {
     pub last: SessionEpoch,
     /// Who it is.
     pub hello: Hello,
+    /// The `planned_stop_pid` of each service that has one.
+    pub stops: Vec<(GroupName, u32)>,
     /// Services that were taken out of its config, but not retired.
     pub left_behind: Vec<GroupName>,
     /// It takes a further welcome when the peers change.
@@ -76,6 +78,8 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
     if identity_locus.is_empty() {
         return Err(FieldError::new("identity_locus", "is missing; without it a copied identity can't be detected"));
     }
+    let stopped_pids: Vec<Option<u32>> =
+        services.iter().map(|status| status.facts.as_ref()?.planned_stop_pid).collect();
     let hello = Hello {
         node: required("node_id", &node_id)?,
         name: required("node_name", &node_name)?,
@@ -89,6 +93,12 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         services: services.into_iter().map(service_status).collect::<Result<_, _>>()?,
         highest_fence: rollcall_ident::Fence(highest_fence),
     };
+    let stops = hello
+        .services
+        .iter()
+        .zip(stopped_pids)
+        .filter_map(|(status, pid)| Some((status.group.clone(), pid?)))
+        .collect();
     at_most("left_behind", left_behind.len(), MAX_SERVICES)?;
     let left_behind = left_behind.iter().map(|group| required("left_behind", group)).collect::<Result<_, _>>()?;
     let known_revision = Revision(last_epoch.max(highest_fence).max(orders_revision));
@@ -96,6 +106,7 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         cluster: optional("cluster_id", &cluster_id)?,
         last: SessionEpoch(last_epoch),
         hello,
+        stops,
         left_behind,
         follows_peers,
         known_revision,

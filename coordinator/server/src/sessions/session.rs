@@ -5,7 +5,7 @@ use std::time::Duration;
 use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
-use rollcall_rollout::{Command, Hello, Proof, Proposal, Rejection, Reply, Report, State};
+use rollcall_rollout::{Command, Proof, Proposal, Rejection, Reply, Report, State};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -137,7 +137,9 @@ async fn open(
     // The guard keeps the dispatcher from closing the session before it is registered.
     let registry = hub.registry.clone();
     let _opening = registry.opening(node);
-    let epoch = open_in_log(&hub, connection.proof, greeting.hello, greeting.last).await?;
+    let command =
+        Command::open_session(hub.consensus.peer_id(), greeting.hello, greeting.stops, view.state.feature_level());
+    let epoch = open_in_log(&hub, command.proved(connection.proof), greeting.last).await?;
     // ORDER: before the welcome, which replaces the agent's epoch.
     let is_ahead = greeting.cluster == Some(ours) && greeting.known_revision.0 > epoch.0;
     if is_ahead && view.state.has(Feature::RevertedLog) {
@@ -157,9 +159,8 @@ async fn open(
 /// INVARIANT: a hello is accepted only if it names the node's latest revision. Otherwise a delayed hello from an agent
 /// that has since died or reconnected would overwrite newer state. The check also makes it safe to retry after an
 /// unknown outcome.
-async fn open_in_log(hub: &Hub, proof: Proof, hello: Hello, last: SessionEpoch) -> Result<SessionEpoch, OpenError> {
+async fn open_in_log(hub: &Hub, command: Command, last: SessionEpoch) -> Result<SessionEpoch, OpenError> {
     let deadline = Instant::now() + OPEN_TIMEOUT;
-    let command = Command::OpenSession { host: hub.consensus.peer_id(), hello }.proved(proof);
     let proposal = Proposal { expected_revision: Some(Revision(last.0)), ..Proposal::internal(command) };
     loop {
         let error = match hub.consensus.propose_until(proposal.clone(), deadline).await {

@@ -8,7 +8,7 @@ use rollcall_ident::{GroupName, NodeId, Revision, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::Cause;
 use crate::model::disruption::{Affected, Soak};
-use crate::model::state::{DeadlineKey, Resoak, Resoaks};
+use crate::model::state::{DeadlineKey, Health, Resoak, Resoaks};
 use crate::rules::aftermath::awaits_planned_stop;
 use crate::rules::notices::health_detail;
 use crate::rules::soak::Observation;
@@ -38,6 +38,21 @@ impl Transition<'_> {
             let mut services = self.state.resoaks.get(&(id, node)).cloned().unwrap_or_default();
             services.entry(name.clone()).or_insert_with(|| resoak.clone());
             self.state.resoaks.insert((id, node), services);
+        }
+    }
+
+    /// Like [`Self::note_planned_stop`], for the stops that a hello names.
+    ///
+    /// ORDER: before the session opens, because health that has gone stale then counts as broken.
+    pub(in crate::apply) fn note_stops_before_hello(&mut self, node: NodeId, stops: &[(GroupName, u32)]) {
+        for (group, pid) in stops {
+            let Some(service) = self.state.nodes.get(&node).and_then(|member| member.services.get(group)) else {
+                continue;
+            };
+            if service.health == Health::Unknown || service.health.is_good(self.state.groups[group].policy.on_warning) {
+                self.note_planned_stop(node, group, Some(*pid));
+            }
+            self.service_mut(node, group).facts.planned_stop_pid = Some(*pid);
         }
     }
 

@@ -91,7 +91,7 @@ impl Proposal {
         match &self.command {
             Command::Proved(proved) => Some(proved.proof),
             // The coordinator proposes a hello, but its content is the agent's claim.
-            Command::OpenSession { .. } => Some(Proof::Claimed),
+            command if command.hello().is_some() => Some(Proof::Claimed),
             _ => (!self.is_internal()).then_some(Proof::Claimed),
         }
     }

@@ -359,6 +359,15 @@ pub enum Command {
         /// Only these packages, unless it is empty.
         packages: Vec<String>,
     },
+    /// [`Command::OpenSession`] of a node whose services were stopped on request. Since feature level 9.
+    OpenSessionAfterStops {
+        /// The peer that hosts the session.
+        host: PeerId,
+        /// The node's description of itself.
+        hello: Box<Hello>,
+        /// The `planned_stop_pid` of each such service.
+        stops: Vec<(GroupName, u32)>,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),
@@ -375,6 +384,24 @@ impl Command {
             return Ok(released::group_command(&patch));
         }
         Ok(Self::DeclareGroup { patch: Box::new(patch) })
+    }
+
+    /// The command that opens a session, in the form that all peers of a cluster at this feature level can read.
+    #[must_use]
+    pub fn open_session(host: PeerId, hello: Hello, stops: Vec<(GroupName, u32)>, level: u32) -> Self {
+        if stops.is_empty() || !Feature::PlannedStops.is_in(level) {
+            return Self::OpenSession { host, hello };
+        }
+        Self::OpenSessionAfterStops { host, hello: Box::new(hello), stops }
+    }
+
+    /// The hello of a command that opens a session.
+    pub(crate) fn hello(&self) -> Option<&Hello> {
+        match self {
+            Self::OpenSession { hello, .. } => Some(hello),
+            Self::OpenSessionAfterStops { hello, .. } => Some(hello),
+            _ => None,
+        }
     }
 
     /// The node that this command removes from the registry.

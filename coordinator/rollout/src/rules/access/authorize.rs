@@ -76,6 +76,7 @@ impl Rules<'_> {
             #[cfg(debug_assertions)]
             Command::TryLevel(_) => Err(AccessRejection::CoordinatorOnly.into()),
             Command::OpenSession { hello, .. } => self.may_open_session(hello),
+            Command::OpenSessionAfterStops { hello, .. } => self.may_open_session(hello),
             Command::Access(command) => self.may_change_access(command),
             Command::Store(command) => self.may_change_store(command),
             Command::Notify(command) => match **command {

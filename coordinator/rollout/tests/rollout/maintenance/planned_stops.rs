@@ -30,7 +30,7 @@ impl Fleet {
             service.instance = None;
             service.health = Health::Critical;
         }
-        self.world.report_status(name)
+        if self.world.machine(name).connected { self.world.report_status(name) } else { Ok(()) }
     }
 }
 
