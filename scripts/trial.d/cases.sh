@@ -9,10 +9,14 @@ finish_rollout() {
     rollcall rollout status $GROUP --watch --fail-on-pause
 }
 
+resume_if_paused() {
+    [ "$(rollcall rollout status $GROUP -o json | jq -r .status)" != paused ] || rollcall rollout resume $GROUP
+}
+
 # A rollout pauses if a fault hits a member that it has finished. A person would resume it after the repair.
 finish_rollout_after_fault() {
     EVENTUALLY_SECONDS=300 eventually is_group_healthy
-    [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
+    resume_if_paused
     rollcall rollout status $GROUP --watch
 }
 
@@ -91,18 +95,65 @@ case_patch() {
     done
 }
 
-# This case and the next restart nothing, so only `undrain` can bring a member back.
-case_run() {
-    rollcall run --group $GROUP --yes -- sleep 2
+# service_processes MACHINE…: its output changes when a member stops or starts.
+service_processes() {
+    local machine unit
+    unit=$(rollcall group get $GROUP -o json | jq -er .assignment.unit)
+    for machine; do on "$machine" systemctl show -p ActiveState,InvocationID "$unit"; done
+}
+
+# without_restart COMMAND…: only `undrain` can then bring a member back.
+without_restart() {
+    local before
+    before=$(service_processes $MEMBERS)
+    "$@"
+    [ "$(service_processes $MEMBERS)" = "$before" ] || fail_case "a member has restarted"
     eventually is_group_healthy
 }
 
-case_return() {
-    local machine
-    machine=$(last_member_that true)
-    rollcall node drain "$machine" --yes
-    rollcall node in "$machine"
-    eventually is_group_healthy
+case_run() { without_restart rollcall run --group $GROUP --yes -- sleep 2; }
+
+drain_and_return() {
+    rollcall node drain "$1" --yes
+    rollcall node in "$1"
+}
+
+case_return() { without_restart drain_and_return "$(last_member_that true)"; }
+
+# with_long_connections COMMAND…: a client stays connected to each member meanwhile, if the pack has one.
+with_long_connections() {
+    local address clients=() marks=$SITE/shared/trial/connected
+    declare -F stay_connected >/dev/null || { "$@"; return; }
+    rm -f "$marks".* && touch "$marks"
+    for address in $ADDRESSES; do
+        client connect "$address" </dev/null &
+        clients+=($!)
+        eventually test -e "$marks.$address"
+    done
+    ! declare -F read_all >/dev/null || eventually has_long_write_since "$EPOCHREALTIME" ||
+        fail_case "the function stay_connected fails: $(tail -qn 1 "$SITE"/shared/trial/reply.long.*)"
+    "$@"
+    rm "$marks"
+    wait "${clients[@]}"
+}
+
+case_long() { with_long_connections case_restart; }
+
+upgrade_and_roll_back() {
+    rollcall upgrade $GROUP --yes
+    rollcall rollback $GROUP
+    finish_rollout
+}
+
+case_twice() {
+    if [[ " $cases " = *" rollback "* ]]; then
+        publish_next_version :
+        with_long_connections upgrade_and_roll_back
+        expect_version "$(<"$SITE/version-before")"
+    else
+        case_restart
+        case_restart
+    fi
 }
 
 # Configuration management knows nothing of what the service has written into its file.
@@ -191,7 +242,7 @@ case_failover() {
     EVENTUALLY_SECONDS=300 eventually is_group_healthy
     eventually expect "$primary_count" count_primaries
     account_for_fault
-    [[ $(rollcall rollout status $GROUP -o json) != *'"state": "paused"'* ]] || rollcall rollout resume $GROUP
+    resume_if_paused
     for step in $(seq 2 "$member_count"); do take_step "$step"; done
     finish_rollout
     set_policy 'mode = "auto"'

@@ -12,6 +12,7 @@ max_gap=''
 drain_hands_over=false
 recovery_seconds=40
 adopt_options=()
+expected_refusals=''
 
 is_primary() { false; }
 
@@ -30,14 +31,23 @@ read_definition() {
     [ -n "$packages" ] || refuse_definition "$1 must set packages"
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
     [[ $drain_hands_over = @(true|false) ]] || refuse_definition "$1: drain_hands_over must be true or false"
-    [[ -n $config_file || " $cases " != *" rewrite "* ]] || refuse_definition "$1 must set config_file for the case rewrite"
     for name in set_up write $traps; do
         declare -F "$name" >/dev/null || refuse_definition "$1 must define the function $name"
     done
 }
 
+# Adds the cases that every pack gets. Sets $missing_cases to what this pack lacks for some.
+add_common_cases() {
+    missing_cases=()
+    [ -n "$cases" ] || return 0
+    cases+=' run return twice'
+    if [ -n "$config_file" ]; then cases+=' rewrite'; else missing_cases+=('rewrite, which needs config_file'); fi
+    if declare -F stay_connected >/dev/null; then cases+=' long'; else missing_cases+=('long, which needs stay_connected'); fi
+}
+
 # read_arguments [CASE…] [-- ADOPT_OPTION…]: sets $chosen_cases, and may replace adopt_options.
 read_arguments() {
+    add_common_cases
     chosen_cases=''
     while [ $# != 0 ] && [ "$1" != -- ]; do
         [[ " $cases $traps " = *" $1 "* ]] || refuse_definition "this pack has no case $1; it has: $cases $traps"

@@ -18,6 +18,11 @@ has_writes_since() {
     awk -v since="$1" '$1 > since && $3 == "ok" { count++ } END { exit count < 5 }' "$WRITES"
 }
 
+# has_long_write_since TIME: only the clients with a long connection have numbers of this length.
+has_long_write_since() {
+    awk -v since="$1" '$1 > since && length($2) > 15 { count++ } END { exit !count }' "$WRITES"
+}
+
 # Fails unless the service acknowledges writes within recovery_seconds.
 expect_writes() {
     local since=$EPOCHREALTIME deadline=$((SECONDS + recovery_seconds))

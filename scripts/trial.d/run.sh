@@ -15,6 +15,8 @@ read_arguments "$@"
 . "$REPOSITORY/scripts/trial.d/cases.sh"
 # shellcheck source=scripts/trial.d/in-place.sh
 . "$REPOSITORY/scripts/trial.d/in-place.sh"
+# shellcheck source=scripts/trial.d/refusals.sh
+. "$REPOSITORY/scripts/trial.d/refusals.sh"
 cd "$PACK_FOLDER" || exit
 
 # Prints the innermost function that runs, apart from the general ones, with the line that it has reached.
@@ -27,7 +29,7 @@ print_place() {
     echo "an error in ${place:-}"
 }
 
-# attempt FUNCTION: runs it until its first error, with its output in case.log. Sets $code.
+# attempt COMMAND…: runs it until its first error, with its output in case.log. Sets $code.
 attempt() {
     : >"$SITE/case.log"
     set +e
@@ -35,7 +37,7 @@ attempt() {
     (
         set -e
         trap '[ $BASH_SUBSHELL != 1 ] || print_place >&2' ERR
-        "$1"
+        "$@"
     ) &>>"$SITE/case.log"
     code=$?
     set -e
@@ -62,10 +64,12 @@ for stage in start_machines set_up join_members adopt_members; do
 done
 start_load || give_up "the trial could not begin: the function write fails"
 
+echo "${packages%% *} $(installed_version m1 "${packages%% *}")"
 print_row CASE WRITES FAILED GAP LOST 'LOST BY FAULT' TIME RESULT
 for name in $chosen_cases; do
     start=$EPOCHREALTIME
-    if declare -F "case_$name" >/dev/null; then attempt "case_$name"; else attempt "$name"; fi
+    attempt run_case "$name"
     judge "$name" "$start" $code || give_up "${PACK##*/} has failed the case $name"
 done
+for name in "${missing_cases[@]}"; do echo "not run: $name"; done
 echo "${PACK##*/} has passed"

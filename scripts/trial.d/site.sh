@@ -11,7 +11,7 @@ address_of() { echo "10.0.0.${1#m}"; }
 
 # client FUNCTION ARGUMENT…: runs a function of trial.bash on the client's machine.
 client() {
-    local name variables=("PACK_FOLDER=/mnt/packs/${PACK_FOLDER##*/}")
+    local name variables=("PACK_FOLDER=/mnt/packs/${PACK_FOLDER##*/}" "ROLLCALL_SUITE=${ROLLCALL_SUITE:-}")
     for name in "${!TRIAL_@}"; do variables+=("$name=${!name}"); done
     on m9 env "${variables[@]}" bash /mnt/trial/client.sh "$@"
 }

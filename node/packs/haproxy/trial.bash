@@ -1,24 +1,26 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # scripts/trial reads some variables and sets others.
 # Two proxies with TLS, whose port is a variable of the unit. They keep no data, so a write is a request.
-packages='haproxy libpcre2-8-0'
-client_packages=curl
+packages='haproxy libpcre2-8-0 socat'
+client_packages='curl nginx'
 member_count=2
-cases='upgrade rollback reload restart patch drain dead run return rewrite'
+cases='upgrade rollback reload restart patch drain dead'
 config_file=/etc/haproxy/haproxy.cfg
-traps='library_patch upgrade_while_down invalid_configuration'
-cases_without_failures='upgrade rollback reload run return library_patch invalid_configuration'
+traps='library_patch upgrade_while_down server_states invalid_configuration'
+cases_without_failures='upgrade rollback reload run return twice library_patch invalid_configuration'
 max_gap=3
 
 # shellcheck disable=SC2016 # HAProxy expands the variable.
 set_up() {
     on_each "$MEMBERS" sh -ec 'cat /mnt/tls/tls.crt /mnt/tls/tls.key >/etc/haproxy/trial.pem
         printf "%s\n" "frontend trial" "bind \":\${HAPROXY_PORT}\" ssl crt /etc/haproxy/trial.pem" "http-request return status 200" >>/etc/haproxy/haproxy.cfg
+        printf "%s\n" "frontend endless" "bind :8080" "timeout tarpit 1h" "http-request tarpit" >>/etc/haproxy/haproxy.cfg
         echo HAPROXY_PORT=\"443\" >>/etc/default/haproxy
         systemctl restart haproxy'
 }
 
 write() { curl -fsS --cacert /mnt/tls/ca.crt "https://$1/"; }
+stay_connected() { hold_request "$1" 8080 /; }
 
 library_patch() { patch_library_of /usr/sbin/haproxy libpcre2-8-0; }
 upgrade_while_down() {
@@ -26,4 +28,38 @@ upgrade_while_down() {
     eventually expect '*critical*' rollcall node list
     case_upgrade
 }
+
+admin() { on_each "$MEMBERS" sh -c "echo '$1' | socat - /run/haproxy/admin.sock"; }
+answers() { curl -sS "http://10.0.0.[1-2]:8000/[1-6]" | grep -v '^--' | sort -u | xargs; }
+
+# expect_answers NAMES: these servers get the requests.
+expect_answers() { expect "$1" client answers || fail_case "requests reach $(client answers), and not only $1"; }
+
+# The checks are rare, so a forgotten state would last.
+server_states() {
+    printf 'server { listen %s; return 200 "%s\\n"; }\n' 9001 primary 9002 replica 9003 spare 9004 moved >"$SITE/m9/etc/nginx/conf.d/trial.conf"
+    on m9 systemctl restart nginx
+    printf '%s\n' 'listen database' 'bind :8000' 'default-server check inter 1h' 'server primary 10.0.0.9:9001' 'server replica 10.0.0.9:9002' \
+        'server spare 10.0.0.9:9003' >"$SITE/shared/backend"
+    rollcall run --group "$GROUP" --reload --yes -- sh -c "cat /mnt/backend >>$config_file"
+    expect '*forgets*server-state-file*' rollcall patch --reboot always --dry-run
+    publish_next_version :
+    expect '*forgets*server-state-file*' rollcall upgrade "$GROUP" --dry-run
+    on_each "$MEMBERS" sed -i -e '/^global/a server-state-file /var/lib/haproxy/states' -e '/^defaults/a load-server-state-from-file global' $config_file
+    admin 'set server database/spare state maint; set server database/replica health down'
+    rollcall upgrade "$GROUP" --yes
+    expect_answers primary
+    expect_not '*forgets*' rollcall patch --reboot always --dry-run
+    case_restart
+    rollcall patch --reboot always --yes
+    expect_answers primary
+    rollcall run --group "$GROUP" --reload --yes -- sed -i s/9001/9004/ $config_file
+    expect_answers moved
+    admin 'set server database/spare state ready'
+    on_each "$MEMBERS" systemctl restart haproxy
+    expect_answers 'moved replica spare'
+    on_each "$MEMBERS" sed -i '/stats socket/d' $config_file
+    eventually expect '*forgets*socket*' rollcall patch --reboot always --dry-run
+}
+
 invalid_configuration() { upgrade_with_invalid_line /etc/haproxy/haproxy.cfg; }

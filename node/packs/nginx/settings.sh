@@ -14,3 +14,5 @@ check_url=''
 check_port=''
 # The host of check_port, if not the address where the service listens
 check_host=''
+# How long old workers may finish their requests after a switch-over, before the next one ends them
+grace_seconds='20'

@@ -6,6 +6,10 @@
 # shellcheck shell=sh
 # shellcheck disable=SC2154 # read_state sets the variables.
 
+. "$ROLLCALL_PKG_PATH/before-handover.sh"
+
+# BOUND: the requests in a row that may hold back writes without a handover.
+MAX_FAILED_HANDOVERS=5
 # A key that exists during a handover. The tag puts it into slot 0.
 TURN_KEY='rollcall:handover:{06S}'
 # A failover expires after 5 s.
@@ -95,11 +99,13 @@ request_failover() {
     if last_request && [ $((now - asked_at)) -lt $FAILOVER_SECONDS ]; then
         successor=$asked && return
     fi
+    require_few_failures $MAX_FAILED_HANDOVERS replicas
     record_reign
     require_willing_voters
     choice=$(choose_successor) || not_yet "no replica can take over: each of$in_sync is unreachable, has a disk error,
         has cluster-replica-no-failover, or has lost an election or won one within four times cluster-node-timeout"
     successor=${choice%% *}
+    [ -z "$quoted_password" ] || require_password_for "$successor"
     slots_before=$slots_digest
     take_turn
     # ORDER: nothing slow comes between this check and the request.
@@ -111,4 +117,6 @@ request_failover() {
     verdict=$(redis "$successor" "CLUSTER FAILOVER" | grep . | tail -n 1)
     [ "$verdict" = OK ] || { end_turn; not_yet "$successor refuses to take over: ${verdict:-no answer}"; }
     echo "$now $choice $slots_before" >>"$requests"
+    # It counts as failed until `drain` sees the new role.
+    count_failed_handover 1
 }

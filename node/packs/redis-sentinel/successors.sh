@@ -1,13 +1,10 @@
 # What a primary checks before it pauses writes for a handover.
 # shellcheck shell=sh
 
+. "$ROLLCALL_PKG_PATH/before-handover.sh"
+
 # BOUND: the short pauses in which a replica may fail to catch up. A failed promotion counts for all of them.
 max_failed_handovers=3
-failure_count_file=${data?}/failed-handovers
-
-failed_handover_count() { sed -n '/^[0-9][0-9]*$/p' "$failure_count_file" 2>/dev/null | grep -m 1 . || echo 0; }
-# count_failed_handover WEIGHT
-count_failed_handover() { set -- $(($(failed_handover_count) + $1)) && echo "$1" >"$failure_count_file"; }
 
 # Prints the run ids of the replicas that a sentinel may choose. It may know one server by its name and by its address.
 electable_run_ids() {
@@ -55,22 +52,15 @@ require_commands() {
     done
 }
 
-require_password_for() {
-    [ "$(redis "${own?}" "CONFIG GET masterauth" | tr -d '\r' | sed '/^$/d' | tail -n 1)" = masterauth ] || return 0
-    ! echo PING | redis_from_input "$1" | grep -q NOAUTH ||
-        refuse no-masterauth "after a handover it could not follow $1, which asks for AUTH: set masterauth here too"
-}
-
 # Ends the hook unless a handover can work. Sets $replicas, which is empty if the lack of one is accepted.
 require_successors() {
     find_successors
     [ -n "$replicas" ] || { refuse no-replica "it is a primary without a replica that may be chosen"; return; }
-    [ "$(failed_handover_count)" -lt $max_failed_handovers ] ||
-        refuse failed-handover "a handover has paused writes in vain: find the cause in the sentinels' logs, and remove $failure_count_file"
+    require_few_failures $max_failed_handovers sentinels
     for replica in $replicas; do
         require_commands "$replica"
         require_password_for "$replica"
     done
-    ! lacks_command "$own" replicaof || refuse no-promotion "it lacks the command replicaof, so it could not follow its successor: remove that rename-command"
+    ! lacks_command "${own?}" replicaof || refuse no-promotion "it lacks the command replicaof, so it could not follow its successor: remove that rename-command"
     require_writable_file
 }

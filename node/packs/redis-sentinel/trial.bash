@@ -8,8 +8,7 @@ client_packages=$flavor-tools
 max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
-cases="$cases run return rewrite"
-traps="unwritable_file renamed_config failed_promotion every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
+traps="unwritable_file renamed_config failed_promotion silent_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
 
 set_up() {
     local machine folder common
@@ -58,6 +57,7 @@ write() {
     primary=$(sentinel "$1" sentinel get-master-addr-by-name main) && [ "$(server "${primary%%$'\n'*}" sadd trial "$2")" = 1 ]
 }
 read_all() { server "$1" smembers trial; }
+stay_connected() { sed -u "s/.*/EVAL \"redis.call('sadd', KEYS[1], ARGV[1]) return ARGV[1]\" 1 trial &/" | server "$1"; }
 is_primary() { [[ $(server "$1" role) = master* ]]; }
 
 # on_servers COMMAND…
@@ -66,19 +66,14 @@ on_servers() {
     for address in $ADDRESSES; do client server "$address" "$@"; done
 }
 
-# expect_refusal RISK: the primary's turn names the risk, and it stays the primary.
-expect_refusal() {
-    local primary turn
-    primary=$(last_member_that true)
-    turn=$(rollcall run --nodes "$primary" --yes --no-watch -o json -- true | jq -r .rollout.rollout_id)
-    eventually expect "*\"$1\"*" rollcall explain "$turn" || fail_case "the handover was not refused for $1"
-    client is_primary "$(address_of "$primary")" || fail_case "the primary has handed over in spite of $1"
-    rollcall rollout stop "$turn"
+on_sentinels() {
+    local address
+    for address in $ADDRESSES; do client sentinel "$address" "$@"; done
 }
 
 unwritable_file() {
     on_each "$MEMBERS" chmod a-w "$config_file" "${config_file%/*}"
-    expect_refusal second-primary
+    expect_no_handover second-primary
     on_each "$MEMBERS" chmod u+w "$config_file" "${config_file%/*}"
 }
 
@@ -86,7 +81,7 @@ renamed_config() {
     local restart=(rollcall run --group "$GROUP" --restart --nodes "$(last_member_that false)" --yes --)
     # shellcheck disable=SC2016 # sed reads the dollar sign.
     "${restart[@]}" sed -i '$a rename-command CONFIG ""' "$config_file"
-    expect_refusal no-promotion
+    expect_no_handover no-promotion
     "${restart[@]}" sed -i '/^rename-command/d' "$config_file"
 }
 
@@ -95,7 +90,7 @@ missing_masterauth() {
     local primary
     primary=$(address_of "$(last_member_that true)")
     client server "$primary" config set masterauth ''
-    expect_refusal no-masterauth
+    expect_no_handover no-masterauth
     client server "$primary" config set masterauth secret
 }
 
@@ -106,13 +101,30 @@ failed_promotion() {
     local count
     note_fault
     on_servers acl setuser default -slaveof
-    expect_refusal failed-handover
+    expect_no_handover failed-handover
     count=$(count_failovers)
-    expect_refusal failed-handover
+    expect_no_handover failed-handover
     expect "$count" count_failovers || fail_case "a failed handover was repeated"
     on_servers acl setuser default +@all
     on_each "$MEMBERS" rm -f "/var/lib/rollcall-node/svc/$GROUP.default/data/failed-handovers"
     case_return
+}
+
+# The sentinel that begins the failover stands still for longer than one pause of the writes lasts, and then promotes a replica.
+silent_sentinel() {
+    local machine watchers=()
+    note_fault
+    for machine in $MEMBERS; do
+        # shellcheck disable=SC2016 # The machine expands it.
+        on "$machine" bash -c 'grep -qF +try-failover <(timeout 30 tail -fn 0 /var/log/$0/*sentinel.log) || exit 0
+            kill -STOP $1; touch /mnt/silenced; sleep 15; kill -CONT $1' "$flavor" "$(property "$machine" "$flavor-sentinel" MainPID)" &
+        watchers+=($!)
+    done
+    on_sentinels sentinel set main failover-timeout 180000
+    case_return
+    wait "${watchers[@]}"
+    rm "$SITE/shared/silenced"
+    on_sentinels sentinel set main failover-timeout 10000
 }
 
 every_replica_needed() {

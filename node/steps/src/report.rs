@@ -143,6 +143,10 @@ pub struct ServiceFacts {
     pub switches_in_place: bool,
     /// The last process that systemd has stopped on request or for its `RuntimeMaxSec=`, unless the service has crashed since.
     pub planned_stop_pid: Option<u32>,
+    /// Why it takes no requests for now, although it is healthy.
+    pub cannot_serve: String,
+    /// What it forgets in a restart, a reload or a switch-over.
+    pub forgets: String,
 }
 
 impl ServiceFacts {

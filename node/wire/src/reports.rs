@@ -78,6 +78,8 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         can_finalize,
         switches_in_place,
         planned_stop_pid,
+        cannot_serve,
+        forgets,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -102,6 +104,8 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         can_finalize,
         switches_in_place,
         planned_stop_pid,
+        cannot_serve,
+        forgets,
     }
 }
 

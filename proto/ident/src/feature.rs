@@ -236,6 +236,8 @@ features! {
         PatchRemarks,
         /// A patch may leave machines for later and end at a time. The versions that a broken machine got become suspect.
         KeepGoing,
+        /// A member reports that it can't serve, which keeps the last other one up, and what its restart forgets.
+        ServingFacts,
     }
 }
 

@@ -12,11 +12,11 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
     ("galera", 5),
     ("generic", 4),
     ("haproxy", 5),
-    ("nginx", 4),
+    ("nginx", 5),
     ("patroni", 4),
     ("postgresql", 4),
-    ("rabbitmq", 4),
-    ("redis-cluster", 4),
+    ("rabbitmq", 5),
+    ("redis-cluster", 5),
     ("redis-sentinel", 5),
 ];
 

@@ -126,6 +126,7 @@ impl WaitingOnView {
                 | "set_budget_exhausted"
                 | "sets_unknown"
                 | "other_domain"
+                | "last_serving"
                 | "majority_needed"
                 | "machine_needed"
                 | "uncovered_turn"

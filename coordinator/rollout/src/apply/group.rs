@@ -178,6 +178,7 @@ impl Transition<'_> {
             target_limit: Patterns::default(),
             has_limited_author: false,
             astray: Map::default(),
+            not_serving: Map::default(),
             left_out: Map::default(),
             target: None,
             declined: None,

@@ -138,6 +138,7 @@ impl Transition<'_> {
                 nodes.extend(disrupted.keys());
                 guarded.keys().filter(|_| disrupted.is_empty()).for_each(|node| self.assume_waived(*node));
             }
+            WaitingOn::LastServing { .. } => nodes.extend(self.state.groups[&group].not_serving.keys()),
             // No waiver helps here, so the members that are out must return.
             WaitingOn::MajorityNeeded { .. } => {
                 let named = on.nodes();
@@ -190,6 +191,7 @@ impl Transition<'_> {
         }
         if let Some(service) = node.services.get_mut(group).filter(|service| service.release.is_some()) {
             service.missed_recheck = None;
+            service.facts.cannot_serve.clear();
             service.health = Health::Healthy;
         }
         if was_unconfirmed {

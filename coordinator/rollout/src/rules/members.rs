@@ -147,6 +147,7 @@ pub(crate) struct MemberSets {
     pub is_unprovisioned: bool,
     pub is_voter: bool,
     pub is_astray: bool,
+    pub is_not_serving: bool,
 }
 
 impl MemberSets {
@@ -181,6 +182,10 @@ impl MemberSets {
             is_guarded: is_discounted && node.out.as_ref().is_some_and(|out| !out.waives_majority),
             is_unprovisioned: service.release.is_none() && state.has(Feature::NodesOut),
             is_voter: service.release.is_some() && service.facts.is_voter(),
+            is_not_serving: service.release.is_some()
+                && !is_unavailable
+                && !is_open
+                && !service.facts.cannot_serve.is_empty(),
             is_astray: node.session().is_some()
                 && group.target.is_some()
                 && service.release != group.target
@@ -205,6 +210,7 @@ impl MemberSets {
             is_guarded: group.guarded.contains_key(&id),
             is_unprovisioned: group.unprovisioned.contains_key(&id),
             is_voter: group.voters.contains_key(&id),
+            is_not_serving: group.not_serving.contains_key(&id),
             is_astray: group.astray.contains_key(&id),
         }
     }

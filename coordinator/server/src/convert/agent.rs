@@ -152,6 +152,9 @@ pub fn node_report(
                     if !Feature::PackFacts.is_in(feature_level) {
                         (facts.pack, facts.outage, facts.switches_in_place) = Default::default();
                     }
+                    if !Feature::ServingFacts.is_in(feature_level) {
+                        (facts.cannot_serve, facts.forgets) = Default::default();
+                    }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }
                 None => Report::Checked(checked),

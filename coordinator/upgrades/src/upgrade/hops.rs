@@ -30,6 +30,8 @@ pub struct Hops {
     pub package: String,
     /// The pack's rules.
     pub rules: Vec<Hop>,
+    /// The series on which the pack has passed a trial, if it names any.
+    pub tried_series: Vec<String>,
     /// The version that the group has last finalized, as in an ident.
     pub finalized: Option<String>,
     /// The manager whose rules order the versions.
@@ -145,6 +147,20 @@ impl Hops {
         } else {
             Err(Refusal::HopRefused { group: self.group.clone(), problems })
         }
+    }
+
+    /// The warning for a one-way hop to a series on which the pack has not run.
+    #[must_use]
+    pub fn untried(&self, pin: &Pin) -> Option<String> {
+        let mut versions = [&pin.version].into_iter().chain(pin.platforms.values());
+        let version = versions.find(|version| !self.tried_series.iter().any(|series| is_named(version, series)))?;
+        let (series, tried) = (series_of(version), self.tried_series.join(", "));
+        (!tried.is_empty()).then(|| {
+            format!(
+                "the pack has not run with {} {series}, only with {tried}; try it on a test group first",
+                self.package
+            )
+        })
     }
 
     /// Judges the members that did not answer by their releases, because a catch-up takes them straight to the pin.

@@ -14,6 +14,7 @@ fn hops(finalized: Option<&str>) -> Hops {
         needs_finalize: is_strict,
     };
     Hops {
+        tried_series: vec!["3.13".to_owned(), "4.1".to_owned()],
         group: "web.default".to_owned(),
         package: "web".to_owned(),
         rules: vec![rule("3.12", "3.13", false), rule("3.13", "4.0 4.1", true)],
@@ -83,4 +84,12 @@ fn member_that_is_away_may_not_miss_two_hops() {
     let to = |version| hops(None).check_absent(&case.group, &Pin::new("web", version));
     assert!(to("3.13.7").is_ok());
     assert!(to("4.0.5").unwrap_err().to_string().contains("m2: web 4.0.5 can't follow 3.12.1"));
+}
+
+#[test]
+fn series_without_a_trial_is_named() {
+    let untried = |version| hops(None).untried(&Pin::new("web", version));
+    assert_eq!(untried("1:4.1.3-1"), None);
+    assert!(untried("4.10.0-1").unwrap().contains("not run with web 4.10, only with 3.13, 4.1"));
+    assert_eq!(Hops::default().untried(&Pin::new("web", "4.0.1")), None);
 }

@@ -7,7 +7,9 @@
 packages=procps
 adopt_options=(--pack rabbitmq)
 cases=''
-traps=follows_the_advice_to_4
+traps='classic_queue follows_the_advice_to_4'
+# TRIAL_FIRST=3.13.7 begins with that series.
+[ -z "${TRIAL_FIRST:-}" ] || traps=obstacles_before_4
 
 # The builds know their own path. If the checkout is in /tmp, a machine's own file system there would hide them.
 before_boot() {
@@ -47,10 +49,10 @@ END
 }
 
 set_up() {
-    publish_series 3.12.13
+    publish_series "${TRIAL_FIRST:-3.12.13}"
     install_from_debian "$MEMBERS" rabbitmq-server
     form_cluster
-    publish_series 3.13.7
+    [ -n "${TRIAL_FIRST:-}" ] || publish_series 3.13.7
     publish_series 4.1.3
 }
 
@@ -69,4 +71,14 @@ follows_the_advice_to_4() {
     for machine in $MEMBERS; do
         expect '*4.1.3*#{}*' on "$machine" rabbitmqctl eval '{rabbit_misc:version(), rabbit_feature_flags:list(disabled, stable)}.'
     done
+}
+
+obstacles_before_4() {
+    note_fault
+    rollcall finalize "$GROUP" --yes
+    on m1 rabbitmqctl set_operator_policy mirror '^classic$' '{"ha-mode": "all"}'
+    without_restart expect_refusal no-mirrors rollcall upgrade "$GROUP" --to 4.1 --yes
+    on m1 rabbitmqctl clear_operator_policy mirror
+    on m1 rabbitmqctl eval 'ok = rabbit_feature_flags:enable(khepri_db).'
+    without_restart expect_refusal khepri rollcall upgrade "$GROUP" --to 4.1 --yes
 }

@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154
 packages='zookeeper zookeeperd'
 client_packages=python3-kazoo
+config_file=/etc/zookeeper/conf/zoo.cfg
 set_up() {
     for machine in $MEMBERS; do on "$machine" sh -c "echo ${machine#m} >/var/lib/zookeeper/myid"; done
     on_each "$MEMBERS" sed -i -e '/^dataDir=/c dataDir=/var/lib/zookeeper' \
@@ -15,3 +16,4 @@ zk() { python3 -c "from kazoo.client import KazooClient; zk = KazooClient('$1');
 write() { zk "$1" "zk.create('/trial/$2', makepath=True)"; }
 read_all() { zk "$1" "zk.ensure_path('/trial'); zk.sync('/trial'); print(*zk.get_children('/trial'), sep='\n')"; }
 is_primary() { zk "$1" "print(zk.command(b'srvr'))" | grep -x 'Mode: leader'; }
+stay_connected() { zk "$1" "[print(zk.create('/trial/' + line.strip())[7:], flush=True) for line in open(0)]"; }

@@ -66,6 +66,16 @@ impl ServiceContext {
         Ok(Release { config: self.configs.load(ident)?, ..release })
     }
 
+    /// Whether the release of this service, or of another on the node, declares a kill of its unit harmless.
+    #[must_use]
+    pub fn is_kill_harmless_for(&self, group: &GroupName) -> bool {
+        let current = self
+            .node
+            .sequencer
+            .read(|sequence| sequence.members.iter().find(|member| member.group == *group)?.state.current.clone());
+        current.is_some_and(|ident| self.store.load(&ident).is_ok_and(|release| release.is_kill_harmless()))
+    }
+
     /// The containers of the service's processes under the `supervise` driver.
     #[must_use]
     pub fn containers(&self) -> Containers {

@@ -21,13 +21,20 @@ const WORKER_INTERVAL: Duration = Duration::from_millis(1500);
 /// BOUND: a reload, even if the unit's own limit is endless.
 const RELOAD_LIMIT: Duration = Duration::from_secs(600);
 
+/// The processes of a unit that use replaced files.
+pub struct OldProcesses {
+    /// They still take work: the main one, and those that listen.
+    pub accepting: Vec<u32>,
+    /// They only finish their requests.
+    pub finishing: Vec<u32>,
+}
+
 impl ServiceContext {
-    /// The unit's processes that use replaced files and still take work: its main one, and those that listen. The others
-    /// only finish their requests. `release` is the one that they should run.
+    /// `release` is the one that they should run.
     ///
     /// # Errors
-    /// Why that is unknown.
-    pub async fn old_acceptors(&self, release: &Release) -> Result<Vec<u32>, String> {
+    /// Why they are unknown.
+    pub async fn old_processes(&self, release: &Release) -> Result<OldProcesses, String> {
         let stale = self.find_stale_units_of(release).await?.ok_or("the release pins no system package")?;
         let Some(main) = stale.instance.as_ref().map(|instance| instance.pid) else {
             return Err("the service has no main process".to_owned());
@@ -35,10 +42,10 @@ impl ServiceContext {
         let unit = self.real_unit_name().await?;
         let own = stale.found.units.iter().filter(|stale| stale.unit == unit);
         let pids = own.flat_map(|stale| [stale.pid].into_iter().chain(stale.further_pids.iter().copied()));
-        let mut old: Vec<u32> = pids.filter(|pid| *pid != main && listens(*pid)).collect();
+        let (mut accepting, finishing): (Vec<u32>, _) = pids.filter(|pid| *pid != main).partition(|pid| listens(*pid));
         let has_old_main = stale.found.units.iter().any(|it| it.pid == main || it.further_pids.contains(&main));
-        old.extend((has_old_main || stale.found.outdated_process.is_some()).then_some(main));
-        Ok(old)
+        accepting.extend((has_old_main || stale.found.outdated_process.is_some()).then_some(main));
+        Ok(OldProcesses { accepting, finishing })
     }
 
     /// The unit's name, with aliases resolved.
@@ -60,7 +67,7 @@ impl ServiceContext {
         // No event tells that a process has closed a socket.
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
         loop {
-            let problem = match self.old_acceptors(release).await {
+            let problem = match self.old_processes(release).await.map(|old| old.accepting) {
                 Ok(old) if old.is_empty() => return Ok(()),
                 Ok(old) => format!("these processes still accept requests and run the old files: {old:?}"),
                 Err(why) => format!("the agent can't tell what runs the old files: {why}"),

@@ -278,7 +278,7 @@ impl Transactions {
         let shipped =
             self.units_that_scripts_stop(&files)?.into_iter().chain(plan.unguarded_units.clone().unwrap_or_default());
         plan.shipped_units = Vec::from_iter(BTreeSet::from_iter(shipped));
-        let processes = Processes::scan()?;
+        let processes = Processes::scan()?.without(&wish.finishing_processes);
         let users = processes.users_of(&files, self.manager())?;
         plan.using_units = users.by_unit.keys().cloned().collect();
         let stale = processes.stale(Some(self.manager()))?;

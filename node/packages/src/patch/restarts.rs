@@ -119,7 +119,7 @@ impl Transactions {
     /// # Errors
     /// A pattern is bad, or systemd or the package manager can't be asked.
     pub fn check_patch(&self, rules: &RestartRules) -> Result<PatchCheck> {
-        let stale = Processes::scan()?.stale(Some(self.manager()))?;
+        let stale = Processes::scan()?.without(&rules.finishing_processes).stale(Some(self.manager()))?;
         let needs = Needs::at_present(&self.folders, &stale, rules)?;
         let kernels = Kernels::load(&self.folders.records)?;
         let is_needed = |unit: &String| needs.units.is_needed_by(unit, &rules.protected);

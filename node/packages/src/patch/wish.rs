@@ -25,6 +25,8 @@ pub struct PatchWish {
     pub no_restart: Vec<String>,
     /// The units of the machine's groups.
     pub units_of_groups: Vec<String>,
+    /// Old workers that only finish their requests. They are no reason for a restart.
+    pub finishing_processes: Vec<u32>,
     /// Plan with the package lists as they are. Otherwise each source must answer a refresh first.
     pub keeps_lists: bool,
     /// Go on without the sources that don't answer. No package moves to another origin because of them.
@@ -56,4 +58,6 @@ pub struct RestartRules {
     pub no_restart: Vec<String>,
     /// Restart only what a protected unit needs. The others may in turn need a protected unit that is stopped now.
     pub is_for_dependencies: bool,
+    /// As in [`PatchWish`]. Only a check reads them.
+    pub finishing_processes: Vec<u32>,
 }

@@ -169,6 +169,11 @@ impl Processes {
         Ok(Self(processes))
     }
 
+    pub fn without(mut self, pids: &[u32]) -> Self {
+        self.0.retain(|process| !pids.contains(&process.pid));
+        self
+    }
+
     fn users(&self, is_user: impl Fn(&Process) -> bool) -> Users {
         let mut users = Users::default();
         for process in self.0.iter().filter(|process| is_user(process)) {

@@ -62,6 +62,9 @@ pub struct AdoptionRules {
     /// Which versions may follow which.
     #[serde(default)]
     pub hops: Vec<HopRule>,
+    /// The series on which the pack has passed a trial.
+    #[serde(default)]
+    pub tried_series: Vec<String>,
     /// The agents leave these units out of a discovery.
     #[serde(default, rename = "helper_units")]
     _helper_units: Vec<String>,

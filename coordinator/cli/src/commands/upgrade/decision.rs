@@ -74,6 +74,7 @@ impl Decision {
             group: name.to_string(),
             package: package.clone(),
             rules: recipe.pack().adoption_rules().hops.into_iter().map(Into::into).collect(),
+            tried_series: recipe.pack().adoption_rules().tried_series,
             finalized: found.item.finalized.as_deref().and_then(bare_release).map(|it| it.version().to_owned()),
             manager: survey.manager(),
         };
@@ -102,6 +103,9 @@ impl Decision {
         let named = args.to.is_some() || choice.pins.own.package != current.own.package;
         let upgrade = v1::PackageUpgrade { version: package_version(&installed, &choice.pins.own.version), named };
         let verdict = verdict(&found.item, &choice, &wish);
+        if let Some(untried) = hops.untried(&choice.pins.own).filter(|_| is_one_way) {
+            app.output.note(&format!("warning: {untried}"));
+        }
         warn_of(&choice.phased, "", app);
         warn_of(&choice.passed_over, "warning: ", app);
         warn_of(&found.item.unwell_members().collect(), "warning: ", app);

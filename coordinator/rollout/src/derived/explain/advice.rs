@@ -184,6 +184,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         | WaitingOn::SetBudgetExhausted { .. }
         | WaitingOn::SetsUnknown { .. }
         | WaitingOn::OtherDomain { .. }
+        | WaitingOn::LastServing { .. }
         | WaitingOn::OutMajority { .. } => {
             let first = rollout.next_in_turn().map(|(_, node)| &state.nodes[node]);
             let first = first.filter(|node| node.services.contains_key(&group.name));

@@ -71,6 +71,10 @@ fn user_advice(state: &State, group: &Group, node: &Node) -> AdviceList {
         None if state.needs_repair(group, node) => {
             health_advice(state, group, node).or(start_advice(state, group, node))
         }
+        None if group.not_serving.contains_key(&node.id) => {
+            let why = &node.services[&group.name].facts.cannot_serve;
+            Advice::wait(format!("wait until {} serves again: {why}", node.name)).into()
+        }
         None if node.is_drained() => end_repair(state, node),
         None if node.services.get(&group.name).is_some_and(|it| it.missed_recheck.is_some()) => {
             recheck_advice(group, node)

@@ -54,6 +54,10 @@ pub struct ServiceFacts {
     /// The last process that systemd has stopped on request or for its `RuntimeMaxSec=`, unless the service has crashed since.
     /// Since feature level 9.
     pub planned_stop_pid: Option<u32>,
+    /// Why it takes no requests for now, although it is healthy.
+    pub cannot_serve: String,
+    /// What it forgets in a restart, a reload or a switch-over.
+    pub forgets: String,
 }
 
 impl ServiceFacts {
@@ -71,6 +75,7 @@ impl ServiceFacts {
             has_failed_recheck: false,
             progress: String::new(),
             outage: String::new(),
+            cannot_serve: String::new(),
             ..self.clone()
         }
     }

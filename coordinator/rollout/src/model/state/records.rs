@@ -42,7 +42,7 @@ record! { Group {
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
-        42 finalized, 43 finalize_tried_for, 44 delay_author,
+        42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving,
     ],
 }}
 
@@ -131,7 +131,8 @@ record! { ServiceFacts {
     optional: [
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
-        15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid,
+        15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid, 21 cannot_serve,
+        22 forgets,
     ],
 }}
 

@@ -26,6 +26,7 @@ use crate::model::testing::planted::{Planted, is_planted};
 pub(crate) fn check_member(member: &Member<'_>) -> Result<(), WaitingOn> {
     group_has_room(member)?;
     voters_keep_majority(member)?;
+    another_member_serves(member)?;
     other_domains_are_up(member)?;
     unknown_sets_are_up(member)?;
     majority_stays_beside_out(member, None)?;
@@ -82,6 +83,23 @@ fn voters_keep_majority(member: &Member<'_>) -> Result<(), WaitingOn> {
         overdraft: Overdraft::InGroup,
     };
     budget.check(member).map_err(|users| WaitingOn::MajorityNeeded { nodes: users.names(), voters })
+}
+
+/// The last member that serves stays up while others report `cannot_serve`. They are healthy, so no other budget counts them.
+fn another_member_serves(member: &Member<'_>) -> Result<(), WaitingOn> {
+    let Member { group, node, .. } = *member;
+    if group.not_serving.is_empty() || !node.services[&group.name].facts.cannot_serve.is_empty() {
+        return Ok(());
+    }
+    let missing = [&group.not_serving, &group.discounted, &group.disrupted];
+    let budget = Budget {
+        limit: provisioned_in(group, None).saturating_sub(1),
+        sharers: Sharers::All,
+        not_healthy: &missing,
+        not_healthy_count: &|| missing.iter().map(|index| member.others_in(index)).sum(),
+        overdraft: Overdraft::InGroup,
+    };
+    budget.check(member).map_err(|users| WaitingOn::LastServing { nodes: users.names() })
 }
 
 /// INVARIANT I-44: members go down together only within one failure domain, because the service is built to survive the

@@ -268,6 +268,7 @@ fn check_members(state: &State, found: &mut Findings) {
             &group.worse_than_critical,
             &group.updated_while_out,
             &group.down,
+            &group.not_serving,
             voters,
             astray,
             left_out,

@@ -34,6 +34,7 @@ impl Fleet {
             "can_finalize" => facts.can_finalize = true,
             "progress" => facts.progress = value,
             "outage" => facts.outage = value,
+            "cannot_serve" => facts.cannot_serve = value,
             "hook" => *hook_says = value,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,

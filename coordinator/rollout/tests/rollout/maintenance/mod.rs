@@ -4,6 +4,7 @@ pub mod alerts;
 mod concerns;
 mod facts;
 mod fleet;
+mod last_serving;
 mod level_change;
 mod matrix;
 pub mod notify;

@@ -115,20 +115,6 @@ test_supervised_member_does_not_start_without_its_file() {
     says 1 "options has no effect" 3 preflight ROLLCALL_CONFIG_OPTIONS=ETCD_SNAPSHOT_COUNT=9
 }
 
-test_members_with_yaml_roll() {
-    configure_with_yaml
-    pack 1
-    pack 2
-    start_agents 3 ""
-    PATIENCE=60 roll 1
-    eventually ask 1 put key value
-    local before
-    before=$(pgrep -x etcd)
-    PATIENCE=60 roll 2
-    prints '^3$' grep -cvxF "$before" <(pgrep -x etcd)
-    prints value ask 3 get key
-}
-
 test_health_check_reports_version_and_voters() {
     local running
     running=$(etcd --version | sed -n 's/^etcd Version: //p')

@@ -15,6 +15,13 @@ pub(super) struct Kill {
     pub group: GroupName,
 }
 
+impl TaskRunner {
+    pub(super) fn is_kill_harmless_for(&self, group: &GroupName) -> bool {
+        let service = self.services.borrow().managed.get(group).cloned();
+        service.is_some_and(|service| service.context().is_kill_harmless_for(group))
+    }
+}
+
 impl Kill {
     fn store_if_new(&self) -> Result<(), DiskError> {
         let Self { runner, id, group } = self;

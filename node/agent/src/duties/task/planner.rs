@@ -41,7 +41,7 @@ impl Planner {
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
-        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules)? };
+        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules).await? };
         let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
         self.describe(&patch, rules, BTreeSet::new()).await
     }
@@ -57,7 +57,8 @@ impl Planner {
         if !sets.iter().any(|set| set.platform == platform()) {
             return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
         }
-        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules)? };
+        let wish =
+            PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules).await? };
         ask(Question::PreparePatch(self.folders.clone(), wish), limit).await
     }
 
@@ -71,11 +72,12 @@ impl Planner {
     }
 
     pub(super) async fn check(&self, rules: &PatchRules) -> Result<PatchCheck, String> {
-        ask(Question::CheckPatch(self.folders.clone(), self.restart_rules(rules)), QUESTION_LIMIT).await
+        let rules = RestartRules { finishing_processes: self.finishing_processes().await, ..self.restart_rules(rules) };
+        ask(Question::CheckPatch(self.folders.clone(), rules), QUESTION_LIMIT).await
     }
 
     /// Fails unless the agent knows the packages and units of all groups. A patch would treat them as nobody's.
-    fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
+    async fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
         if let Some((group, problem)) = self.services.problems.first_key_value() {
             return Err(format!("the agent has not taken up {group}, so a patch could disturb it: {problem}"));
         }
@@ -93,6 +95,7 @@ impl Planner {
             adopted,
             no_restart: self.spared_units(rules),
             units_of_groups: self.units(),
+            finishing_processes: self.finishing_processes().await,
             leaves_out_phased: rules.leaves_out_phased,
             removes_old_kernels: rules.removes_old_kernels,
             skips_dead_sources: rules.keep_going.is_some(),
@@ -102,8 +105,22 @@ impl Planner {
         })
     }
 
+    /// The old workers of the services that switch in place. If they are unknown, they count like any other process.
+    async fn finishing_processes(&self) -> Vec<u32> {
+        let mut finishing = Vec::new();
+        for service in self.services.managed.values() {
+            if service.switches_in_place()
+                && let Ok(release) = service.current_release()
+                && let Ok(old) = service.context().old_processes(&release).await
+            {
+                finishing.extend(old.finishing);
+            }
+        }
+        finishing
+    }
+
     pub(super) fn restart_rules(&self, rules: &PatchRules) -> RestartRules {
-        RestartRules { protected: self.units(), no_restart: self.spared_units(rules), is_for_dependencies: false }
+        RestartRules { protected: self.units(), no_restart: self.spared_units(rules), ..RestartRules::default() }
     }
 
     /// The patterns of the patch, and those of the machine's config.

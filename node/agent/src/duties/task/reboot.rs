@@ -89,6 +89,9 @@ impl TaskRunner {
     async fn record_kills_of_shutdown(&self, id: TaskId, boot: BootId) {
         // Without an answer from systemd, the verification of the services fails.
         for (unit, group) in self.planner().groups_by_unit().await.unwrap_or_default() {
+            if self.is_kill_harmless_for(&group) {
+                continue;
+            }
             let ended = tokio::task::spawn_blocking(move || was_killed_at_end_of_boot(&boot.to_string(), &unit)).await;
             match ended.unwrap_or_default() {
                 Some(true) => Kill { runner: self.clone(), id, group }.store().await,

@@ -77,10 +77,14 @@ impl TaskRunner {
             // It may have gone down and come back with a service that it depends on.
             service.settled_instance().await;
             service.switch_for_task(Reason::Patch, self.record_of(id).fence).await?;
-            let unit = service.context().real_unit_name().await?;
-            self.folder.packages().note_switched(&unit).map_err(|error| error.to_string())
+            self.note_switched(service).await
         };
         switch.await.map_err(|problem| format!("{} did not switch over: {problem}", service.group()))
+    }
+
+    async fn note_switched(&self, service: &Service) -> Result<(), String> {
+        let unit = service.context().real_unit_name().await?;
+        self.folder.packages().note_switched(&unit).map_err(|error| error.to_string())
     }
 
     /// Reloads the group's unit, once it has passed `preflight`. CRASH: the next agent reloads it again.
@@ -106,6 +110,10 @@ impl TaskRunner {
             let service = self.services.borrow().managed.get(group).cloned();
             let service = service.ok_or_else(|| format!("the agent does not manage {group}"))?;
             if !restart.is_due(service.settled_instance().await.as_ref()) {
+                // CRASH: the last agent may have switched it over. The final check finds any process that it has missed.
+                if order.job.kind().reason() == Reason::Patch && service.switches_in_place() {
+                    self.note_switched(&service).await?;
+                }
                 continue;
             }
             match service.reason_to_stay_down().await {

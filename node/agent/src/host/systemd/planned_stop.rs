@@ -13,12 +13,13 @@ pub struct PlannedStop {
 }
 
 impl PlannedStop {
-    /// Follows the unit from one reading to the next. `known` is the result of the previous call.
+    /// Follows the unit from one reading to the next. `known` is the result of the previous call. `is_harmed` says that its
+    /// stop may have lost data.
     #[must_use]
-    pub fn follow(known: Option<Self>, before: &UnitState, now: &UnitState) -> Option<Self> {
+    pub fn follow(known: Option<Self>, before: &UnitState, now: &UnitState, is_harmed: bool) -> Option<Self> {
         let has_run_ended = before.is_active() && (!now.is_active() || now.invocation != before.invocation);
         let stop = if has_run_ended { Self::of_ended_run(before, now) } else { known };
-        stop.filter(|stop| !stop.is_followed_by_crash(now))
+        stop.filter(|stop| !stop.is_followed_by_crash(now, is_harmed))
     }
 
     fn of_ended_run(before: &UnitState, now: &UnitState) -> Option<Self> {
@@ -31,14 +32,14 @@ impl PlannedStop {
         })
     }
 
-    fn is_followed_by_crash(&self, now: &UnitState) -> bool {
+    fn is_followed_by_crash(&self, now: &UnitState, is_harmed: bool) -> bool {
         if now.invocation != self.invocation {
             return now.has_failed()
                 || now.awaits_restart()
                 || now.restart_count > self.restart_count_after_expiry.unwrap_or(0);
         }
         // systemd records an expiry as a failure, and restarts the unit as it does after a crash.
-        self.restart_count_after_expiry.is_none() && (now.awaits_restart() || now.has_stopped_uncleanly())
+        self.restart_count_after_expiry.is_none() && (now.awaits_restart() || is_harmed)
     }
 }
 
@@ -86,7 +87,9 @@ mod tests {
             ("1 deactivating expired, 3 active restarted restarted", None),
         ] {
             let states: Vec<UnitState> = std::iter::once("1 active").chain(readings.split(", ")).map(reading).collect();
-            let stop = states.windows(2).fold(None, |known, pair| PlannedStop::follow(known, &pair[0], &pair[1]));
+            let stop = states.windows(2).fold(None, |known, pair| {
+                PlannedStop::follow(known, &pair[0], &pair[1], pair[1].has_stopped_uncleanly())
+            });
             assert_eq!(stop.map(|stop| stop.pid), expected, "{readings}");
         }
     }

@@ -32,6 +32,8 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         // A check that passes has nothing left to wait for.
         progress: if check.is_some_and(|end| end.exit == Exit::Code(0)) { String::new() } else { message("progress") },
         outage: message("outage"),
+        cannot_serve: message("cannot_serve"),
+        forgets: message("forgets"),
         can_finalize: is_own && release.hook(Hook::Finalize).is_some(),
         switches_in_place: release.switches_in_place(),
         ..ServiceFacts::default()

@@ -45,7 +45,8 @@ impl ServiceContext {
         let Ok(effects) = self.package_folders().script_effects() else { return true };
         let bus = &mut Bus::default();
         for unit in &effects.killed {
-            if bus.peek(unit).await.map_or(true, |state| self.node.group_of(&state).is_some()) {
+            let is_harmed = |state| self.node.group_of(&state).is_some_and(|group| !self.is_kill_harmless_for(&group));
+            if bus.peek(unit).await.map_or(true, is_harmed) {
                 tracing::warn!(group = %self.group, unit, "the installation has killed the unit of another group");
                 return true;
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 15] = [
     "primary",
     "version",
     "drift",
@@ -19,6 +19,8 @@ const KEYS: [&str; 13] = [
     "log_file",
     "progress",
     "outage",
+    "cannot_serve",
+    "forgets",
     "cluster",
 ];
 

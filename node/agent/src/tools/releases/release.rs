@@ -87,6 +87,12 @@ impl Release {
         !packages.is_empty() && !reboots && !self.ident.is_placeholder() && self.hook(Hook::SwitchOver).is_some()
     }
 
+    /// Whether its unit has nothing to save when it stops. A file says so, because older agents refuse a new key in the manifest.
+    #[must_use]
+    pub fn is_kill_harmless(&self) -> bool {
+        self.path.join("rollcall-harmless-kill").is_file()
+    }
+
     /// The pack from which it was made, if it names one.
     #[must_use]
     pub fn pack(&self) -> Option<PackOrigin> {

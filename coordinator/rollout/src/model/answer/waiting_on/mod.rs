@@ -409,6 +409,11 @@ pub enum WaitingOn {
     },
     /// A wait of a patch with `--keep-going` or `--until`. Since feature level 9.
     Patch(PatchWait),
+    /// No other member serves, and some of them report `cannot_serve`. Since feature level 9.
+    LastServing {
+        /// The other members.
+        nodes: NameList,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -455,6 +460,7 @@ impl WaitingOn {
                 | Self::SetBudgetExhausted { .. }
                 | Self::SetsUnknown { .. }
                 | Self::OtherDomain { .. }
+                | Self::LastServing { .. }
                 | Self::OutMajority { .. }
         )
     }

@@ -23,6 +23,7 @@ impl WaitingOn {
             | Self::SetBudgetExhausted { nodes, .. }
             | Self::SetsUnknown { nodes, .. }
             | Self::OtherDomain { nodes, .. }
+            | Self::LastServing { nodes }
             | Self::OutMajority { nodes, .. }
             | Self::StepsInFlight { nodes, .. }
             | Self::PrimaryLast { before: nodes } => nodes.named().to_vec(),

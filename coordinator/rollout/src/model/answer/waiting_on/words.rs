@@ -120,6 +120,7 @@ impl fmt::Display for WaitingOn {
             }
             Self::PrimaryLastInSet { set } => write!(f, "the replicas of set {set}: its primary goes last"),
             Self::FirstAlone { node } => write!(f, "the step of {node}: the first member goes alone"),
+            Self::LastServing { nodes } => write!(f, "{nodes}, because no other member can serve"),
             Self::OtherDomain { label, own, other, nodes } => {
                 write!(f, "{nodes} not known healthy")?;
                 match other {

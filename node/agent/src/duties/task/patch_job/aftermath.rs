@@ -61,21 +61,7 @@ impl TaskRunner {
         }
         let plan = self.restart_all(order, turn, job, plan, &check).await?;
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
-        let mut stale = stale_in(&planner, &check).await?;
-        for group in &plan.groups {
-            let service = self.services.borrow().managed.get(group).cloned();
-            // Its old workers may finish their requests.
-            if let Some(service) = service.filter(|it| stale.groups.contains(group) && it.switches_in_place())
-                && service
-                    .context()
-                    .old_acceptors(&service.current_release().map_err(unchecked)?)
-                    .await
-                    .map_err(unchecked)?
-                    .is_empty()
-            {
-                stale.groups.remove(group);
-            }
-        }
+        let stale = stale_in(&planner, &check).await?;
         let mut listed_units = without_containers(&check.listed_units);
         if let Some(unit) = stale.own_unit {
             self.restart_agent(order.id, &unit).await?;

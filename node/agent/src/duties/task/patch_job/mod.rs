@@ -215,7 +215,9 @@ impl TaskRunner {
         }
         let by_unit = self.planner().groups_by_unit().await?;
         for group in effects.killed.iter().filter_map(|unit| by_unit.get(unit)) {
-            Kill { runner: self.clone(), id, group: group.clone() }.store().await;
+            if !self.is_kill_harmless_for(group) {
+                Kill { runner: self.clone(), id, group: group.clone() }.store().await;
+            }
         }
         Ok(effects.restarted.iter().filter_map(|unit| by_unit.get(unit)).cloned().collect())
     }

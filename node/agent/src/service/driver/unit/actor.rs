@@ -231,7 +231,8 @@ impl UnitActor {
         }
         let has_harmed_dependent = self.companions().await_stops().await?;
         self.read().await?;
-        Ok(Stopped { killed: killed || is_unclean || has_harmed_dependent })
+        let is_harmed = (killed || is_unclean) && !self.context.is_kill_harmless_for(&self.context.group);
+        Ok(Stopped { killed: is_harmed || has_harmed_dependent })
     }
 
     async fn start(&mut self, release: &Release) -> Result<Instance, UnitError> {
@@ -449,7 +450,9 @@ impl UnitActor {
         }
         // The process may have crashed before systemd has noticed.
         let may_be_planned = !self.block.is_set() && (self.main.is_some() || !state.is_active());
-        self.planned_stop = PlannedStop::follow(self.planned_stop.take(), &before, state).filter(|_| may_be_planned);
+        let is_harmed = state.has_stopped_uncleanly() && !self.context.is_kill_harmless_for(&self.context.group);
+        self.planned_stop =
+            PlannedStop::follow(self.planned_stop.take(), &before, state, is_harmed).filter(|_| may_be_planned);
         view.planned_stop_pid = self.planned_stop.as_ref().map(|stop| stop.pid);
         view.exit_count += u64::from(state.restart_count.saturating_sub(before.restart_count));
         view.is_starting = self.main.is_none() && state.job.is_some() && state.restart_count == 0;

@@ -62,14 +62,12 @@ impl CompanionKeeper<'_> {
         let mut is_unclean = false;
         for name in self.record().companions {
             let mut state = self.bus.read(&name).await?;
-            if self.context.node.group_of(&state).is_none() {
-                continue;
-            }
+            let Some(group) = self.context.node.group_of(&state) else { continue };
             while state.is_stopping() || (state.job.is_some() && state.is_active()) {
                 self.bus.changed().await;
                 state = self.bus.read(&name).await?;
             }
-            if state.is_at_rest() && state.has_stopped_uncleanly() {
+            if state.is_at_rest() && state.has_stopped_uncleanly() && !self.context.is_kill_harmless_for(&group) {
                 tracing::warn!(group = %self.context.group, "the stop of a dependent unit was not clean: {state}");
                 is_unclean = true;
             }

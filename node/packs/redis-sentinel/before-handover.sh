@@ -1,0 +1,1 @@
+../redis-cluster/before-handover.sh
