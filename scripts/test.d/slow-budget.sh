@@ -18,7 +18,7 @@ TRAILER=Slow-Test
 RECENT_COMMIT_COUNT=50
 
 slow_tests=()
-# A test's seconds, or what it needs that CI lacks: `qemu` or `old-programs`.
+# A test's seconds, or why CI does not run it: `qemu`, `series` or `old-programs`.
 declare -A cost_of_test=()
 declare -A listed_files_of_test=()
 # Why a test is in this run, and why one that is not had a claim to the budget.
@@ -229,7 +229,7 @@ print_chosen_tests() {
 
 print_unchosen_tests() {
     local name word
-    echo "These slow tests did not fit, or need QEMU or earlier releases. scripts/test --slow runs them all:"
+    echo "These slow tests did not fit, or never run in CI. scripts/test --slow runs them all:"
     for name in "${slow_tests[@]}"; do
         [ -n "${reason_of_chosen[$name]:-}" ] || printf '  %12s  %s\n' "${cost_of_test[$name]}" "$name"
     done

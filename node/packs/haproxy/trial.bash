@@ -12,15 +12,17 @@ max_gap=3
 
 # shellcheck disable=SC2016 # HAProxy expands the variable.
 set_up() {
+    echo 'server { listen 9000; limit_rate 4k; root /var/www/html; }' >"$SITE/m9/etc/nginx/conf.d/slow.conf"
+    on m9 sh -ec 'truncate -s 1G /var/www/html/large; systemctl restart nginx'
     on_each "$MEMBERS" sh -ec 'cat /mnt/tls/tls.crt /mnt/tls/tls.key >/etc/haproxy/trial.pem
         printf "%s\n" "frontend trial" "bind \":\${HAPROXY_PORT}\" ssl crt /etc/haproxy/trial.pem" "http-request return status 200" >>/etc/haproxy/haproxy.cfg
-        printf "%s\n" "frontend endless" "bind :8080" "timeout tarpit 1h" "http-request tarpit" >>/etc/haproxy/haproxy.cfg
+        printf "%s\n" "listen endless" "bind :8080" "server slow 10.0.0.9:9000" >>/etc/haproxy/haproxy.cfg
         echo HAPROXY_PORT=\"443\" >>/etc/default/haproxy
         systemctl restart haproxy'
 }
 
 write() { curl -fsS --cacert /mnt/tls/ca.crt "https://$1/"; }
-stay_connected() { hold_request "$1" 8080 /; }
+stay_connected() { hold_request "$1" 8080 /large; }
 
 library_patch() { patch_library_of /usr/sbin/haproxy libpcre2-8-0; }
 upgrade_while_down() {

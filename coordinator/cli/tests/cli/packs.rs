@@ -223,6 +223,25 @@ fn hooks_refuse_an_edited_version_until_a_renewal_takes_it() {
 }
 
 #[test]
+fn rabbitmq_3_12_is_refused_after_an_early_3_11() {
+    for (installed, accept, is_refused) in [
+        ("3.11.9-1", "accept=", true),
+        ("3.11.17-1", "accept=", true),
+        ("3.11.17-1", "accept=early-version", false),
+        ("3.11.18-1", "accept=", false),
+    ] {
+        let depot = tempfile::tempdir().unwrap();
+        pack(depot.path(), "rabbitmq", IDENT, &["version=3.12.13-1", accept]);
+        let release = depot.path().join(IDENT);
+        let mut check = Command::new("sh");
+        check.arg(release.join("inspect.sh")).arg(installed).env("HOME", depot.path());
+        let output = check.env("ROLLCALL_PKG_PATH", &release).env("ROLLCALL_DATA_DIR", depot.path()).output().unwrap();
+        assert_eq!(code(&output) != 0, is_refused, "{installed}: {}", stdout(&output));
+        assert!(!is_refused || stdout(&output).contains("early-version"), "{}", stdout(&output));
+    }
+}
+
+#[test]
 fn renewal_drops_the_package_code_unless_an_added_file_uses_it() {
     for (local, keeps_code) in
         [("echo version=$version\n# install_packages\n", false), ("install_packages a=1\n", true)]

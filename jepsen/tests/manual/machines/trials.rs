@@ -8,10 +8,13 @@ use crate::tree;
 
 /// Runs a line of shell that calls `scripts/trial`. Returns whether it has passed, and its output.
 fn trial(line: &str) -> (bool, String) {
+    // Programs that a later system has linked don't start on Debian 12.
+    let portable = std::env::var_os("ROLLCALL_PORTABLE_BIN_DIR").filter(|_| line.contains("bookworm"));
+    let programs = portable.map_or_else(|| Binaries::find().unwrap().folder, Into::into);
     let output = Command::new("bash")
         .args(["-c", &format!("{line} 2>&1")])
         .current_dir(tree::root())
-        .env("PROGRAMS", Binaries::find().unwrap().folder.canonicalize().unwrap())
+        .env("PROGRAMS", programs.canonicalize().unwrap())
         // Other tests share the processors, so only a gap that means an outage counts. No trap relies on it.
         .env("TRIAL_MAX_GAP", "15")
         .output()
@@ -33,7 +36,9 @@ macro_rules! passes {
 
 passes! {
     etcd_passes: "scripts/trial etcd",
+    etcd_passes_with_a_yaml_file: "TRIAL_YAML=1 scripts/trial etcd upgrade drain",
     galera_passes: "scripts/trial galera",
+    galera_keeps_its_last_synced_server: "TRIAL_ARBITRATOR=1 scripts/trial galera backup_locks_the_other_server",
     generic_passes: "scripts/trial generic",
     haproxy_passes: "scripts/trial haproxy",
     nginx_passes: "scripts/trial nginx",
@@ -41,15 +46,44 @@ passes! {
     postgresql_passes: "scripts/trial postgresql",
     rabbitmq_passes_planned_work: "scripts/trial rabbitmq upgrade rollback restart patch drain",
     rabbitmq_passes_faults: "scripts/trial rabbitmq dead silent failover queue_with_two_members",
+    rabbitmq_passes_turns_without_a_restart_and_guards_its_queues: "scripts/trial rabbitmq busy_queue run return classic_queue returns_alone",
+    rabbitmq_passes_with_long_connections_and_a_rewritten_file: "scripts/trial rabbitmq twice rewrite long",
+    rabbitmq_pair_names_its_outage_and_keeps_its_queue: "TRIAL_PAIR=1 scripts/trial rabbitmq pause_minority restart drain",
     redis_cluster_passes: "scripts/trial redis-cluster",
-    redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover",
+    redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover return twice long",
     sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
-        "scripts/trial redis-sentinel rewrite run unwritable_file renamed_config failed_promotion every_replica_needed",
+        "scripts/trial redis-sentinel rewrite run unwritable_file renamed_config failed_promotion silent_sentinel every_replica_needed",
     sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart",
     zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
     valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth",
     rabbitmq_goes_from_3_12_to_4: "folder=jepsen/tests/machines/rabbitmq-hops
         TRIAL_SERVERS=$(jepsen/tests/cluster/packs/servers $folder/trial.bash) scripts/trial $folder",
+    rabbitmq_refuses_4_with_khepri_or_mirrors: "folder=jepsen/tests/machines/rabbitmq-hops
+        TRIAL_FIRST=3.13.7 TRIAL_SERVERS=$(jepsen/tests/cluster/packs/servers $folder/trial.bash) scripts/trial $folder",
+}
+
+// The other series that each pack's page and its `tried_series` name.
+passes! {
+    etcd_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial etcd upgrade drain",
+    galera_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial galera upgrade drain",
+    generic_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial generic upgrade drain",
+    haproxy_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial haproxy upgrade drain",
+    nginx_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial nginx upgrade drain",
+    patroni_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial patroni upgrade drain",
+    postgresql_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial postgresql upgrade drain",
+    rabbitmq_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial rabbitmq upgrade drain classic_queue mirrored_queue busy_queue",
+    redis_cluster_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial redis-cluster upgrade drain",
+    redis_sentinel_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial redis-sentinel upgrade drain",
+    etcd_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial etcd upgrade drain",
+    galera_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial galera upgrade drain",
+    generic_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial generic upgrade drain",
+    haproxy_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial haproxy upgrade drain",
+    nginx_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial nginx upgrade drain",
+    patroni_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial patroni upgrade drain",
+    postgresql_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial postgresql upgrade drain",
+    rabbitmq_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial rabbitmq upgrade drain busy_queue",
+    redis_cluster_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial redis-cluster upgrade drain",
+    redis_sentinel_passes_on_the_next_debian: "ROLLCALL_SUITE=forky TRIAL_FLAVOR=valkey scripts/trial redis-sentinel upgrade drain",
 }
 
 macro_rules! fails {
