@@ -1,7 +1,7 @@
 # Reads HAProxy's configuration, and prints these lines:
 #
 #   socket ADDRESS                 a stats socket
-#   server BACKEND NAME HOST PORT  PORT is 0 if the server has none
+#   server BACKEND NAME HOST PORT  PORT is 0 if the server has none. Three flags follow: checked, disabled, has init-addr.
 #   file BACKEND PATH              where the backend loads its servers' states from
 #   resolvers                      HAProxy may look names up while it runs
 
@@ -19,11 +19,20 @@ function expanded(text,    done, name, fallback) {
     return done text
 }
 
+# Whether the server's line or a default-server has an option that matches ON, and no later one matches OFF.
+function has_option(on, off,    words, position) {
+    for (position = split(server_defaults[section] " " $0, words); position > 0; position--) {
+        if (words[position] ~ on || words[position] == off) return words[position] != off
+    }
+    return 0
+}
+
 function print_server(name, address,    port) {
     port = match(address, /:[-+]?[0-9]*$/) ? substr(address, RSTART + 1) + 0 : 0
     sub(/:[-+]?[0-9]*$/, "", address)
     sub(/.*@/, "", address)
-    print "server", section, name, (address == "" ? "-" : address), port
+    print "server", section, name, (address == "" ? "-" : address), port,
+        has_option("^(check|agent-check|track)$", "no-check"), has_option("^disabled$", "enabled"), has_option("^init-addr$")
     backends[section]
 }
 
@@ -39,10 +48,13 @@ $1 == "defaults" {
     inherited = NF > 2 ? source["defaults " $NF] : ""
     section = last_defaults = "defaults " $2
     source[section] = inherited
+    server_defaults[section] = NF > 2 ? server_defaults["defaults " $NF] : ""
 }
 $1 == "backend" || $1 == "listen" {
     section = $2
-    source[section] = source[$3 == "from" ? "defaults " $4 : last_defaults]
+    parent = $3 == "from" ? "defaults " $4 : last_defaults
+    source[section] = source[parent]
+    server_defaults[section] = server_defaults[parent]
     own_file[section] = section
 }
 $1 == "stats" && $2 == "socket" { print "socket", $3 }
@@ -50,6 +62,7 @@ $1 == "server-state-base" { folder = $2 }
 $1 == "server-state-file" { global_file = $2 }
 $1 == "load-server-state-from-file" { source[section] = $2 }
 $1 == "server-state-file-name" && NF > 1 && $2 != "use-backend-name" { own_file[section] = $2 }
+$1 == "default-server" { server_defaults[section] = server_defaults[section] " " $0 }
 $1 == "server" && section != "" { print_server($2, $3) }
 $1 == "server-template" {
     count = split($3, range, "-")

@@ -5,13 +5,11 @@
 . "$ROLLCALL_PKG_PATH/checks.sh"
 . "$ROLLCALL_PKG_PATH/proxy.sh"
 
-# Prints the variables of the running master, or else those of the unit.
+# Prints the variables of the running master, which a reload keeps. Before a new start, those of the unit replace them.
 print_variables() {
-    if [ -r "/proc/${ROLLCALL_PID:-none}/environ" ]; then
-        grep -zE '^\w+=' "/proc/$ROLLCALL_PID/environ" | tr '\n\0' ' \n'
-    else
-        print_unit_variables
-    fi
+    [ -r "/proc/${ROLLCALL_PID:-none}/environ" ] || { print_unit_variables; return; }
+    grep -zE '^\w+=' "/proc/$ROLLCALL_PID/environ" | tr '\n\0' ' \n'
+    case ${hook_name?}:${ROLLCALL_REASON:-} in preflight:restart | preflight:reboot) print_unit_variables ;; esac
 }
 
 # Call it in a subshell.

@@ -10,11 +10,18 @@ $1 == "server" {
     if (($2, $3) in port && port[$2, $3] != $5) ambiguous[$2, $3]
     host[$2, $3] = $4
     port[$2, $3] = $5
+    is_checked[$2, $3] = $6
+    is_disabled[$2, $3] = $7
+    has_init_addr[$2, $3] = $8
 }
 $1 ~ /^[0-9]+$/ && NF >= 20 && $2 in loads_this_file && ($2, $4) in port && !(($2, $4) in ambiguous) {
+    # Nothing would end a state that a removed check or a removed `disabled` has caused.
+    was_checked = int($14 / 2) % 2
+    was_disabled = int($7 / 4) % 2
+    if ((was_checked && $6 == 0 && $7 == 0 && !is_checked[$2, $4]) || (was_disabled && !is_disabled[$2, $4])) next
     # An SRV record gives both the address and the port.
     if (host[$2, $4] != $20 || $20 == "-") {
-        if (!has_resolvers || host[$2, $4] != $18) $5 = "-"
+        if (!(has_resolvers || has_init_addr[$2, $4]) || host[$2, $4] != $18) $5 = "-"
         $19 = port[$2, $4]
     }
     line = $1

@@ -70,7 +70,10 @@ report_forgotten_states() {
     [ -n "$(layout_column server 2)" ] || return 0
     backend=$(layout_column server 2 | grep -vxF "$(layout_column file 2)" | head -n 1)
     [ -z "$backend" ] || { echo "$forgotten, because the backend $backend loads no server-state-file" && return; }
-    read_states || echo "$forgotten, because no stats socket answers"
+    read_states || { echo "$forgotten, because no stats socket answers" && return; }
+    printf '%s\n' "$layout" "$reply" | awk '$1 == "server" { port[$2, $3] = $5 }
+        $1 ~ /^[0-9]+$/ && $20 == "-" && (!(($2, $4) in port) || port[$2, $4] != $19) {
+            print "status forgets=the servers and ports that its configuration lacks, as for " $2 "/" $4; exit }'
     for file in $(layout_column file 3); do
         [ -w "${file%/*}/" ] || echo "$forgotten, because $file can't be written"
     done

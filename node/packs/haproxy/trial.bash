@@ -6,7 +6,7 @@ client_packages='curl nginx'
 member_count=2
 cases='upgrade rollback reload restart patch drain dead'
 config_file=/etc/haproxy/haproxy.cfg
-traps='library_patch upgrade_while_down server_states invalid_configuration'
+traps='library_patch upgrade_while_down server_states new_variable invalid_configuration'
 cases_without_failures='upgrade rollback reload run return twice library_patch invalid_configuration'
 max_gap=3
 
@@ -60,8 +60,26 @@ server_states() {
     admin 'set server database/spare state ready'
     on_each "$MEMBERS" systemctl restart haproxy
     expect_answers 'moved replica spare'
+    rollcall run --group "$GROUP" --reload --yes -- sed -i 's/9003/& disabled/' $config_file
+    admin 'set server database/replica health down'
+    expect_answers moved
+    rollcall run --group "$GROUP" --reload --yes -- sed -i 's/ disabled//; /^default-server/d' $config_file
+    expect_answers 'moved replica spare'
+    admin 'set server database/spare addr 10.0.0.9 port 9001'
+    eventually expect '*forgets*database/spare*' rollcall patch --reboot always --dry-run
     on_each "$MEMBERS" sed -i '/stats socket/d' $config_file
     eventually expect '*forgets*socket*' rollcall patch --reboot always --dry-run
+}
+
+# Only a restart gives the master a new variable.
+# shellcheck disable=SC2016 # HAProxy expands it.
+new_variable() {
+    echo OTHER_PORT=8001 >>"$SITE/m1/etc/default/haproxy"
+    printf '%s\n' 'frontend other' 'bind ":${OTHER_PORT}"' 'http-request return status 200' >>"$SITE/m1$config_file"
+    fails invalid rollcall run --group "$GROUP" --nodes m1 --reload --yes -- true
+    stop_open_rollouts
+    rollcall run --group "$GROUP" --nodes m1 --restart --yes -- true
+    client curl -fsS http://10.0.0.1:8001/
 }
 
 invalid_configuration() { upgrade_with_invalid_line /etc/haproxy/haproxy.cfg; }

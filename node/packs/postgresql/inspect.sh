@@ -48,6 +48,11 @@ require_same_major "$data_dir" "${version:-$(program_version postgres)}" "the re
 if [ -n "$unit" ]; then
     [ -z "$options" ] || fail "options has no effect here: edit the postgresql.conf of $unit instead"
     check_unit_program
+    # A run's command may have changed the files since `ready-to-update`.
+    if [ -z "${ROLLCALL_ROLLOUT:-}" ] && is_in_turn && find_server true && sql -c ''; then
+        describe_last_start
+        require_valid_start
+    fi
 else
     check_options
     # A full disk must not block the step.

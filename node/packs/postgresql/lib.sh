@@ -95,3 +95,12 @@ sql() {
 ask() {
     sql "$@" || state_unknown "$result"
 }
+
+# Needs `find_server` and common/postgresql-start.sh.
+describe_last_start() {
+    # The link of a program that a package has replaced ends in " (deleted)".
+    program=$(readlink "/proc/$pid/exe") && program=${program% (deleted)}
+    [ -x "$program" ] || program=$(command -v postgres)
+    ask -c "SHOW config_file"
+    describe_start "$program" "$data_dir" "$result" "$pid"
+}

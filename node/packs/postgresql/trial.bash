@@ -6,6 +6,7 @@ packages=postgresql-$major
 client_packages=postgresql-client-$major
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/postgresql/$major/main/postgresql.conf
+traps=file_broken_by_a_command
 
 set_up() {
     on_each "$MEMBERS" sh -ec "cd /etc/postgresql/$major/main
@@ -24,3 +25,9 @@ stay_connected() { sed -u 's/.*/INSERT INTO writes VALUES (&); SELECT &;/' | psq
 write() { query "$1" "INSERT INTO writes VALUES ($2)"; }
 read_all() { query "$1" 'TABLE writes'; }
 is_primary() { [ "$(query "$1" 'SELECT pg_is_in_recovery()')" = f ]; }
+
+file_broken_by_a_command() {
+    without_restart expect_refusal invalid-config \
+        rollcall run --group "$GROUP" --nodes m3 --restart --yes -- sh -c "echo 'no_such_setting = 1' >>$config_file"
+    on m3 cp /var/tmp/first-config "$config_file"
+}

@@ -13,9 +13,14 @@ require_few_failures() {
         refuse failed-handover "a handover has paused writes in vain: find the cause in the $2' logs, and remove $failure_count_file"
 }
 
-# require_password_for SUCCESSOR
+# own_setting NAME: fails if the server does not tell.
+own_setting() { redis "${own?}" "CONFIG GET $1" | awk -v name="$1" 'is_told { print; exit } $0 == name { is_told = 1 } END { exit !is_told }'; }
+
+# require_password_for SUCCESSOR: logs in there as this server would.
 require_password_for() {
-    [ "$(redis "${own?}" "CONFIG GET masterauth" | tr -d '\r' | sed '/^$/d' | tail -n 1)" = masterauth ] || return 0
-    ! echo PING | redis_from_input "$1" | grep -q NOAUTH ||
-        refuse no-masterauth "after a handover it could not follow $1, which asks for AUTH: set masterauth here too"
+    replica_password=$(own_setting masterauth) || return 0
+    replica_user=$(own_setting masteruser) login=PING
+    [ -z "$replica_password" ] || login="AUTH ${replica_user:+$(print_quoted "$replica_user")} $(print_quoted "$replica_password")"
+    ! print_line "$login" | redis_from_input "$1" | grep -qE 'NOAUTH|WRONGPASS|without any password' ||
+        refuse no-masterauth "after a handover it could not log in to $1: correct its masterauth, and any masteruser"
 }

@@ -8,4 +8,4 @@ pass_on_accepted_risks
 require_programs "$cli"
 require_files config_file password_file sentinel_password_file tls_ca_file tls_cert_file tls_key_file
 # A run's command or a package may have replaced the file since `drain`.
-if is_in_turn && read_own_info && [ "$(field role)" = slave ]; then require_start_as_replica; fi
+if is_in_turn && is_replica; then require_start_as_replica; fi

@@ -18,18 +18,33 @@ configured_primary() (
 # These functions need the server's own $info.
 own_file() { print_line "${info?}" | sed -n 's/^config_file://p'; }
 
+can_change_file() { file=$(readlink -e "$(own_file)") && { [ -w "$file" ] || [ -w "${file%/*}" ]; }; }
+
 # Ends the hook of a primary that could not record its successor.
 require_writable_file() {
-    [ -w "$(own_file)" ] || is_ok "${own?}" "CONFIG REWRITE" ||
+    can_change_file ||
         refuse second-primary "after a handover it would start as a primary again: let user $(id -un) write its configuration file $(own_file)"
 }
 
-# It adds one line, because CONFIG REWRITE would take back the changes that a run has just made to the file.
-require_start_as_replica() {
+# It adds one line, because CONFIG REWRITE would take back the changes in the file that the server has not read yet.
+record_primary() {
     present="$(field master_host) $(number master_port)"
-    if [ "$(configured_primary)" != "$present" ] && [ -w "$(own_file)" ]; then
-        printf '\nreplicaof %s\n' "$present" >>"$(own_file)" && sync "$(own_file)"
-    fi
+    { [ "$(configured_primary)" != "$present" ] && can_change_file; } || return 0
+    # Redis also replaces a file that it can't write.
+    [ -w "$file" ] || { install -m 600 "$file" "$file.rollcall" && sync "$file.rollcall" && mv -f "$file.rollcall" "$file"; }
+    printf '\nreplicaof %s\n' "$present" >>"$file" && sync "$file" "${file%/*}"
+}
+
+require_start_as_replica() {
+    record_primary
     [ -n "$(configured_primary)" ] ||
         refuse second-primary "it is a replica, but would start as a primary: add \"replicaof $present\" to its configuration file $(own_file)"
+}
+
+remember_replica() { print_line "$info" | grep -E '^(role|master_host|master_port|config_file):' >"${data?}/was-replica"; }
+
+# Sets $info. A new password or port in the file locks the hooks out until the restart, so they then rely on what `drain` saw.
+is_replica() {
+    read_own_info || info=$(cat "$data/was-replica" 2>/dev/null)
+    [ "$(field role)" = slave ]
 }

@@ -52,6 +52,14 @@ require_commands() {
     done
 }
 
+# Sets $follow_command. The server refuses the port only if the command exists and is allowed.
+find_follow_command() {
+    for follow_command in REPLICAOF SLAVEOF; do
+        redis "${own?}" "$follow_command localhost no-port" | grep -qE 'NOPERM|unknown command' || return 0
+    done
+    return 1
+}
+
 # Ends the hook unless a handover can work. Sets $replicas, which is empty if the lack of one is accepted.
 require_successors() {
     find_successors
@@ -61,6 +69,7 @@ require_successors() {
         require_commands "$replica"
         require_password_for "$replica"
     done
-    ! lacks_command "${own?}" replicaof || refuse no-promotion "it lacks the command replicaof, so it could not follow its successor: remove that rename-command"
+    find_follow_command ||
+        refuse no-promotion "it could not follow its successor: allow the hooks' user the command replicaof, and don't rename it"
     require_writable_file
 }

@@ -8,7 +8,7 @@ client_packages=$flavor-tools
 max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
-traps="unwritable_file renamed_config failed_promotion silent_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
+traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
 
 set_up() {
     local machine folder common
@@ -77,6 +77,28 @@ unwritable_file() {
     on_each "$MEMBERS" chmod u+w "$config_file" "${config_file%/*}"
 }
 
+# The hooks can't log in with the new password, and a file that root has written may not lose its changes.
+replaced_file() {
+    local machine address run
+    machine=$(last_member_that true) run=(rollcall run --group "$GROUP" --nodes "$machine" --yes)
+    on "$machine" sh -c "echo 'maxmemory 2gb' >>$config_file; chown root $config_file"
+    "${run[@]}" -- sed -i /^replicaof/d "$config_file"
+    expect '*maxmemory 2gb*replicaof*' on "$machine" grep -E '^(maxmemory|replicaof) ' "$config_file" || fail_case "the file lacks a line"
+    [ -n "${TRIAL_SECURE:-}" ] || return 0
+    on_each "$MEMBERS" sh -c "grep -vE '^(replicaof|user|requirepass)' $config_file >/var/tmp/template
+        printf '%s\n' 'requirepass new' 'user default on >secret >new ~* &* +@all' >>/var/tmp/template"
+    for address in $ADDRESSES; do
+        [ "$address" = "$(address_of "$machine")" ] || client server "$address" acl setuser default '>new'
+    done
+    "${run[@]}" --restart -- cp /var/tmp/template "$config_file"
+}
+
+denied_replicaof() {
+    on_servers acl setuser default -replicaof
+    case_return
+    on_servers acl setuser default +@all
+}
+
 renamed_config() {
     local restart=(rollcall run --group "$GROUP" --restart --nodes "$(last_member_that false)" --yes --)
     # shellcheck disable=SC2016 # sed reads the dollar sign.
@@ -90,6 +112,8 @@ missing_masterauth() {
     local primary
     primary=$(address_of "$(last_member_that true)")
     client server "$primary" config set masterauth ''
+    expect_no_handover no-masterauth
+    client server "$primary" config set masterauth outdated
     expect_no_handover no-masterauth
     client server "$primary" config set masterauth secret
 }
@@ -128,7 +152,7 @@ silent_sentinel() {
 }
 
 every_replica_needed() {
-    on_each "$MEMBERS" sh -c "echo 'min-replicas-to-write 2' >>$config_file"
+    on_servers config set min-replicas-to-write 2
     eventually expect '*min-replicas-to-write*' rollcall patch --reboot always --dry-run
-    on_each "$MEMBERS" sed -i '/^min-replicas-to-write/d' "$config_file"
+    on_servers config set min-replicas-to-write 0
 }

@@ -14,7 +14,7 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
     ("haproxy", 5),
     ("nginx", 5),
     ("patroni", 4),
-    ("postgresql", 4),
+    ("postgresql", 5),
     ("rabbitmq", 5),
     ("redis-cluster", 5),
     ("redis-sentinel", 5),

@@ -33,6 +33,9 @@ fn test_of_row(row: &str) -> &str {
     let [cost, test, ..] = row.split_whitespace().collect::<Vec<_>>()[..] else {
         panic!("{TABLE} has a bad row: {row}")
     };
-    assert!(cost.parse::<u32>().is_ok() || ["qemu", "series", "old-programs"].contains(&cost), "{TABLE} has a bad row: {row}");
+    assert!(
+        cost.parse::<u32>().is_ok() || ["qemu", "series", "old-programs"].contains(&cost),
+        "{TABLE} has a bad row: {row}"
+    );
     test
 }

@@ -52,10 +52,10 @@ passes! {
     redis_cluster_passes: "scripts/trial redis-cluster",
     redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover return twice long",
     sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
-        "scripts/trial redis-sentinel rewrite run unwritable_file renamed_config failed_promotion silent_sentinel every_replica_needed",
+        "scripts/trial redis-sentinel rewrite run unwritable_file denied_replicaof renamed_config failed_promotion silent_sentinel every_replica_needed",
     sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart",
     zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
-    valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth",
+    valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth replaced_file",
     rabbitmq_goes_from_3_12_to_4: "folder=jepsen/tests/machines/rabbitmq-hops
         TRIAL_SERVERS=$(jepsen/tests/cluster/packs/servers $folder/trial.bash) scripts/trial $folder",
     rabbitmq_refuses_4_with_khepri_or_mirrors: "folder=jepsen/tests/machines/rabbitmq-hops

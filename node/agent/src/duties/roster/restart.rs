@@ -52,11 +52,11 @@ impl Service {
         is_switched_off(self.context(), &unit, true).await.then(|| format!("{} {SWITCHED_OFF}", unit.id))
     }
 
-    /// Runs `preflight` as for a restart, because the job may have broken the service's configuration.
+    /// Runs `preflight` as for a restart or a reload, because the job may have broken the service's configuration.
     ///
     /// # Errors
     /// Why the service should keep its present process.
-    pub async fn check_before_restart(&self) -> Result<(), String> {
+    pub async fn check_before(&self, reason: Reason) -> Result<(), String> {
         let release = self.current_release()?;
         if release.hook(Hook::Preflight).is_none() || self.context().process.borrow().instance.is_none() {
             return Ok(());
@@ -64,7 +64,7 @@ impl Service {
         let polling = async {
             let mut backoff = hook_backoff();
             loop {
-                match run_preflight(self.context(), &release, HookReason::Step(Reason::Restart), None, None).await {
+                match run_preflight(self.context(), &release, HookReason::Step(reason), None, None).await {
                     Some(end) if end.exit == Exit::Code(NOT_YET) => tokio::time::sleep(backoff.next_delay()).await,
                     Some(end) if end.exit != Exit::Code(0) => return Err(end.summary(Hook::Preflight)),
                     _ => return Ok(()),

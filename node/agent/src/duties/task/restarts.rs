@@ -38,7 +38,7 @@ impl TaskRunner {
         let due = self.due_services(order, more).await.map_err(failure)?;
         for service in &due {
             let refusal = |problem| failure(format!("{} keeps running without a restart: {problem}", service.group()));
-            service.check_before_restart().await.map_err(refusal)?;
+            service.check_before(Reason::Restart).await.map_err(refusal)?;
         }
         let reason = order.job.kind().reason();
         let fence = self.record_of(order.id).fence;
@@ -92,7 +92,7 @@ impl TaskRunner {
         let reload = async {
             let service = self.services.borrow().managed.get(group).cloned().ok_or("the agent does not manage it")?;
             service.context().check_reload().await?;
-            service.check_before_restart().await?;
+            service.check_before(Reason::Reload).await?;
             self.say(id, &format!("reloading {group}"));
             service.context().reload_unit(service.switches_in_place()).await
         };

@@ -6,8 +6,8 @@ use std::time::Duration;
 use rollcall_ident::GroupName;
 use rollcall_packages::{PatchCheck, RestartRules};
 use rollcall_steps::{
-    PatchJob, PatchPlan, Progress, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome, TaskTurn,
-    Warnings,
+    PatchJob, PatchPlan, Progress, Reason, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome,
+    TaskTurn, Warnings,
 };
 
 use crate::duties::task::TaskRunner;
@@ -99,7 +99,7 @@ impl TaskRunner {
         let services = self.services.borrow().clone();
         for (group, service) in services.managed.iter().filter(|(_, service)| service.state().current.is_some()) {
             let refusal = |problem| format!("the machine stays up, because {group} would not start: {problem}");
-            let checked = service.check_before_restart().await;
+            let checked = service.check_before(Reason::Restart).await;
             checked.map_err(|problem| TaskFailure::new(TaskFault::RestartFailed, refusal(problem)))?;
         }
         Ok(())
