@@ -45,6 +45,7 @@ primary_for() { sentinel "$1" "GET-MASTER-ADDR-BY-NAME $name" | paste -sd :; }
 known_to() { sentinel "$1" "SENTINELS $name" | sed -n '/^\(ip\|port\)$/{n;p}' | paste -d : - -; }
 primary_id_for() { sentinel "$1" "MASTER $name" | value_of runid | grep -x '[0-9a-f]\{40\}'; }
 has_same_primary() { primary_id=$(primary_id_for "$1") && [ "$primary_id" = "$(primary_id_for "$first_sentinel")" ]; }
+epoch_for() { sentinel "$1" "MASTER $name" | value_of config-epoch | grep -x '[0-9][0-9]*' || echo 0; }
 is_failing_over() { sentinel "$1" "MASTER $name" | value_of flags | grep -qvx master; }
 
 # Ends the hook unless every sentinel answers, names the same primary, and runs no failover. A step may stop one of them.
@@ -53,7 +54,7 @@ require_calm_sentinels() {
     case $quorum in
         OK*) ;;
         NOAUTH* | WRONGPASS*) state_unknown "the sentinel $first_sentinel refuses the login; check the settings sentinel_username and sentinel_password_file" ;;
-        *) refuse no-failover "the sentinels could not fail over: $quorum" ;;
+        *) refuse no-failover "the sentinels could not fail over: ${quorum:-$first_sentinel does not answer}" ;;
     esac
     primary=$(primary_for "$first_sentinel")
     # A new sentinel has never seen a dead one, which still counts in the majority of the older ones.

@@ -134,20 +134,25 @@ failed_promotion() {
     case_return
 }
 
-# The sentinel that begins the failover stands still for longer than one pause of the writes lasts, and then promotes a replica.
-silent_sentinel() {
+# hand_over_with_silence_at EVENT: the sentinel that logs it first stands still for longer than one pause of the writes lasts.
+hand_over_with_silence_at() {
     local machine watchers=()
-    note_fault
     for machine in $MEMBERS; do
         # shellcheck disable=SC2016 # The machine expands it.
-        on "$machine" bash -c 'grep -qF +try-failover <(timeout 30 tail -fn 0 /var/log/$0/*sentinel.log) || exit 0
-            kill -STOP $1; touch /mnt/silenced; sleep 15; kill -CONT $1' "$flavor" "$(property "$machine" "$flavor-sentinel" MainPID)" &
+        on "$machine" nice -n -10 bash -c 'grep -qF $2 <(timeout 30 tail -fn 0 /var/log/$0/*sentinel.log) && [ ! -e /mnt/silenced ] || exit 0
+            kill -STOP $1; touch /mnt/silenced; sleep 15; kill -CONT $1' "$flavor" "$(property "$machine" "$flavor-sentinel" MainPID)" "$1" &
         watchers+=($!)
     done
-    on_sentinels sentinel set main failover-timeout 180000
     case_return
     wait "${watchers[@]}"
     rm "$SITE/shared/silenced"
+}
+
+silent_sentinel() {
+    note_fault
+    on_sentinels sentinel set main failover-timeout 180000
+    hand_over_with_silence_at +failover-state-wait-promotion
+    hand_over_with_silence_at +try-failover
     on_sentinels sentinel set main failover-timeout 10000
 }
 

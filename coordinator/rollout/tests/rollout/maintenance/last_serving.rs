@@ -10,7 +10,8 @@ use super::properties::perform;
 use crate::advice::assert_advice_is_sound;
 use crate::level_change::restored;
 
-const ROOMY: &str = "in etcd.main; group max_unavailable=4; in redis.default; group max_unavailable=4 max_parallel=4";
+/// The largest budget that does not itself let all four members go.
+const ROOMY: &str = "in etcd.main; group max_unavailable=4; in redis.default; group max_unavailable=3 max_parallel=3";
 
 const WORK: &[&str] = &["start 3", "rollout restart", "needs abcd redis.default; task patch abcd", "task run abcd"];
 
