@@ -90,6 +90,6 @@ series_with_another_package() {
     publish_next_version "sed -i \"s/\$next_version/$version/g\" DEBIAN/control"
     without_restart expect_refusal no-galera rollcall upgrade "$GROUP" --to 12.3 --yes
     expect '*has not run with mariadb-server 12.3*' cat "$SITE/refused.log"
-    rollcall upgrade "$GROUP" --to 12.3 --yes --set extra_packages=mariadb-server-galera=$version
+    rollcall upgrade "$GROUP" --to 12.3 --yes --package mariadb-server,mariadb-server-galera
     expect $version installed_version m3 mariadb-server-galera
 }

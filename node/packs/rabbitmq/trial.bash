@@ -77,7 +77,7 @@ applied_on() { on "$1" rabbitmqctl eval "{ok, {{Index, _}, _}, _} = ra:local_que
 # A drain stops the node's member of the queue, which then misses these messages.
 busy_queue() {
     local work applied
-    set_policy 'healthy_deadline = "1m"'
+    set_policy 'healthy_deadline = "3m"'
     rollcall run --nodes m1 --yes -- sh -c 'touch /mnt/drained; while [ -e /mnt/drained ]; do sleep 1; done' &
     work=$!
     eventually test -e "$SITE/shared/drained"

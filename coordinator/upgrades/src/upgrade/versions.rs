@@ -80,12 +80,26 @@ impl<'a> Platforms<'a> {
     /// A further package that had the service's version keeps having it. The others stay as they are.
     fn in_step(&self, package: &str, own: &Pin) -> Result<Pin, Refusal> {
         let current = self.request.current;
+        if self.comes_with(package, own) {
+            return Ok(Pin { package: package.to_owned(), ..own.clone() });
+        }
         self.pin(package, |platform, offers| {
             let pinned = current.get(package).map(|pin| pin.version_on(platform));
             let is_in_step = pinned == Some(current.own.version_on(platform));
             let followed = offers.named(own.version_on(platform)).filter(|_| is_in_step);
             Ok(followed.map_or_else(|| self.kept(package, platform, offers), String::as_str))
         })
+    }
+
+    /// A new series may move a part of the service into a package of its own, which only the upgraded machines have.
+    fn comes_with(&self, package: &str, own: &Pin) -> bool {
+        let has_both_or_none = |machine: &Machine<'_>| {
+            let version_of = |name: &str| machine.inventory.package(name).map(|installed| installed.version.as_str());
+            let wanted = own.version_on(&machine.inventory.platform);
+            version_of(package) == version_of(&own.package).filter(|version| *version == wanted)
+        };
+        self.request.current.get(package).is_none_or(|pin| pin.version == own.version)
+            && self.request.survey.machines.iter().all(has_both_or_none)
     }
 
     /// The other group's version, unless a machine has a higher one.

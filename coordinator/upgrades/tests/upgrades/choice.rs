@@ -39,6 +39,16 @@ fn named_version_moves_the_packages_that_were_in_step_or_comes_from_an_earlier_r
 }
 
 #[test]
+fn named_version_brings_a_named_package_that_is_not_installed() {
+    let to =
+        |version, members| Case { wish: named(version), packages: words("web part"), ..Case::new("web=1", members) };
+    assert_eq!(to("2", &["web 1 2", "web 1 2"]).outcome(), "web 2 and part 2");
+    assert_eq!(to("2", &["web 2, part 2", "web 1 2"]).outcome(), "web 2 and part 2");
+    assert!(matches!(to("1", &["web 1 2"]).choose(), Err(Refusal::PackageMissing(_))));
+    assert!(matches!(to("2", &["web 1 2, part 7", "web 1 2"]).choose(), Err(Refusal::PackageMissing(_))));
+}
+
+#[test]
 fn only_members_that_the_rollout_can_do_without_may_be_silent() {
     let mut case = Case::new("web=1", &["web 1 2", "web 1"]);
     case.disconnect(1);
