@@ -19,7 +19,7 @@ write_forever() {
         result=ok
         timeout -s KILL $WRITE_SECONDS bash -o pipefail -c 'write "$@"' - "$1" $number &>"/mnt/trial/reply.$1" </dev/null || result=failed
         echo "$EPOCHREALTIME $number $result" >>/mnt/trial/writes
-        sleep 0.15
+        sleep "${TRIAL_WRITE_PAUSE:-0.15}"
     done
 }
 

@@ -80,7 +80,7 @@ returns_alone() {
     eventually is_group_healthy
 }
 
-# The packages of this 12.3 have the installed programs.
+# The packages of this 12.3 have the installed programs, which an option gives that version.
 series_with_another_package() {
     local version=1:12.3.2-1 MANAGER=apt
     # shellcheck source=/dev/null
@@ -90,6 +90,7 @@ series_with_another_package() {
     publish_next_version "sed -i \"s/\$next_version/$version/g\" DEBIAN/control"
     without_restart expect_refusal no-galera rollcall upgrade "$GROUP" --to 12.3 --yes
     expect '*has not run with mariadb-server 12.3*' cat "$SITE/refused.log"
+    on_each "$MEMBERS" sed -i '1a version=12.3.2-MariaDB' $config_file
     rollcall upgrade "$GROUP" --to 12.3 --yes --package mariadb-server,mariadb-server-galera
     expect $version installed_version m3 mariadb-server-galera
 }
