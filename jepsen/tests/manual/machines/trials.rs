@@ -37,7 +37,9 @@ macro_rules! passes {
 passes! {
     etcd_passes: "scripts/trial etcd",
     etcd_passes_with_a_yaml_file: "TRIAL_YAML=1 scripts/trial etcd upgrade drain",
-    galera_passes: "scripts/trial galera",
+    galera_passes: "scripts/trial galera upgrade rollback restart patch drain dead silent failover",
+    galera_passes_the_common_cases_and_its_traps: "scripts/trial galera run return twice rewrite long \
+        full_stop_waits_for_a_person new_cluster_by_a_command returns_alone series_with_another_package",
     galera_keeps_its_last_synced_server: "TRIAL_ARBITRATOR=1 scripts/trial galera backup_locks_the_other_server",
     generic_passes: "scripts/trial generic",
     haproxy_passes: "scripts/trial haproxy",
