@@ -88,7 +88,10 @@ stop_in_each_way() {
     rollcall patch --reboot always --yes
 }
 
+# Debian's stop command and its unit both give up after 5 s, so the kill is a race. These lines make it certain.
 kills_are_harmless() {
+    printf '%s\n' '[Service]' TimeoutStopSec=2 KillSignal=SIGQUIT >"$SITE/shared/unit"
+    on_each "$MEMBERS" sh -c 'install -Dm644 /mnt/unit /etc/systemd/system/nginx.service.d/kill.conf && systemctl daemon-reload'
     with_long_connections stop_in_each_way
     expect_not '*service_killed*' rollcall events -o json
 }

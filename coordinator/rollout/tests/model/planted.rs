@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 29] = [
+const NOT_OF_THE_MODEL: [Planted; 38] = [
     Planted::PeersOnlyInWelcome,
     Planted::RequestsForgotten,
     Planted::EpochReused,
@@ -46,6 +46,15 @@ const NOT_OF_THE_MODEL: [Planted; 29] = [
     Planted::UnitsUnchecked,
     Planted::OutagesUnreported,
     Planted::StandstillsUnreported,
+    Planted::UnpreparedPauses,
+    Planted::SlowTurnKept,
+    Planted::DownloadsAwaited,
+    Planted::OldFaultIsDamage,
+    Planted::ApprovalHoldsAll,
+    Planted::OtherPatchRefuses,
+    Planted::PlannedStopIsCrash,
+    Planted::UntilIgnored,
+    Planted::SuspectsForgotten,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.
