@@ -8,9 +8,11 @@ cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/postgresql/$major/main/postgresql.conf
 traps=file_broken_by_a_command
 
+# Without wal_keep_size, the checkpoint of one base backup may remove WAL that the other needs.
 set_up() {
     on_each "$MEMBERS" sh -ec "cd /etc/postgresql/$major/main
         echo \"listen_addresses = '*'\" >>postgresql.conf
+        echo wal_keep_size = 128MB >>postgresql.conf
         echo 'host all,replication all samenet trust' >>pg_hba.conf"
     on m1 systemctl restart postgresql@$major-main
     client query 10.0.0.1 'CREATE TABLE writes (number bigint PRIMARY KEY)'
