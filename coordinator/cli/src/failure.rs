@@ -11,6 +11,8 @@
 use std::fmt;
 use std::io;
 
+use rollcall_release::recipes::RecipeError;
+
 /// The result of a command.
 pub type Outcome = Result<Exit, Failure>;
 
@@ -73,6 +75,15 @@ pub enum Failure {
 impl From<rollcall_toml::Mistake> for Failure {
     fn from(mistake: rollcall_toml::Mistake) -> Self {
         Self::Usage(mistake.to_string())
+    }
+}
+
+impl From<RecipeError> for Failure {
+    fn from(error: RecipeError) -> Self {
+        match error {
+            RecipeError::Usage(text) => Self::Usage(text),
+            RecipeError::Failed(text) => Self::Failed(text),
+        }
     }
 }
 

@@ -49,7 +49,7 @@ const ARROWS: [(&str, &[&str]); 23] = [
         ],
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
-    ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml"]),
+    ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml", "rollcall-upgrades"]),
     ("rollcall-packages", &[]),
     ("rollcall-upgrades", &["rollcall-ident"]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),

@@ -21,6 +21,7 @@ mod manifest_text;
 mod pack;
 mod package_pin;
 mod packs;
+pub mod recipes;
 mod run_program;
 mod size;
 mod sparse;

@@ -2,11 +2,12 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
+use rollcall_release::recipes::PACK_KEY;
 
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{PACK_KEY, Stored, bare_release};
+use crate::commands::pack::{Stored, bare_release};
 use crate::failure::Failure;
 use crate::guided::changes_text;
 use crate::view::{GroupView, SettingsView};

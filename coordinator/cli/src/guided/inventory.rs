@@ -2,13 +2,13 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
+use rollcall_release::recipes::Pack;
 use rollcall_upgrades::adopt::Sighting;
 use rollcall_upgrades::{Agent, Form, Installed, Inventory, Manager, Refusal, Successor, Unit};
 
 use super::Inspected;
 use crate::app::App;
 use crate::args::{ListArgs, ReadArgs};
-use crate::commands::pack::Pack;
 use crate::commands::{cluster, node};
 use crate::failure::Failure;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use rollcall_release::recipes::{EXTRA_PACKAGES, GENERIC, Pack, VERSION, Values, parse_assignments};
 use rollcall_upgrades::{Check, SettingChange};
 use serde::Serialize;
 
-use crate::commands::pack::{EXTRA_PACKAGES, GENERIC, Pack, VERSION, Values, parse_assignments};
 use crate::failure::Failure;
 
 /// The options of `adopt` and `upgrade` that change a pack's settings. An omitted one keeps its value.
@@ -45,7 +45,7 @@ impl SettingArgs {
 
     /// The packages that the options name, the service's own first. Empty if they name none. A name from `--set` alone
     /// keeps `extra`.
-    pub fn packages(&self, pack: Pack, extra: &[String]) -> Result<Vec<String>, Failure> {
+    pub fn packages(&self, pack: &Pack, extra: &[String]) -> Result<Vec<String>, Failure> {
         let mut named: Vec<String> =
             self.package.iter().flat_map(|list| list.split_whitespace()).map(str::to_owned).collect();
         let mut given = parse_assignments(&self.set)?;
@@ -58,13 +58,13 @@ impl SettingArgs {
     }
 
     /// The settings, without those that name the packages and their versions.
-    pub fn values(&self, pack: Pack) -> Result<Values, Failure> {
+    pub fn values(&self, pack: &Pack) -> Result<Values, Failure> {
         let mut values = self.check.as_deref().map(check_settings).transpose()?.unwrap_or_default();
         for (name, command) in [("validate", &self.validate), ("drain", &self.drain), ("undrain", &self.undrain)] {
             values.extend(command.as_ref().map(|command| (format!("{name}_command"), command.trim().to_owned())));
         }
         if !values.is_empty() && pack.name != GENERIC {
-            let name = pack.name;
+            let name = &pack.name;
             return Err(Failure::Usage(format!(
                 "the pack {name} has its own checks; `rollcall pack {name}` lists what --set can change"
             )));

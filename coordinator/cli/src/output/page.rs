@@ -75,7 +75,7 @@ pub fn escape_coloured_lines(text: &str) -> String {
 }
 
 /// Formats keys and values in two columns. Omits empty values.
-pub fn key_values(page: &Page, pairs: impl IntoIterator<Item = (&'static str, String)>) -> String {
+pub fn key_values<'a>(page: &Page, pairs: impl IntoIterator<Item = (&'a str, String)>) -> String {
     let is_shown =
         |(key, value): &(&str, String)| !(value.is_empty() || (page.is_brief() && INTERNAL_KEYS.contains(key)));
     let pairs: Vec<_> = pairs.into_iter().filter(is_shown).collect();

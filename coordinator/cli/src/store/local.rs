@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
+use rollcall_release::recipes::{Values, public_settings};
 use rollcall_release::{Archive, Draft, DraftError};
 
 use super::in_background;
-use crate::commands::pack::{Values, public_settings};
 use crate::failure::Failure;
 use crate::output::print_note;
 

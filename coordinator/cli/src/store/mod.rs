@@ -1,6 +1,7 @@
 //! The client of the release store: checks and uploads releases, lists them and downloads them.
 
 mod download;
+mod draft;
 mod list;
 mod local;
 mod progress;
@@ -8,6 +9,7 @@ mod transfer;
 mod upload;
 
 pub use download::{download, download_unpacked};
+pub use draft::Draft;
 pub use list::{list_stored, list_with, read_usage};
 pub use local::LocalRelease;
 pub use upload::{Uploaded, upload};

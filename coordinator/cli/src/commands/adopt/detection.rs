@@ -1,13 +1,13 @@
 //! Asks the nodes which pack their service needs.
 
 use rollcall_proto::v1;
+use rollcall_release::recipes::Pack;
 use rollcall_upgrades::NodeTexts;
 use rollcall_upgrades::adopt::{Sighting, pack_for};
 
 use super::AdoptArgs;
 use super::search::Found;
 use crate::app::App;
-use crate::commands::pack::Pack;
 use crate::failure::Failure;
 use crate::guided::Inspected;
 
@@ -45,7 +45,7 @@ pub(super) async fn warn_of_better_pack(args: &AdoptArgs, request: &v1::AssignRe
     let adopted = sightings.filter(|it| units.contains(&(&it.node, &it.unit)));
     let warning = |it: Sighting| {
         let pack = Pack::find(&it.pack).ok().filter(holds_data)?;
-        let (verb, name) = (if it.problem.is_empty() { "belongs" } else { "may belong" }, pack.name);
+        let (verb, name) = (if it.problem.is_empty() { "belongs" } else { "may belong" }, &pack.name);
         let text = format!(
             "{} {verb} to a cluster of {}, and a restart without its hooks can lose data or the quorum; use --pack {name}",
             it.unit,

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
+use rollcall_release::recipes::{GENERIC, Pack, Recipe};
 use rollcall_upgrades::SettingChange;
 use rollcall_upgrades::adopt::{Effect, Placement, Proposed};
 
@@ -21,7 +22,7 @@ use self::view::{AdoptView, NodeView, policy_text};
 use crate::app::App;
 use crate::args::{Format, WriteArgs};
 use crate::commands::group;
-use crate::commands::pack::{GENERIC, Pack, PackRelease, Recipe, warn_of_old_form};
+use crate::commands::pack::{PackRelease, parse_pack, warn_of_old_form};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{
     ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say, usable_form,
@@ -48,7 +49,7 @@ pub struct AdoptArgs {
     #[command(flatten)]
     selector: SelectorArgs,
     /// The pack with the service's checks; one that `rollcall pack` lists, or a folder like ./zookeeper [default: detected]
-    #[arg(long, value_name = "PACK", value_parser = Pack::parse)]
+    #[arg(long, value_name = "PACK", value_parser = parse_pack)]
     pack: Option<Pack>,
     /// The systemd unit, or a pattern for it [default: the one that the package has]
     #[arg(long, value_name = "UNIT")]
@@ -113,9 +114,9 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let earlier = earlier_release(group, app).await?;
     let mut request = args.selector.added_to(name, current)?;
     let is_first = earlier.is_none() && args.pack.is_none();
-    let is_unnamed = is_first && args.settings.packages(Pack::generic(), &[])?.is_empty();
-    let pack = if is_unnamed { Some(detection::choose_pack(args, &request, app).await?) } else { args.pack };
-    let mut recipe = recipe_for(args, pack, earlier.as_ref())?;
+    let is_unnamed = is_first && args.settings.packages(&Pack::generic(), &[])?.is_empty();
+    let pack = if is_unnamed { Some(detection::choose_pack(args, &request, app).await?) } else { args.pack.clone() };
+    let mut recipe = recipe_for(args, pack.as_ref(), earlier.as_ref())?;
     let (answers, found) = find_services(args, &recipe, &request, group, app).await?;
     if is_first && recipe.pack().name == GENERIC {
         detection::warn_of_better_pack(args, &request, &found, app).await;
@@ -167,12 +168,11 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
 }
 
 /// The group's pack and settings, with those that the options change. Another pack begins with its defaults.
-fn recipe_for(args: &AdoptArgs, named: Option<Pack>, earlier: Option<&PackRelease>) -> Result<Recipe, Failure> {
+fn recipe_for(args: &AdoptArgs, named: Option<&Pack>, earlier: Option<&PackRelease>) -> Result<Recipe, Failure> {
     let kept = earlier.filter(|earlier| named.is_none_or(|pack| pack.name == earlier.recipe.pack().name));
-    let pack = named.unwrap_or_else(Pack::generic);
     let mut recipe = match kept {
         Some(earlier) => earlier.recipe.with_pack(named.unwrap_or(earlier.recipe.pack()))?,
-        None => Recipe::of(pack),
+        None => Recipe::of(named.unwrap_or(&Pack::generic())),
     };
     recipe.set(&args.settings.values(recipe.pack())?)?;
     Ok(recipe)
@@ -194,7 +194,7 @@ fn choose_user(
         Proposed::Default(&user)
     };
     let chosen = proposed.choose(args.group.as_str(), &adoptees(found))?;
-    recipe.set(&[(USER_SETTING.to_owned(), chosen.to_owned())].into())
+    Ok(recipe.set(&[(USER_SETTING.to_owned(), chosen.to_owned())].into())?)
 }
 
 /// After a group's first rollout, only another rollout changes its settings.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_proto::v1;
+use rollcall_release::recipes::{PackDraft, Recipe};
 use rollcall_upgrades::adopt::pins_across_platforms;
 use rollcall_upgrades::{Form, Pin, Pins, SettingChange};
 
@@ -11,9 +12,10 @@ use super::catch_up::CatchUps;
 use super::search::{Found, adoptees};
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
-use crate::commands::pack::{Draft, PackRelease, Recipe, Stored, bare_release};
+use crate::commands::pack::{PackRelease, Stored, bare_release};
 use crate::failure::Failure;
 use crate::guided::package_version;
+use crate::store::Draft;
 use crate::store::upload;
 use crate::view::GroupView;
 
@@ -53,7 +55,7 @@ impl<'a> Releases<'a> {
         for found in found {
             if let Some(finding) = found.finding.as_ref().filter(|_| releases.of(found).is_none()) {
                 let pins = releases.common_pins.as_ref().unwrap_or(&finding.pins).clone();
-                let draft = Draft::new(recipe, package, &pins, form)?;
+                let draft = Draft::open(PackDraft::new(recipe, package, &pins, form)?)?;
                 let ident = upload(app, &draft.release, true, write).await?.ident;
                 releases.drafts.insert(pins, (draft, ident));
             }
@@ -74,7 +76,7 @@ impl<'a> Releases<'a> {
 
     /// What they change of the earlier settings. Distributions name a package differently, so the closest one counts.
     pub fn changes_of(&self, earlier: &PackRelease) -> Vec<SettingChange> {
-        let changes = self.drafts.values().map(|(draft, _)| earlier.recipe.changes_in(&draft.recipe));
+        let changes = self.drafts.values().map(|(draft, _)| earlier.recipe.changes_in(&draft.written.recipe));
         changes.min_by_key(Vec::len).unwrap_or_default()
     }
 

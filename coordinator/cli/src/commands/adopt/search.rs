@@ -2,12 +2,12 @@
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
+use rollcall_release::recipes::Recipe;
 use rollcall_upgrades::Inventory;
 use rollcall_upgrades::adopt::{Adoptee, Finding, Search};
 
 use super::{AdoptArgs, USER_SETTING};
 use crate::app::App;
-use crate::commands::pack::Recipe;
 use crate::failure::Failure;
 use crate::guided::Inspected;
 use crate::view::{GroupView, MemberView};

@@ -52,7 +52,7 @@ async fn fetch(kind: Kind, cursor: &Cursor, app: &App) -> Result<Vec<String>, Fa
     Ok(match kind {
         Kind::Group => group::fetch_all(&list, app).await?.items.into_iter().map(|group| group.name).collect(),
         Kind::Node => node::fetch_all(group, &list, app).await?.items.into_iter().map(|node| node.name).collect(),
-        Kind::Pack => crate::commands::pack::Pack::all().map(|pack| pack.name.to_owned()).collect(),
+        Kind::Pack => rollcall_release::built_in_packs().map(str::to_owned).collect(),
         Kind::Context => Contexts::locate()?.all().iter().map(|context| context.name.to_string()).collect(),
         Kind::User => user::fetch_all(&list, app).await?.items.into_iter().map(|user| user.name).collect(),
         Kind::Invitation => invite::fetch_all(&list, app).await?.items.into_iter().map(|item| item.id).collect(),

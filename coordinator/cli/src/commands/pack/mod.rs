@@ -1,19 +1,7 @@
 //! `rollcall pack`: writes a release from a pack. It needs no cluster.
 
-mod catalog;
-mod constant_default;
-mod draft;
-mod folder;
-mod manifest;
+mod argument;
 mod new;
-mod older_script;
-mod own_code;
-mod pinning;
-mod recipe;
-mod release;
-mod renewal;
-mod setting;
-mod settings;
 mod stored;
 mod view;
 
@@ -21,14 +9,10 @@ use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, Subcommand};
 use rollcall_ident::ReleaseIdent;
+use rollcall_release::recipes::{Pack, Recipe, Release, parse_assignments, renewal};
 use rollcall_upgrades::{Form, OldFormCause};
 
-pub use self::catalog::{GENERIC, Pack};
-pub use self::draft::Draft;
-pub use self::pinning::{EXTRA_PACKAGES, VERSION};
-pub use self::recipe::{PACK_KEY, Recipe, public_settings};
-use self::release::Release;
-pub use self::settings::{Values, parse_assignments};
+pub use self::argument::parse_pack;
 pub use self::stored::{PackRelease, Stored, bare_release};
 use self::view::{PackView, PacksView, WrittenView};
 use crate::app::App;
@@ -50,7 +34,7 @@ pub struct PackArgs {
     command: Option<PackCommand>,
 
     /// A built-in pack, or a folder like ./zookeeper; without it, list the packs
-    #[arg(value_name = "PACK", value_parser = Pack::parse)]
+    #[arg(value_name = "PACK", value_parser = parse_pack)]
     pack: Option<Pack>,
 
     /// The release to write, with or without a timestamp; without it, list the pack's settings
@@ -99,7 +83,7 @@ pub fn run(args: &PackArgs, app: &App) -> Outcome {
         warn_of_old_form(&form, app);
         Ok::<_, Failure>((recipe, form))
     };
-    match (args.pack, args.ident.as_ref().or(args.renew.as_ref()), &depot) {
+    match (&args.pack, args.ident.as_ref().or(args.renew.as_ref()), &depot) {
         (Some(pack), Some(ident), Some(depot)) => {
             let (recipe, form) = with_options(Recipe::of(pack))?;
             store(recipe.release(ident, &ident.to_string(), &form)?, depot)?;
@@ -109,7 +93,10 @@ pub fn run(args: &PackArgs, app: &App) -> Outcome {
             store(renewal::renew(&recipe, depot, &old.bare(), &form)?, depot)?;
         }
         (Some(pack), ..) => app.output.show(&PackView::of(pack))?,
-        (None, ..) => app.output.show(&PacksView { items: Pack::all().map(PackView::of).collect() })?,
+        (None, ..) => {
+            let packs: Vec<Pack> = Pack::all().collect();
+            app.output.show(&PacksView { items: packs.iter().map(PackView::of).collect() })?;
+        }
     }
     Ok(Exit::Done)
 }

@@ -5,9 +5,10 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use rollcall_release::built_in_folder;
+use rollcall_release::recipes::name_of_folder;
 use serde::Serialize;
 
-use super::catalog::{built_in_folder, name_of_folder};
 use crate::app::App;
 use crate::failure::{Exit, Failure, Outcome};
 

@@ -2,9 +2,9 @@
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
+use rollcall_release::recipes::Recipe;
 use tempfile::TempDir;
 
-use super::recipe::Recipe;
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::failure::Failure;

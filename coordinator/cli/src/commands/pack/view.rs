@@ -1,23 +1,22 @@
 //! What `rollcall pack` prints.
 
+use rollcall_release::recipes::{Pack, Setting};
 use serde::Serialize;
 
-use super::catalog::Pack;
-use super::setting::Setting;
 use crate::output::{Page, Tone, View, cell, key_values, table};
 
 /// All packs.
 #[derive(Serialize)]
-pub struct PacksView {
-    pub items: Vec<PackView>,
+pub struct PacksView<'a> {
+    pub items: Vec<PackView<'a>>,
 }
 
 /// One pack with its settings.
 #[derive(Serialize)]
-pub struct PackView {
-    name: &'static str,
-    service: &'static str,
-    settings: Vec<Setting<'static>>,
+pub struct PackView<'a> {
+    name: &'a str,
+    service: &'a str,
+    settings: Vec<Setting<'a>>,
 }
 
 /// A release that was written.
@@ -27,20 +26,20 @@ pub struct WrittenView {
     pub path: String,
 }
 
-impl PackView {
-    pub fn of(pack: Pack) -> Self {
-        Self { name: pack.name, service: pack.service(), settings: pack.settings() }
+impl<'a> PackView<'a> {
+    pub fn of(pack: &'a Pack) -> Self {
+        Self { name: &pack.name, service: pack.service(), settings: pack.settings() }
     }
 }
 
-impl View for PacksView {
+impl View for PacksView<'_> {
     fn to_table(&self, page: &Page) -> String {
         let rows = self.items.iter().map(|pack| [cell(pack.name, Tone::Plain), cell(pack.service, Tone::Plain)]);
         table(page, ["PACK", "SERVICE"], &[], rows)
     }
 }
 
-impl View for PackView {
+impl View for PackView<'_> {
     fn to_table(&self, page: &Page) -> String {
         let pairs = self.settings.iter().map(|setting| match setting.default {
             "" => (setting.key, setting.meaning.to_owned()),

@@ -2,6 +2,7 @@
 
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
+use rollcall_release::recipes::Recipe;
 use rollcall_upgrades::upgrade::{Choice, Group, Hops, Next, Request, Wish};
 use rollcall_upgrades::{Form, NodeTexts, Refusal};
 
@@ -11,7 +12,7 @@ use super::{UpgradeArgs, members, wish};
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{PackRelease, Recipe, Stored, bare_release};
+use crate::commands::pack::{PackRelease, Stored, bare_release};
 use crate::failure::Failure;
 use crate::guided::{package_version, usable_form};
 use crate::view::{At, GroupView};
@@ -49,11 +50,11 @@ impl Decision {
     ) -> Result<(Self, UpgradeView), Failure> {
         let (found, stored, base) = read_group(name, args, app).await?;
         let settings = &base.recipe.settings;
-        let mut recipe = base.recipe.with_pack(args.pack.unwrap_or(settings.pack))?;
+        let mut recipe = base.recipe.with_pack(args.pack.as_ref().unwrap_or(&settings.pack))?;
         let has_new_hooks = *swap == Swap::None && recipe.pack().label() != settings.pack.label();
         let mut values = args.settings.values(recipe.pack())?;
         recipe.set(&values)?;
-        let packages = args.settings.packages(settings.pack, &settings.extra_packages())?;
+        let packages = args.settings.packages(&settings.pack, &settings.extra_packages())?;
         let query = query_for(name, &base.recipe, &packages);
         let (nodes, group) = members::refresh(name, &found.item, &query, args.to.is_some(), app).await?;
         let survey = group.survey(args.to.is_some())?;

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_proto::v1;
+use rollcall_release::recipes::{PackDraft, VERSION};
 use rollcall_upgrades::Form;
 
 use super::UpgradeArgs;
@@ -13,11 +14,12 @@ use super::decision::read_group;
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::client::rollouts;
-use crate::commands::pack::{Draft, PackRelease, VERSION, bare_release};
+use crate::commands::pack::{PackRelease, bare_release};
 use crate::commands::{group, rollout};
 use crate::failure::{Exit, Failure};
 use crate::guided::{announce, changes_text, say};
 use crate::live::{self, Patience};
+use crate::store::Draft;
 use crate::store::upload;
 use crate::view::{GroupView, MemberView};
 
@@ -36,7 +38,7 @@ pub(super) enum Swap {
 /// Swaps the hooks, if the group's pack has changed.
 pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<Swap, Failure> {
     let (found, _, base) = read_group(name, args, app).await?;
-    let mut recipe = base.recipe.with_pack(args.pack.unwrap_or(base.recipe.pack()))?;
+    let mut recipe = base.recipe.with_pack(args.pack.as_ref().unwrap_or(base.recipe.pack()))?;
     let is_changed = base.recipe.has_older_hooks() || recipe.pack().label() != base.recipe.pack().label();
     // The caller has decided about the group as it is now, and a swap would change it.
     if !is_changed || recipe.pack().name != base.recipe.pack().name || args.roll.write.expected_revision.is_some() {
@@ -59,7 +61,8 @@ pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Resu
         return without_swap(why);
     }
     recipe.set_one_way(false);
-    let (draft, write) = (Draft::of_same_packages(&recipe, &base.ident, &form)?, args.roll.write.for_follow_up());
+    let (draft, write) =
+        (Draft::open(PackDraft::of_same_packages(&recipe, &base.ident, &form)?)?, args.roll.write.for_follow_up());
     let planned = upload(app, &draft.release, true, &write).await?.ident;
     // The version stays, so the peers' guard against downgrades has nothing to judge.
     let upgrade = Some(v1::PackageUpgrade { version: None, named: true });
@@ -70,7 +73,7 @@ pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Resu
         return without_swap("some members lack its configuration".to_owned());
     }
     let heading = format!("The pack {} has newer hooks than {name}.", recipe.pack().name);
-    args.roll.consent.show(&changes_text(&heading, &base.recipe.changes_in(&draft.recipe)), app)?;
+    args.roll.consent.show(&changes_text(&heading, &base.recipe.changes_in(&draft.written.recipe)), app)?;
     if !args.roll.consent.ask(&format!("Swap the hooks of {name}? Nothing is restarted."))? {
         say(&format!("dry run: {name} would first swap its hooks, without a restart"), app)?;
         return Ok(Swap::Planned);

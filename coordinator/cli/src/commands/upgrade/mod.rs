@@ -13,12 +13,13 @@ mod wish;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, Millis};
+use rollcall_release::recipes::Pack;
 
 use self::prepared::Prepared;
 use self::view::{Ending, NothingToTake, Summary, SummaryRow};
 use crate::app::App;
 use crate::args::Format;
-use crate::commands::pack::Pack;
+use crate::commands::pack::parse_pack;
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, SettingArgs};
 use crate::live::Patience;
@@ -65,7 +66,7 @@ pub struct UpgradeArgs {
 
 /// A built-in pack also needs its user and its policy, which only `adopt` finds.
 fn parse_own_pack(text: &str) -> Result<Pack, String> {
-    let pack = Some(Pack::parse(text)?).filter(|pack| !pack.is_built_in());
+    let pack = Some(parse_pack(text)?).filter(|pack| !pack.is_built_in());
     pack.ok_or_else(|| "expected a folder, like ./zookeeper; `rollcall adopt` chooses a built-in pack".to_owned())
 }
 

@@ -1,13 +1,13 @@
 //! Asks the members what the installation would do to their machines.
 
 use rollcall_proto::v1;
+use rollcall_release::recipes::Recipe;
 use rollcall_upgrades::upgrade::Move;
 use rollcall_upgrades::{NodeTexts, Refusal};
 use serde::Serialize;
 
 use super::members;
 use crate::app::App;
-use crate::commands::pack::Recipe;
 use crate::failure::Failure;
 use crate::output::{Page, key_values};
 use crate::view::PlanView;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_release::recipes::PackDraft;
 use rollcall_upgrades::upgrade::Move;
 use rollcall_upgrades::{Form, NodeTexts};
 
@@ -14,10 +15,11 @@ use super::{UpgradeArgs, history, members, package_plans};
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{Draft, Stored, warn_of_old_form};
+use crate::commands::pack::{Stored, warn_of_old_form};
 use crate::failure::{Exit, Failure, Outcome};
 use crate::guided::{Roll, changes_text, say};
 use crate::live::Patience;
+use crate::store::Draft;
 use crate::store::upload;
 use crate::view::{At, PlanView};
 
@@ -80,9 +82,9 @@ impl Prepared {
             return Ok(());
         }
         warn_of_old_form(form, app);
-        let draft = Draft::new(recipe, base.ident.package(), &choice.pins, form)?;
+        let draft = Draft::open(PackDraft::new(recipe, base.ident.package(), &choice.pins, form)?)?;
         self.target = upload(app, &draft.release, true, &roll.write).await?.ident;
-        let changes = base.recipe.changes_in(&draft.recipe);
+        let changes = base.recipe.changes_in(&draft.written.recipe);
         if !changes.is_empty() {
             roll.consent.show(&changes_text("These settings change:", &changes), app)?;
         }
@@ -127,7 +129,7 @@ impl Prepared {
             return Ok(());
         }
         warn_of(&choice.doubts, "warning: ", app);
-        let recipe = self.draft.as_ref().map_or(&base.recipe, |draft| &draft.recipe);
+        let recipe = self.draft.as_ref().map_or(&base.recipe, |draft| &draft.written.recipe);
         let others = args.groups.iter().filter(|other| *other != name && args.to.is_some()).map(ToString::to_string);
         self.view.package_plans = package_plans::fetch(query, recipe, &plan.item, others.collect(), app).await?;
         for package_plan in &self.view.package_plans {

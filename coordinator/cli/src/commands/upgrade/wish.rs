@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, Millis};
+use rollcall_release::recipes::{Recipe, VERSION, Values};
 use rollcall_upgrades::upgrade::{Proven, Source, Wish};
 use rollcall_upgrades::{Manager, is_named};
 
@@ -10,7 +11,7 @@ use super::{UpgradeArgs, history};
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{PackRelease, Recipe, Stored, VERSION, Values, bare_release};
+use crate::commands::pack::{PackRelease, Stored, bare_release};
 use crate::failure::Failure;
 use crate::output::millis;
 use crate::view::{GroupView, MemberView};

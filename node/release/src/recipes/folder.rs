@@ -7,14 +7,14 @@ use std::path::Path;
 
 use rollcall_toml::{ConfigTypes, TomlSource, variable_for};
 
-use super::catalog::{AdoptionRules, MANIFEST, README, RULES, SCRIPT, TRIAL, built_in_text};
+use super::catalog::{AdoptionRules, MANIFEST, README, RULES, SCRIPT, TRIAL};
 use super::constant_default::{with_quoted_default, with_quoted_defaults};
 use super::manifest::ManifestText;
 use super::pinning::VERSION;
 use super::recipe::PACK_KEY;
 use super::setting::Setting;
 use super::settings::SETTINGS_FILE;
-use crate::group_file;
+use crate::built_in_text;
 
 /// The folder of a release that holds the copy.
 pub const COPY: &str = "pack";
@@ -118,13 +118,6 @@ impl Folder {
         }
         ManifestText::of_pack(self.text(MANIFEST)).map_err(|error| in_file(MANIFEST, error))?;
         let rules: AdoptionRules = parse_toml(RULES, self.text(RULES))?;
-        // Only a policy under its own header keeps its line numbers.
-        let error_in = |policy: String| {
-            group_file::parse(Path::new(RULES), &(policy + "\n[group]\nname = \"any.default\"\n")).err()
-        };
-        if let Some(error) = error_in(format!("[policy]\n{}", rules.policy)) {
-            return Err(error_in(policy_lines(self.text(RULES))).unwrap_or(error).to_string());
-        }
         if rules.pins.first().is_none_or(|pin| pin.version_setting != VERSION) {
             return Err(format!("{RULES}: the first of the pins needs version_setting = \"{VERSION}\""));
         }
@@ -154,18 +147,6 @@ impl Folder {
 
 fn parse_toml<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, String> {
     TomlSource::new(Path::new(file), text).parse().map_err(|mistake| mistake.to_string())
-}
-
-/// The text with each line outside `[policy]` emptied.
-fn policy_lines(text: &str) -> String {
-    let mut is_in_policy = false;
-    let lines = text.lines().map(|line| {
-        if let Some(header) = line.trim_start().strip_prefix('[') {
-            is_in_policy = header.trim_start().starts_with("policy");
-        }
-        if is_in_policy { line } else { "" }
-    });
-    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn check_size(file_count: usize, byte_count: u64) -> Result<(), String> {

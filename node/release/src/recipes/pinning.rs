@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_release::PackagePin;
+use crate::PackagePin;
 use rollcall_upgrades::{Pin, Pins};
 
 use super::catalog::PinRule;
+use super::error::RecipeError;
 use super::settings::{Settings, Values};
-use crate::failure::Failure;
 
 /// The setting with the version of the service's own package.
 pub const VERSION: &str = "version";
@@ -52,13 +52,16 @@ impl Settings {
     }
 
     /// Replaces the pins.
-    pub fn pin(&mut self, pins: &Pins) -> Result<(), Failure> {
+    pub fn pin(&mut self, pins: &Pins) -> Result<(), RecipeError> {
         let package = &pins.own.package;
         match self.pack.package_setting() {
             Some(key) => self.set(&key, package.clone()),
             None if self.pack.adoption_rules().packages.contains(package) => {}
             None => {
-                return Err(Failure::Failed(format!("the pack {} can't run the package {package}", self.pack.name)));
+                return Err(RecipeError::Failed(format!(
+                    "the pack {} can't run the package {package}",
+                    self.pack.name
+                )));
             }
         }
         let extra_on = |platform: &str| {
@@ -78,10 +81,10 @@ impl Settings {
     }
 
     /// What the agent installs: the same as the pack's shell function `pins` prints.
-    pub fn manifest_pins(&self) -> Result<Vec<PackagePin>, Failure> {
+    pub fn manifest_pins(&self) -> Result<Vec<PackagePin>, RecipeError> {
         let pins = self.pins("");
         if self.get(EXTRA_PACKAGES).split_whitespace().count() != pins.extra.len() {
-            return Err(Failure::Usage(format!("{EXTRA_PACKAGES} must be NAME=VERSION, separated by spaces")));
+            return Err(RecipeError::Usage(format!("{EXTRA_PACKAGES} must be NAME=VERSION, separated by spaces")));
         }
         let mut all = Vec::new();
         for rule in self.pack.adoption_rules().pins {
@@ -92,15 +95,15 @@ impl Settings {
             }
         }
         all.extend(pins.extra.into_iter().map(|pin| PackagePin::new(vec![pin.package], pin.version, pin.platforms)));
-        all.into_iter().collect::<Result<_, _>>().map_err(Failure::Usage)
+        all.into_iter().collect::<Result<_, _>>().map_err(RecipeError::Usage)
     }
 
-    fn names_for(&self, rule: &PinRule, version: &str) -> Result<Vec<String>, Failure> {
+    fn names_for(&self, rule: &PinRule, version: &str) -> Result<Vec<String>, RecipeError> {
         if let Some(name) = rule.package_setting.as_ref().map(|key| self.get(key)).filter(|name| !name.is_empty()) {
             return Ok(vec![name.to_owned()]);
         }
         if rule.names.is_empty() {
-            return Err(Failure::Usage(format!("{} needs the setting package", rule.version_setting)));
+            return Err(RecipeError::Usage(format!("{} needs the setting package", rule.version_setting)));
         }
         let upstream = version.split_once(':').map_or(version, |(_, rest)| rest);
         let major = upstream.split(|character: char| !character.is_ascii_digit()).next().unwrap_or_default();

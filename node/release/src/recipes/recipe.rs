@@ -8,13 +8,13 @@ use rollcall_ident::ReleaseIdent;
 use rollcall_upgrades::{Form, OldFormCause, SettingChange};
 
 use super::catalog::{MANIFEST, Pack, README, REVISION_FILE, SCRIPT};
+use super::error::RecipeError;
 use super::manifest::ManifestText;
 use super::older_script;
 use super::own_code::OwnCode;
 use super::pinning::{EXTRA_PACKAGES, VERSION};
 use super::release::Release;
 use super::settings::{SETTINGS_FILE, Settings, Values};
-use crate::failure::Failure;
 
 /// The entry with the pack's name among a release's settings.
 pub const PACK_KEY: &str = "pack";
@@ -25,6 +25,7 @@ const MAX_PUBLIC_BYTES: usize = 3000;
 /// All that is needed to write a release with today's pack.
 #[derive(Debug, Clone)]
 pub struct Recipe {
+    /// What the hooks read.
     pub settings: Settings,
     manifest: ManifestText,
     own_code: OwnCode,
@@ -34,37 +35,39 @@ pub struct Recipe {
 
 impl Recipe {
     /// The pack's defaults.
-    pub fn of(pack: Pack) -> Self {
+    pub fn of(pack: &Pack) -> Self {
         let manifest = ManifestText::of_pack(pack.text(MANIFEST)).expect("a pack has a valid manifest");
         Self { settings: Settings::of(pack), manifest, own_code: OwnCode::default(), base: None }
     }
 
     /// Reads the release in `folder`, which `name` stands for in errors.
-    pub fn read(folder: &Path, name: &str) -> Result<Self, Failure> {
+    pub fn read(folder: &Path, name: &str) -> Result<Self, RecipeError> {
         let read = |file: &str| match fs::read_to_string(folder.join(file)) {
             Ok(text) => Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n")),
-            Err(error) => Err(Failure::Failed(format!("{name} was not made from a pack: can't read {file}: {error}"))),
+            Err(error) => {
+                Err(RecipeError::Failed(format!("{name} was not made from a pack: can't read {file}: {error}")))
+            }
         };
         let script = read(SCRIPT)?;
         let settings = if folder.join(SETTINGS_FILE).exists() {
             let parsed = Settings::parse(folder, &read(SETTINGS_FILE)?, &script);
             let (stored, is_generated) =
-                parsed.map_err(|error| Failure::Failed(format!("{SETTINGS_FILE} of {name}: {error}")))?;
+                parsed.map_err(|error| RecipeError::Failed(format!("{SETTINGS_FILE} of {name}: {error}")))?;
             if is_generated { stored } else { with_edits(stored, &script) }
         } else {
             let pack = older_script::pack_of(&read(README)?);
             let pack =
-                pack.ok_or_else(|| Failure::Failed(format!("the first line of {README} in {name} names no pack")))?;
-            older_script::settings_in(&script, pack)
+                pack.ok_or_else(|| RecipeError::Failed(format!("the first line of {README} in {name} names no pack")))?;
+            older_script::settings_in(&script, &pack)
         };
         let manifest = ManifestText::parse(read(MANIFEST)?);
-        let manifest = manifest.map_err(|error| Failure::Failed(format!("{MANIFEST} of {name}: {error}")))?;
-        let base = Some((folder.to_owned(), settings.pack));
-        Ok(Self { own_code: OwnCode::read(folder, settings.pack)?, settings, manifest, base })
+        let manifest = manifest.map_err(|error| RecipeError::Failed(format!("{MANIFEST} of {name}: {error}")))?;
+        let base = Some((folder.to_owned(), settings.pack.clone()));
+        Ok(Self { own_code: OwnCode::read(folder, &settings.pack)?, settings, manifest, base })
     }
 
     /// With the code of another pack. It keeps each setting that the author has changed and the new pack has.
-    pub fn with_pack(&self, pack: Pack) -> Result<Self, Failure> {
+    pub fn with_pack(&self, pack: &Pack) -> Result<Self, RecipeError> {
         if pack == self.pack() {
             return Ok(self.clone());
         }
@@ -78,25 +81,26 @@ impl Recipe {
         Ok(recipe)
     }
 
-    pub fn pack(&self) -> Pack {
-        self.settings.pack
+    /// The pack that gives the hooks.
+    pub fn pack(&self) -> &Pack {
+        &self.settings.pack
     }
 
     /// Changes settings. Errors never repeat a value, which may be a misplaced password.
-    pub fn set(&mut self, values: &Values) -> Result<(), Failure> {
-        let pack = self.pack();
+    pub fn set(&mut self, values: &Values) -> Result<(), RecipeError> {
+        let pack = self.pack().clone();
         let settings = pack.settings();
         for (key, value) in values {
             let Some(setting) = settings.iter().find(|setting| setting.key == key) else {
                 let keys: Vec<_> = settings.iter().map(|setting| setting.key).collect();
-                return Err(Failure::Usage(format!(
+                return Err(RecipeError::Usage(format!(
                     "{} has no setting {key:?}; it has {}",
                     pack.name,
                     keys.join(", ")
                 )));
             };
             let value = setting.check(value, pack.type_of(setting));
-            let value = value.map_err(|kind| Failure::Usage(format!("{key} must be {kind}")))?;
+            let value = value.map_err(|kind| RecipeError::Usage(format!("{key} must be {kind}")))?;
             match setting.in_manifest {
                 Some((table, name)) => self.manifest.set(table, name, &value),
                 None => self.settings.set(key, value),
@@ -180,13 +184,13 @@ impl Recipe {
     }
 
     /// The release in this form. Its manifest names it `name`, which may lack the timestamp.
-    pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, Failure> {
+    pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, RecipeError> {
         let is_old = *form != Form::New;
         let has_old_form = self.pack().is_built_in()
             && self.pack().files(true).any(|(path, text)| path == "hooks/install" && text.contains("install_packages"));
         if let (Form::Old(cause), false) = (form, has_old_form) {
-            let name = self.pack().name;
-            return Err(Failure::Failed(format!("the pack {name} can't install packages in its hooks: {cause}")));
+            let name = &self.pack().name;
+            return Err(RecipeError::Failed(format!("the pack {name} can't install packages in its hooks: {cause}")));
         }
         let (settings_file, script) = self.settings.to_files()?;
         let packages = if is_old { Vec::new() } else { self.settings.manifest_pins()? };
@@ -201,7 +205,7 @@ impl Recipe {
 
 /// The hooks run the edited script, so it counts. The platforms keep their versions unless it changes a version.
 fn with_edits(stored: Settings, script: &str) -> Settings {
-    let mut edited = older_script::settings_in(script, stored.pack);
+    let mut edited = older_script::settings_in(script, &stored.pack);
     if [VERSION, EXTRA_PACKAGES].into_iter().all(|key| edited.get(key) == stored.get(key)) {
         edited.platforms = stored.platforms;
     }

@@ -11,7 +11,7 @@ pub fn pack_of(readme: &str) -> Option<Pack> {
 }
 
 /// Each plain assignment of a setting becomes a value. Any other code is kept as it is.
-pub fn settings_in(script: &str, pack: Pack) -> Settings {
+pub fn settings_in(script: &str, pack: &Pack) -> Settings {
     let known: Vec<Setting<'_>> = Setting::all_in(pack.text(SCRIPT)).collect();
     let mut settings = Settings::of(pack);
     for statement in statements(script).into_iter().filter(|statement| !statement.starts_with(PLATFORM_CASE)) {

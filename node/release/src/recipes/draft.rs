@@ -1,40 +1,43 @@
 //! Releases that `adopt` and `upgrade` make from a pack and upload. They lack a timestamp, so the same package versions
 //! and settings always give the same stored release.
 
+use std::path::PathBuf;
+
 use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_upgrades::{Form, Pins, ident_version};
 use tempfile::TempDir;
 
+use super::error::RecipeError;
 use super::recipe::Recipe;
-use crate::failure::Failure;
-use crate::store::LocalRelease;
 
 /// A release in a temporary folder.
-pub struct Draft {
-    pub release: LocalRelease,
+#[derive(Debug)]
+pub struct PackDraft {
+    /// It exists as long as this value does.
+    pub folder: PathBuf,
     /// What it was made from, with its pins.
     pub recipe: Recipe,
     _depot: TempDir,
 }
 
-impl Draft {
+impl PackDraft {
     /// The release of `recipe` with these pins.
-    pub fn new(recipe: &Recipe, package: &PackageName, pins: &Pins, form: &Form) -> Result<Self, Failure> {
+    pub fn new(recipe: &Recipe, package: &PackageName, pins: &Pins, form: &Form) -> Result<Self, RecipeError> {
         let mut recipe = recipe.clone();
         recipe.settings.pin(pins)?;
         Self::write(recipe, &format!("{package}/{}", ident_version(&pins.own.version)), form)
     }
 
     /// The release of `recipe` with the pins that it has, under the version of `earlier`.
-    pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent, form: &Form) -> Result<Self, Failure> {
+    pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent, form: &Form) -> Result<Self, RecipeError> {
         Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()), form)
     }
 
-    fn write(recipe: Recipe, name: &str, form: &Form) -> Result<Self, Failure> {
+    fn write(recipe: Recipe, name: &str, form: &Form) -> Result<Self, RecipeError> {
         let ident = format!("{name}/19700101000000").parse();
-        let ident = ident.map_err(|_| Failure::Failed(format!("can't name a release {name:?}")))?;
-        let depot = TempDir::new()?;
+        let ident = ident.map_err(|_| RecipeError::Failed(format!("can't name a release {name:?}")))?;
+        let depot = TempDir::new().map_err(RecipeError::failed)?;
         let folder = recipe.release(&ident, name, form)?.store(depot.path())?;
-        Ok(Self { release: LocalRelease::open(&folder)?, recipe, _depot: depot })
+        Ok(Self { folder, recipe, _depot: depot })
     }
 }

@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::Path;
 
-use rollcall_release::{EntryKind, walk};
+use crate::{EntryKind, walk};
 use rollcall_toml::variable_for;
 
 use super::catalog::{Pack, SCRIPT};
+use super::error::RecipeError;
 use super::pinning::EXTRA_PACKAGES;
 use super::settings::Settings;
-use crate::failure::Failure;
 
 /// Every hook sources this file, if the release has it.
 const LOCAL_SCRIPT: &str = "local.sh";
@@ -37,9 +37,9 @@ pub struct OwnCode(Vec<(String, String)>);
 
 impl OwnCode {
     /// Reads the scripts in `folder` that are no files of the pack.
-    pub fn read(folder: &Path, pack: Pack) -> Result<Self, Failure> {
+    pub fn read(folder: &Path, pack: &Pack) -> Result<Self, RecipeError> {
         let mut scripts = Vec::new();
-        for entry in walk(folder).map_err(Failure::failed)? {
+        for entry in walk(folder).map_err(RecipeError::failed)? {
             let name = entry.path.to_string_lossy().into_owned();
             if matches!(entry.kind, EntryKind::File { bytes, .. } if bytes <= MAX_SCRIPT_BYTES) && !pack.has_file(&name)
             {

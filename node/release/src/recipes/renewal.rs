@@ -5,15 +5,15 @@ use std::path::Path;
 use rollcall_ident::ReleaseIdent;
 use rollcall_upgrades::Form;
 
+use super::error::RecipeError;
 use super::recipe::Recipe;
 use super::release::Release;
-use crate::failure::Failure;
 
 /// Reads a release of a depot.
-pub fn read(depot: &Path, release: &ReleaseIdent) -> Result<Recipe, Failure> {
+pub fn read(depot: &Path, release: &ReleaseIdent) -> Result<Recipe, RecipeError> {
     let folder = depot.join(release.to_string());
     if !folder.is_dir() {
-        return Err(Failure::Failed(format!(
+        return Err(RecipeError::Failed(format!(
             "{} is not a folder: check --depot, or unpack the release's archive there",
             folder.display()
         )));
@@ -22,10 +22,11 @@ pub fn read(depot: &Path, release: &ReleaseIdent) -> Result<Recipe, Failure> {
 }
 
 /// The release under the next free timestamp after `old`. Equal depots therefore get the same ident.
-pub fn renew(recipe: &Recipe, depot: &Path, old: &ReleaseIdent, form: &Form) -> Result<Release, Failure> {
+pub fn renew(recipe: &Recipe, depot: &Path, old: &ReleaseIdent, form: &Form) -> Result<Release, RecipeError> {
     let mut ident = old.clone();
     loop {
-        ident = next_second(&ident).ok_or_else(|| Failure::Failed(format!("no timestamp follows that of {old}")))?;
+        ident =
+            next_second(&ident).ok_or_else(|| RecipeError::Failed(format!("no timestamp follows that of {old}")))?;
         let release = recipe.release(&ident, &ident.to_string(), form)?;
         if release.is_stored_in(depot) || release.existing_form(depot).is_none() {
             return Ok(release);

@@ -6,8 +6,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{Pack, SCRIPT};
+use super::error::RecipeError;
 use super::setting::{Setting, shell_quoted};
-use crate::failure::Failure;
 
 /// The file with the pack's name and the settings. It is no part of the manifest, in which older agents refuse new keys.
 pub const SETTINGS_FILE: &str = "rollcall-pack.toml";
@@ -24,6 +24,7 @@ pub type Values = BTreeMap<String, String>;
 /// The settings that a release's hooks read.
 #[derive(Debug, Clone)]
 pub struct Settings {
+    /// The pack that declares them.
     pub pack: Pack,
     /// A missing setting has the pack's default.
     pub values: Values,
@@ -52,8 +53,8 @@ struct Stored {
 
 impl Settings {
     /// The pack's defaults.
-    pub fn of(pack: Pack) -> Self {
-        Self { pack, values: Values::new(), platforms: BTreeMap::new(), shell: Vec::new() }
+    pub fn of(pack: &Pack) -> Self {
+        Self { pack: pack.clone(), values: Values::new(), platforms: BTreeMap::new(), shell: Vec::new() }
     }
 
     /// Reads [`SETTINGS_FILE`] of the release in `folder`. Also returns whether `script` was generated from it.
@@ -84,7 +85,7 @@ impl Settings {
     }
 
     /// The texts of [`SETTINGS_FILE`] and of `settings.sh`. Refuses an old value that today's pack does not take.
-    pub fn to_files(&self) -> Result<(String, String), Failure> {
+    pub fn to_files(&self) -> Result<(String, String), RecipeError> {
         let template = self.pack.text(SCRIPT);
         let mut lines: Vec<String> = template.lines().map(str::to_owned).collect();
         let mut settings = BTreeMap::new();
@@ -92,8 +93,8 @@ impl Settings {
             let key = setting.key;
             let expected = self.pack.type_of(&setting);
             let value = setting.check(self.get(key), expected);
-            let value =
-                value.map_err(|kind| Failure::Failed(format!("{key} must now be {kind}; pass --set {key}=VALUE")))?;
+            let value = value
+                .map_err(|kind| RecipeError::Failed(format!("{key} must now be {kind}; pass --set {key}=VALUE")))?;
             settings.extend(expected.value_of(&value).map(|typed| (key.to_owned(), typed)));
             let index = template.lines().position(|line| line == setting.line).expect("the template has this line");
             lines[index] = setting.line_with(&value);
@@ -105,14 +106,14 @@ impl Settings {
         }
         let script: String = lines.iter().chain(&self.shell).flat_map(|line| [line.as_str(), "\n"]).collect();
         let stored = Stored {
-            pack: self.pack.name.to_owned(),
+            pack: self.pack.name.clone(),
             revision: self.pack.state_of_code(),
             script_digest: digest_of(&script),
             shell: self.shell.clone(),
             settings,
             platforms: self.platforms.clone(),
         };
-        Ok((format!("{HEADING}{}", toml::to_string(&stored).map_err(Failure::failed)?), script))
+        Ok((format!("{HEADING}{}", toml::to_string(&stored).map_err(RecipeError::failed)?), script))
     }
 }
 
@@ -121,17 +122,17 @@ fn digest_of(script: &str) -> String {
 }
 
 /// Reads the values of `--set`, each `KEY=VALUE`.
-pub fn parse_assignments(assignments: &[String]) -> Result<Values, Failure> {
+pub fn parse_assignments(assignments: &[String]) -> Result<Values, RecipeError> {
     let mut values = Values::new();
     for assignment in assignments {
         let (key, value) =
-            assignment.split_once('=').ok_or_else(|| Failure::Usage("--set takes KEY=VALUE".to_owned()))?;
+            assignment.split_once('=').ok_or_else(|| RecipeError::Usage("--set takes KEY=VALUE".to_owned()))?;
         let key = key.trim().to_ascii_lowercase().replace('-', "_");
         let value = value.trim_start_matches('\u{feff}').replace("\r\n", "\n");
         match values.get_mut(&key) {
             // Indentation matters in YAML.
             Some(lines) if key == "options" => lines.extend(["\n", value.trim_end()]),
-            Some(_) => return Err(Failure::Usage(format!("{key} is set twice"))),
+            Some(_) => return Err(RecipeError::Usage(format!("{key} is set twice"))),
             None => drop(values.insert(key, value.trim().to_owned())),
         }
     }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 
+use crate::{built_in_folder, built_in_text};
 use rollcall_ident::pack_revision;
-pub use rollcall_release::{built_in_folder, built_in_text};
 use rollcall_toml::{ConfigTypes, ValueType};
 use rollcall_upgrades::upgrade::Hop;
 use serde::Deserialize;
@@ -16,6 +17,7 @@ use super::settings::SETTINGS_FILE;
 
 pub const MANIFEST: &str = "rollcall.toml";
 pub const SCRIPT: &str = "settings.sh";
+/// The file with a pack's [`AdoptionRules`].
 pub const RULES: &str = "adopt.toml";
 pub const README: &str = "README.md";
 
@@ -38,11 +40,12 @@ const RELEASE_TYPES: &str = "common/release-types.toml";
 pub const OWN_PREFIX: &str = "./";
 
 /// A pack.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pack {
-    pub name: &'static str,
-    /// `None` for a built-in pack. BOUND: a command reads few packs, and keeps each until it ends.
-    folder: Option<&'static Folder>,
+    /// Such as `nginx`, or `./zookeeper` for a user's pack.
+    pub name: String,
+    /// `None` for a built-in pack.
+    folder: Option<Arc<Folder>>,
 }
 
 /// What `rollcall adopt` looks for on a node, and the policy that it gives the group.
@@ -57,6 +60,7 @@ pub struct AdoptionRules {
     /// The settings that pin a package. The first pins the service's own.
     #[serde(default = "standard_pins")]
     pub pins: Vec<PinRule>,
+    /// The policy of a new group.
     #[serde(default)]
     pub policy: toml::Table,
     /// Which versions may follow which.
@@ -123,12 +127,12 @@ pub fn name_of_folder(path: &Path) -> Result<&str, String> {
 impl Pack {
     /// The built-in packs.
     pub fn all() -> impl Iterator<Item = Self> {
-        rollcall_release::built_in_packs().map(|name| Self { name, folder: None })
+        crate::built_in_packs().map(|name| Self { name: name.to_owned(), folder: None })
     }
 
     /// The pack for any package.
     pub fn generic() -> Self {
-        Self { name: GENERIC, folder: None }
+        Self { name: GENERIC.to_owned(), folder: None }
     }
 
     /// A built-in pack.
@@ -155,76 +159,82 @@ impl Pack {
     }
 
     fn read(path: &Path, name: &str) -> Result<Self, String> {
-        let folder = Box::leak(Box::new(Folder::read(path)?));
-        Ok(Self { name: name.to_owned().leak(), folder: Some(folder) })
+        Ok(Self { name: name.to_owned(), folder: Some(Arc::new(Folder::read(path)?)) })
     }
 
-    pub fn is_built_in(self) -> bool {
+    /// Whether this program embeds it.
+    pub fn is_built_in(&self) -> bool {
         self.folder.is_none()
     }
 
     /// Its name. That of a user's pack also tells the states of its files apart.
-    pub fn label(self) -> String {
-        self.folder.map_or_else(|| self.name.to_owned(), |folder| format!("{} {}", self.name, folder.short_digest()))
+    pub fn label(&self) -> String {
+        self.folder
+            .as_ref()
+            .map_or_else(|| self.name.clone(), |folder| format!("{} {}", self.name, folder.short_digest()))
     }
 
     /// Rises with each fix of its code. That of a user's pack is the revision of the shared functions.
-    pub fn revision(self) -> u32 {
-        pack_revision(self.name)
+    pub fn revision(&self) -> u32 {
+        pack_revision(&self.name)
     }
 
     /// Differs between any two states of its code.
-    pub fn state_of_code(self) -> String {
-        let digest = self.folder.map(|folder| format!(" {}", folder.short_digest()));
+    pub fn state_of_code(&self) -> String {
+        let digest = self.folder.as_ref().map(|folder| format!(" {}", folder.short_digest()));
         format!("{}{}", self.revision(), digest.unwrap_or_default())
     }
 
-    fn own_files(self) -> Vec<(&'static str, &'static str)> {
-        self.folder.map_or_else(|| built_in_folder(self.name).collect(), |folder| folder.files().collect())
+    fn own_files(&self) -> Vec<(&str, &str)> {
+        self.folder.as_ref().map_or_else(|| built_in_folder(&self.name).collect(), |folder| folder.files().collect())
     }
 
     /// The pack's own files and the common ones, by their paths in a release.
-    pub fn files(self, is_old_form: bool) -> impl Iterator<Item = (String, &'static str)> {
-        let below = |folder: &'static str| move |(path, text)| (format!("{folder}/{path}"), text);
+    pub fn files(&self, is_old_form: bool) -> impl Iterator<Item = (String, &str)> {
         let own = self.own_files().into_iter().filter(|(path, _)| ![RULES, TRIAL].contains(path));
         let common = built_in_folder("common").chain(built_in_folder(OLD_FORM).filter(|_| is_old_form));
-        let copy = self.folder.into_iter().flat_map(Folder::files);
-        let added = common.map(below("common")).chain(copy.map(below(COPY)));
-        own.map(|(path, text)| (path.to_owned(), text)).chain(added).collect::<BTreeMap<_, _>>().into_iter()
+        let copy = self.folder.as_deref().into_iter().flat_map(Folder::files);
+        let mut files: BTreeMap<String, &str> = own.map(|(path, text)| (path.to_owned(), text)).collect();
+        for (path, text) in common {
+            files.insert(format!("common/{path}"), text);
+        }
+        files.extend(copy.map(|(path, text)| (format!("{COPY}/{path}"), text)));
+        files.into_iter()
     }
 
     /// Whether a release of either form gets a file with this path from the pack.
-    pub fn has_file(self, path: &str) -> bool {
+    pub fn has_file(&self, path: &str) -> bool {
         [SETTINGS_FILE, REVISION_FILE].contains(&path) || self.files(true).any(|(own, _)| own == path)
     }
 
     /// The setting with the name of the service's own package.
-    pub fn package_setting(self) -> Option<String> {
+    pub fn package_setting(&self) -> Option<String> {
         self.adoption_rules().pins.into_iter().next()?.package_setting
     }
 
     /// The keys of the service configuration that its hooks read.
-    pub fn config_keys(self) -> Vec<&'static str> {
+    pub fn config_keys(&self) -> Vec<&str> {
         self.settings().into_iter().filter(Setting::is_configurable).map(|setting| setting.key).collect()
     }
 
-    pub fn adoption_rules(self) -> AdoptionRules {
+    /// The contents of its `adopt.toml`.
+    pub fn adoption_rules(&self) -> AdoptionRules {
         toml::from_str(self.text(RULES)).expect("a pack has valid rules")
     }
 
     /// The heading of the pack's README.
-    pub fn service(self) -> &'static str {
+    pub fn service(&self) -> &str {
         self.text(README).lines().next().unwrap_or_default().trim_start_matches("# ")
     }
 
     /// Those of its script, and those of its manifest that Rollcall knows.
-    pub fn settings(self) -> Vec<Setting<'static>> {
+    pub fn settings(&self) -> Vec<Setting<'_>> {
         let known = types_in(built_in_text(RELEASE_TYPES));
         let is_known = |setting: &Setting<'_>| setting.in_manifest.is_some() && known.of(setting.key).is_some();
         Setting::all_in(self.text(SCRIPT)).chain(Setting::all_in(self.text(MANIFEST)).filter(is_known)).collect()
     }
 
-    pub fn type_of(self, setting: &Setting<'_>) -> ValueType {
+    pub(super) fn type_of(&self, setting: &Setting<'_>) -> ValueType {
         let of_release =
             || types_in(built_in_text(RELEASE_TYPES)).of(setting.key).filter(|_| !setting.is_configurable());
         let declared = types_in(self.text(ConfigTypes::FILE)).of(setting.key).or_else(of_release);
@@ -233,7 +243,7 @@ impl Pack {
     }
 
     /// Empty for a file that the pack lacks.
-    pub fn text(self, file: &str) -> &'static str {
+    pub fn text(&self, file: &str) -> &str {
         self.own_files().into_iter().find(|(path, _)| *path == file).map_or("", |(_, text)| text)
     }
 }

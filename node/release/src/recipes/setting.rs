@@ -10,8 +10,11 @@ const TIME_LIMITS: [(&str, &str); 2] = [("hooks.install", "install_timeout"), ("
 /// A value that `--set` can change, in `settings.sh` or in the manifest.
 #[derive(Debug, Serialize)]
 pub struct Setting<'a> {
+    /// Its name.
     pub key: &'a str,
+    /// Its value unless somebody sets another.
     pub default: &'a str,
+    /// The comment above it.
     pub meaning: &'a str,
     /// The assignment as the pack has it.
     #[serde(skip)]

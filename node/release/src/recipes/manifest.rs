@@ -1,6 +1,6 @@
 //! Changes single values of a release's manifest, and keeps its author's comments where it can.
 
-use rollcall_release::PackagePin;
+use crate::PackagePin;
 use serde::Deserialize;
 use toml::{Table, Value};
 

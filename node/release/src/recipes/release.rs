@@ -9,24 +9,26 @@ use std::path::{Path, PathBuf};
 use rollcall_ident::ReleaseIdent;
 
 use super::catalog::Pack;
-use crate::failure::Failure;
+use super::error::RecipeError;
 
 /// The files of a release, in memory.
+#[derive(Debug)]
 pub struct Release {
+    /// Its full name.
     pub ident: ReleaseIdent,
-    pub files: BTreeMap<String, String>,
+    pub(super) files: BTreeMap<String, String>,
     /// The folder and the pack of an earlier release, whose added files this one also gets.
-    pub base: Option<(PathBuf, Pack)>,
+    pub(super) base: Option<(PathBuf, Pack)>,
 }
 
 impl Release {
-    pub fn is_stored_in(&self, depot: &Path) -> bool {
+    pub(super) fn is_stored_in(&self, depot: &Path) -> bool {
         let folder = depot.join(self.ident.to_string());
         self.files.iter().all(|(path, text)| fs::read_to_string(folder.join(path)).is_ok_and(|old| old == *text))
     }
 
     /// The folder or archive that has its ident.
-    pub fn existing_form(&self, depot: &Path) -> Option<PathBuf> {
+    pub(super) fn existing_form(&self, depot: &Path) -> Option<PathBuf> {
         let folder = depot.join(self.ident.to_string());
         ["", "tar.zst", "tar.gz"]
             .map(|extension| folder.with_extension(extension))
@@ -35,18 +37,19 @@ impl Release {
     }
 
     /// Writes the release and returns its folder. Writing the same release again changes nothing.
-    pub fn store(&self, depot: &Path) -> Result<PathBuf, Failure> {
+    pub fn store(&self, depot: &Path) -> Result<PathBuf, RecipeError> {
         let folder = depot.join(self.ident.to_string());
         if self.is_stored_in(depot) {
             return Ok(folder);
         }
         if let Some(existing) = self.existing_form(depot) {
-            return Err(Failure::Failed(format!(
+            return Err(RecipeError::Failed(format!(
                 "{} already exists, and a release must not change: choose another version or timestamp",
                 existing.display()
             )));
         }
-        self.write(&folder).map_err(|error| Failure::Failed(format!("can't write {}: {error}", folder.display())))?;
+        self.write(&folder)
+            .map_err(|error| RecipeError::Failed(format!("can't write {}: {error}", folder.display())))?;
         Ok(folder)
     }
 
@@ -72,7 +75,7 @@ impl Release {
             file.set_permissions(Permissions::from_mode(if text.starts_with("#!") { 0o755 } else { 0o644 }))?;
             file.sync_all()?;
         }
-        self.base.iter().try_for_each(|(base, pack)| copy_added(base, staging.path(), *pack))?;
+        self.base.iter().try_for_each(|(base, pack)| copy_added(base, staging.path(), pack))?;
         folders.iter().try_for_each(|folder| File::open(folder)?.sync_all())?;
         fs::rename(staging.path(), folder)?;
         File::open(parent)?.sync_all()
@@ -80,7 +83,7 @@ impl Release {
 }
 
 /// Copies the files of `from` that are not the pack's, with their modes. Links stay links.
-fn copy_added(from: &Path, to: &Path, pack: Pack) -> io::Result<()> {
+fn copy_added(from: &Path, to: &Path, pack: &Pack) -> io::Result<()> {
     let mut folders = vec![PathBuf::new()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(from.join(&folder))? {

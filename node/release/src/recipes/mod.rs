@@ -1,0 +1,25 @@
+//! Writes releases from packs, and reads such releases back. A *recipe* is all that a release's author has chosen.
+
+mod catalog;
+mod constant_default;
+mod draft;
+mod error;
+mod folder;
+mod manifest;
+mod older_script;
+mod own_code;
+mod pinning;
+mod recipe;
+mod release;
+pub mod renewal;
+mod setting;
+mod settings;
+
+pub use catalog::{AdoptionRules, GENERIC, Pack, RULES, name_of_folder};
+pub use draft::PackDraft;
+pub use error::RecipeError;
+pub use pinning::{EXTRA_PACKAGES, VERSION};
+pub use recipe::{PACK_KEY, Recipe, public_settings};
+pub use release::Release;
+pub use setting::Setting;
+pub use settings::{Settings, Values, parse_assignments};
