@@ -6,6 +6,7 @@ use rollcall_ident::{ClusterTime, GroupName, NodeId, ReleaseIdent, RolloutId};
 
 use crate::model::answer::{MaintenanceRejection, NameList, WaitingOn};
 use crate::model::state::{Group, Node, RolloutKind, Service, State};
+use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::members::Condition;
 
@@ -45,7 +46,8 @@ pub(crate) fn members_behind(
     let behind = state.members(group).filter(|(node, service)| !is_ready(node, service));
     let mut names: Vec<_> = behind.map(|(node, _)| &node.name).collect();
     names.sort();
-    (!names.is_empty()).then(|| NameList::of(names.iter().copied(), names.len()))
+    (!names.is_empty() && !is_planted(Planted::FinalizeUngated))
+        .then(|| NameList::of(names.iter().copied(), names.len()))
 }
 
 /// The gate of the grant and of both commit points.

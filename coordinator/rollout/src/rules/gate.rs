@@ -236,6 +236,24 @@ fn admit_without_turn(step: &TaskStep<'_>, point: Point) -> Result<(), WaitingOn
     is_open(closures.find(|closed| matches!(closed, Closed::Frozen { .. })))
 }
 
+/// The gates of a swap of hooks: its rollout's status, freezes, holds and drains. A swap takes no turn and disturbs nothing,
+/// so it needs no window and no budget.
+pub(crate) fn admit_swap(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { state, group, rollout, node, .. } = *candidate;
+    if is_planted(Planted::SwapsUngated) {
+        return Ok(());
+    }
+    rollout_moves(state, rollout)?;
+    is_not_frozen(group)?;
+    is_not_held(node)?;
+    // The hooks that have drained a service must also undrain it.
+    if node.drain.is_some() { Err(WaitingOn::NodeOut { node: node.name.clone() }) } else { Ok(()) }
+}
+
+pub(crate) fn is_not_frozen(group: &Group) -> Result<(), WaitingOn> {
+    is_open(group.closed.as_ref().filter(|closed| matches!(closed, Closed::Frozen { .. })).cloned())
+}
+
 /// The rollout's own conditions: its status, its order and its pace.
 fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), WaitingOn> {
     rollout_moves(candidate.state, candidate.rollout)?;

@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 38] = [
+const NOT_OF_THE_MODEL: [Planted; 40] = [
     Planted::PeersOnlyInWelcome,
     Planted::RequestsForgotten,
     Planted::EpochReused,
@@ -55,6 +55,8 @@ const NOT_OF_THE_MODEL: [Planted; 38] = [
     Planted::PlannedStopIsCrash,
     Planted::UntilIgnored,
     Planted::SuspectsForgotten,
+    Planted::SwapsUngated,
+    Planted::FinalizeUngated,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

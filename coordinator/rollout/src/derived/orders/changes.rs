@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
 use crate::model::state::{Group, Node, Rollout, State};
+use crate::rules::gate::is_not_frozen;
 use crate::rules::lock_queue::first_in_queues;
 
 /// The nodes whose orders may differ between `before` and `after`. The cost is proportional to the change.
@@ -82,7 +83,7 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
         && was.active_rollout == is.active_rollout
         && was.latest_rollout == is.latest_rollout
         && was.configs == is.configs
-        && super::is_frozen(was) == super::is_frozen(is)
+        && is_not_frozen(was).is_ok() == is_not_frozen(is).is_ok()
         && was.digests == is.digests
         && was.channel == is.channel
 }

@@ -13,9 +13,10 @@ use rollcall_ident::{
 
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
-use crate::model::policy::{Closed, WarningPolicy};
-use crate::model::state::{Group, Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
-use crate::rules::gate::rollout_moves;
+use crate::model::policy::WarningPolicy;
+use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::rules::candidate::Candidate;
+use crate::rules::gate::admit_swap;
 use crate::rules::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
@@ -200,11 +201,12 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         let (digest, config) = (digest_of(state, rollout, step), config_of(state, name, &release));
         let report_to =
             state.has(Feature::Facts).then(|| (rollout.id, Millis((policy.progress_deadline.0 / 4).max(1))));
-        let may_swap = state.has(Feature::HookSwaps).then(|| {
-            let member = &state.nodes[&node];
-            let is_allowed = rollout_moves(state, rollout).is_ok() && !group.is_some_and(is_frozen);
-            is_allowed && member.hold.is_none() && member.drain.is_none()
-        });
+        let is_admitted = || {
+            let node = &state.nodes[&node];
+            let service = &node.services[name];
+            group.is_some_and(|group| admit_swap(&Candidate { state, group, rollout, step, node, service }).is_ok())
+        };
+        let may_swap = state.has(Feature::HookSwaps).then(is_admitted);
         Some(PrefetchOrder { release, digest, config, report_to, awaits_approval, may_swap })
     });
     let (member, service) = (&state.nodes[&node], &state.nodes[&node].services[name]);
@@ -235,11 +237,6 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         success_threshold: policy.success_threshold,
         failure_threshold: policy.failure_threshold,
     }
-}
-
-/// A swap disturbs nothing, so it needs no window.
-fn is_frozen(group: &Group) -> bool {
-    matches!(group.closed, Some(Closed::Frozen { .. }))
 }
 
 /// The expected digest of the step's release: the rollout's, or for a rollback the group's.

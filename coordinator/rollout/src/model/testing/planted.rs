@@ -134,6 +134,10 @@ pub enum Planted {
     UntilIgnored,
     /// The versions that have broken a machine are not recorded.
     SuspectsForgotten,
+    /// A member may swap its hooks at any time.
+    SwapsUngated,
+    /// `finalize` runs although members lack the release.
+    FinalizeUngated,
 }
 
 #[cfg(debug_assertions)]

@@ -13,7 +13,7 @@ use super::UPGRADE;
 use super::fleet::Fleet;
 use crate::access::script::Scenario;
 use crate::script;
-use crate::support::group;
+use crate::support::{group, release};
 
 /// A column of the matrix.
 struct Kind {
@@ -24,7 +24,7 @@ struct Kind {
     begin: &'static str,
 }
 
-const KINDS: [Kind; 14] = [
+const KINDS: [Kind; 15] = [
     Kind { name: "update", preparation: "", begin: "start 3" },
     Kind { name: "rollback", preparation: "start 3; settle", begin: "undo" },
     Kind { name: "catch-up", preparation: "", begin: "runs a 0; act a; runs b 0; act b" },
@@ -32,6 +32,7 @@ const KINDS: [Kind; 14] = [
     Kind { name: "reboot", preparation: "", begin: "rollout reboot" },
     Kind { name: "reload", preparation: "", begin: "rollout reload" },
     Kind { name: "finalize", preparation: "says abcd can_finalize", begin: "rollout finalize" },
+    Kind { name: "swap", preparation: "fetches abcd swap", begin: "start 3" },
     Kind { name: "lock", preparation: "", begin: "lock a; lock b" },
     Kind { name: "patch", preparation: "needs abcd redis.default", begin: "task patch abcd" },
     Kind {
@@ -209,6 +210,9 @@ impl Trial<'_> {
 
     /// Asks the machine, and not the cluster, whether its service was drained or a command has started.
     fn has_begun(&self, name: &str) -> bool {
+        if self.kind.name == "swap" {
+            return self.fleet.world.machines[name].services[&group()].release == Some(release("3"));
+        }
         let passed = self.fleet.world.machines[name].services[&group()].passed;
         let mut starts = self.fleet.hosts.get(name).into_iter().flat_map(|host| &host.starts);
         // A finalization drains nothing.
@@ -226,7 +230,8 @@ impl Trial<'_> {
             return status_of(task);
         }
         let rollout = state.latest_rollout(&group()).unwrap();
-        assert_eq!(column_of_rollout(rollout.kind), self.kind.name);
+        let has_swapped = rollout.steps.values().any(|step| step.is_swap);
+        assert_eq!(if has_swapped { "swap" } else { column_of_rollout(rollout.kind) }, self.kind.name);
         status_of(rollout)
     }
 }
@@ -282,6 +287,7 @@ columns! {
     reboot_meets_every_guard: "reboot",
     reload_meets_every_guard: "reload",
     finalize_meets_every_guard: "finalize",
+    swap_meets_every_guard: "swap",
     lock_meets_every_guard: "lock",
     patch_meets_every_guard: "patch",
     patch_that_keeps_going_meets_every_guard: "keep-going",
