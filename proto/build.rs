@@ -69,6 +69,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "rollout",
         "store",
         "task",
+        "upgrade",
         "view",
         "window",
     ]

@@ -327,6 +327,21 @@ install_deny() {
     { has micromamba && from_conda cargo-deny cargo-deny; } || from_cargo cargo-deny
 }
 
+# `python-grpc` is a Python that has gRPC and its compiler.
+need_python_grpc() {
+    need_tool python3 python3
+    if ! cmp -s scripts/needs.d/grpc-requirements.txt "$TOOLS/grpc/requirements.txt"; then
+        python3 -c 'import ensurepip' 2>/dev/null || want_package python3-venv
+        plan_tool install_python_grpc "gRPC for Python"
+    fi
+}
+
+install_python_grpc() {
+    # A link would not find the environment's packages.
+    printf '#!/bin/sh\nexec %s "$@"\n' "${TOOLS@Q}/grpc/bin/python" | install -D /dev/stdin "$TOOLS/bin/python-grpc"
+    install_python_tools "$TOOLS/grpc" scripts/needs.d/grpc-requirements.txt
+}
+
 install_python_linters() {
     install_python_tools "$TOOLS/python" scripts/needs.d/requirements.txt
 }

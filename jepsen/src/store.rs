@@ -24,6 +24,7 @@ pub fn digest_of(bytes: &[u8]) -> String {
 pub fn offer(ident: &str, bytes: &[u8]) -> v1::ReleaseOffer {
     let digest = digest_of(bytes);
     v1::ReleaseOffer {
+        hops: Vec::new(),
         ident: ident.to_owned(),
         contents: digest.clone(),
         digest,

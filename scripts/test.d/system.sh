@@ -108,7 +108,7 @@ need_for_ignored_tests() {
     need_browser
     need_tool prometheus-alertmanager prometheus-alertmanager
     need_prometheus
-    need_tool python3 python3
+    need_python_grpc
     ! chosen_test_needs qemu || need_emulator
 }
 

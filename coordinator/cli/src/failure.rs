@@ -12,6 +12,7 @@ use std::fmt;
 use std::io;
 
 use rollcall_release::recipes::RecipeError;
+use rollcall_upgrades::Refusal;
 
 /// The result of a command.
 pub type Outcome = Result<Exit, Failure>;
@@ -87,6 +88,12 @@ impl From<RecipeError> for Failure {
     }
 }
 
+impl From<Refusal> for Failure {
+    fn from(refusal: Refusal) -> Self {
+        Self::of_planner(refusal.name(), refusal.to_string())
+    }
+}
+
 impl Failure {
     /// The refusal reason of a peer that is too old for a request.
     pub const UNIMPLEMENTED: &str = "unimplemented";
@@ -105,6 +112,22 @@ impl Failure {
     /// Whether the cluster refused the request for this reason.
     pub fn is_refusal(&self, expected: &str) -> bool {
         matches!(self, Self::Refused { reason, .. } if reason == expected)
+    }
+
+    /// A refusal by the planner reads the same, whether this command or a peer has hosted that.
+    pub fn with_planner_wording(self) -> Self {
+        match self {
+            Self::Refused { reason, message, .. } if Refusal::has_name(&reason) => Self::of_planner(&reason, message),
+            other => other,
+        }
+    }
+
+    fn of_planner(reason: &str, message: String) -> Self {
+        if reason == Refusal::NothingToTake(String::new()).name() {
+            Self::Postponed(message)
+        } else {
+            Self::Failed(message)
+        }
     }
 
     /// Wraps a local error with its causes.

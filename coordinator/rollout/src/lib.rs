@@ -95,7 +95,9 @@ pub use model::state::{
     StepFailure, StepTimings, Tally, Token, Turn, Way,
 };
 pub use model::state::{DrainProblem, Obstacle, OfGroup, RolloutOf};
-pub use model::state::{PackageChange, PackageManager, PackagePlan, PackageVersion, Profile, ProfilePatch, Upgrade};
+pub use model::state::{
+    PackageChange, PackageManager, PackagePlan, PackageVersion, Profile, ProfilePatch, Upgrade, VersionCopy,
+};
 pub use model::store::{
     Archive, ArchiveFormat, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredFile,
     StoredRelease,
@@ -116,5 +118,6 @@ pub use rules::concerns::concerns;
 pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
 pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};
+pub use rules::routine_upgrade::RoutineUpgrade;
 pub use rules::suspects::BarredVersions;
 pub use rules::turn_rules::TurnRule;

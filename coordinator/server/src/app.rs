@@ -16,8 +16,8 @@ use rollcall_proto::v1::{
     node_service_server::NodeServiceServer, notification_service_server::NotificationServiceServer,
     package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
     store_service_server::StoreServiceServer, task_service_server::TaskServiceServer,
-    token_service_server::TokenServiceServer, view_service_server::ViewServiceServer,
-    window_service_server::WindowServiceServer,
+    token_service_server::TokenServiceServer, upgrade_service_server::UpgradeServiceServer,
+    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -336,6 +336,7 @@ fn router(peer: &Peer, guard: &Guard, services: &Arc<Services>) -> Result<Router
         .add_service(limited!(GroupServiceServer))
         .add_service(limited!(RolloutServiceServer))
         .add_service(limited!(TaskServiceServer))
+        .add_service(limited!(UpgradeServiceServer))
         .add_service(limited!(NodeServiceServer))
         .add_service(limited!(LogServiceServer))
         .add_service(limited!(TokenServiceServer))
@@ -369,6 +370,7 @@ fn names() -> Vec<&'static str> {
         StoreServiceServer::<Services>::NAME,
         RolloutServiceServer::<Services>::NAME,
         TaskServiceServer::<Services>::NAME,
+        UpgradeServiceServer::<Services>::NAME,
         NodeServiceServer::<Services>::NAME,
         LogServiceServer::<Services>::NAME,
         TokenServiceServer::<Services>::NAME,

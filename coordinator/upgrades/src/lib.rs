@@ -6,7 +6,7 @@
 //! - Choosing again after a successful rollout changes nothing.
 //!
 //! # Deliberately absent
-//! Clocks, files and the API's types. The CLI asks the cluster, converts the answers, and prints.
+//! Clocks, files and the API's types. The crate `planning` collects the facts, for the peer and for the CLI.
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -15,6 +15,7 @@ mod check;
 mod form;
 mod inventory;
 mod node_texts;
+pub mod patch;
 mod pins;
 mod refusal;
 pub mod upgrade;
@@ -27,6 +28,6 @@ pub use inventory::{Installed, Inventory, Successor, Unit};
 pub use node_texts::NodeTexts;
 pub use pins::{Pin, Pins};
 pub use refusal::Refusal;
-pub use rollcall_ident::SettingChange;
-pub use version::{Manager, ident_version, is_named};
+pub use rollcall_ident::{SettingChange, ident_version, is_named};
+pub use version::Manager;
 pub use version_sets::VersionSets;

@@ -5,8 +5,9 @@ use rollcall_ident::Millis;
 use crate::NodeTexts;
 use crate::upgrade::Fate;
 
-/// A decision against a command. Its text tells an operator what to do.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+/// A decision against a command. Its text tells an operator what to do, and its name is part of the API.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
+#[strum(serialize_all = "snake_case")]
 #[allow(missing_docs, reason = "each has its message")]
 pub enum Refusal {
     #[error("can't adopt these nodes as {group}; nothing was changed{problems}")]
@@ -57,4 +58,40 @@ pub enum Refusal {
     HopWaits { group: String, next: String },
     #[error("these members of {group} would refuse the packages; nothing was changed{problems}")]
     PlanRefused { group: String, problems: NodeTexts },
+    #[error("there is no group {0}; `rollcall group list` lists them, and `rollcall adopt` makes one")]
+    UnknownGroup(String),
+    #[error("{0} has no members; `rollcall adopt` adds some")]
+    NoMembers(String),
+    #[error("{0} has no members; its adoption waits for `rollcall adopt {0} --approve`")]
+    AdoptionWaits(String),
+    #[error(
+        "the peers do not store the release of {0}, so its settings are unknown\n  `upgrade` is for groups that \
+         `rollcall adopt` has made; for others, use `rollcall package upload` or `rollcall rollout start`"
+    )]
+    NotAdopted(String),
+    /// The group that the policy follows proves no version yet. Nobody has to act.
+    #[error("{0}")]
+    NothingToTake(String),
+    #[error("not every machine can plan the patch; repair these, choose others with --nodes, or pass --keep-going{0}")]
+    NotPlanned(NodeTexts),
+    #[error("versions of that patch are gone; leave their packages out with --exclude{0}")]
+    VersionsWithdrawn(NodeTexts),
+    #[error("no machine that takes part has an update that this patch can install")]
+    NothingToPatch,
+    #[error("no machine that takes part has work, and the updates of {} are unknown", .0.join(", "))]
+    MachinesMissed(Vec<String>),
+}
+
+impl Refusal {
+    /// Its reason in the API.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        self.into()
+    }
+
+    /// Whether a refusal has this name.
+    #[must_use]
+    pub fn has_name(name: &str) -> bool {
+        <Self as strum::VariantNames>::VARIANTS.contains(&name)
+    }
 }

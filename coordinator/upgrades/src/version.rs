@@ -37,18 +37,3 @@ impl Manager {
 fn split_epoch(version: &str) -> (u32, &str) {
     version.split_once(':').map_or((0, version), |(epoch, rest)| (epoch.parse().unwrap_or(0), rest))
 }
-
-/// A package's version as part of an ident. That has no epoch, and fewer kinds of characters.
-#[must_use]
-pub fn ident_version(version: &str) -> String {
-    let is_allowed = |character: char| character.is_ascii_alphanumeric() || "._-+~".contains(character);
-    split_epoch(version).1.chars().map(|character| if is_allowed(character) { character } else { '_' }).collect()
-}
-
-/// Whether `wanted` names `version`: in full, without its epoch, or by its beginning, as `7.0` names `7.0.15-1`.
-#[must_use]
-pub fn is_named(version: &str, wanted: &str) -> bool {
-    let rest = ident_version(version).strip_prefix(&ident_version(wanted)).map(str::to_owned);
-    let has_other_epoch = wanted.contains(':') && version.split(':').next() != wanted.split(':').next();
-    !has_other_epoch && rest.is_some_and(|rest| !rest.starts_with(|next: char| next.is_ascii_alphanumeric()))
-}

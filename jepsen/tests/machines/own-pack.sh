@@ -98,6 +98,59 @@ new_hooks_need_a_check_and_an_approval_and_reach_an_absent_member() {
     expect_hooks swap m2 fixed
 }
 
+upgrade_after_a_refused_swap_keeps_the_hooks_that_run() {
+    start_with_pack refused 1
+    answers 0 healthy adopt refused --nodes m1,m2 --pack ./refused --yes
+    set_policy refused 'min_healthy_time = "1s"' 'healthy_deadline = "30s"'
+    write_hook refused health-check 'critical "a typo"'
+    answers 1 "the old hooks stay*a typo" upgrade refused --pack ./refused --yes
+    rollcall rollout stop refused
+    daemon refused 2
+    answers 0 "has not brought its hooks*succeeded" upgrade refused --yes
+    expect_running m2 refused 2
+
+    # Without a new version, the release that runs becomes the target again.
+    answers 1 "the old hooks stay*a typo" upgrade refused --pack ./refused --yes
+    rollcall rollout stop refused
+    answers 0 "has not brought its hooks*succeeded" upgrade refused --yes
+    expect true eval "rollcall group get refused -o json | jq '.target == .members[0].release'"
+}
+
+# add_hops PACK FROM:TO[:one-way]…
+add_hops() {
+    local hop from to is_one_way
+    for hop in "${@:2}"; do
+        IFS=: read -r from to is_one_way <<<"$hop"
+        printf '%s\n' '[[hops]]' "from = \"$from\"" "to = [\"$to\"]" ${is_one_way:+'one_way = true'}
+    done | on m1 sh -c "cat >>$1/adopt.toml"
+}
+
+# m1 takes two hops in its group, and m2 stays outside it.
+leave_a_machine_two_hops_behind() {
+    start_with_pack late 1
+    add_hops late 1:2 2:3
+    answers 0 healthy adopt late --nodes m1 --pack ./late --yes
+    hurry late
+    daemon late 2
+    daemon late 3
+    answers 0 succeeded upgrade late --yes
+    answers 0 succeeded upgrade late --yes
+    expect_running m1 late 3
+}
+
+adopted_machine_takes_no_forbidden_hop() {
+    local adoption
+    adoption=$(rollcall adopt late --nodes m2 --yes -o json 2>&1)
+    eventually answers 1 "m2: kept on*3 can't follow 1*by hand" status
+    expect_running m2 late 1
+    expect '*forbids the hop*' echo "$adoption"
+    answers 10 "forbidden hop m2*3 can't follow 1" rollout plan late --to "$(rollcall group get late -o json | jq -r .target)"
+    install_shipped m2 --allow-change-held-packages late=2
+    eventually answers 0 succeeded upgrade late --yes
+    expect_running m2 late 3
+    eventually answers 0 "nothing needs a person" status
+}
+
 hops_wait_for_finalize() {
     local version
     start_with_pack hop 1.0

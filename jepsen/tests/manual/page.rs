@@ -117,6 +117,8 @@ impl Page {
         let action = match (language, name) {
             ("console", _) if text.starts_with("$ ") => return self.add_commands(line_after(before) + 1, text),
             ("text", _) if !text.contains("$ ") => return,
+            // `machines/api.sh` runs the client.
+            ("python", _) if self.path == "docs/api.md" => return,
             ("toml" | "sh" | "ini" | "json" | "yaml", Some(path)) => {
                 Action::File { path: path.to_owned(), text: text.to_owned() }
             }

@@ -10,7 +10,7 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 23] = [
+const ARROWS: [(&str, &[&str]); 24] = [
     ("rollcall-daemon", &["rollcall-ident"]),
     ("rollcall-tls", &["rollcall-proto"]),
     ("rollcall-toml", &[]),
@@ -26,7 +26,9 @@ const ARROWS: [(&str, &[&str]); 23] = [
             "rollcall-daemon",
             "rollcall-ident",
             "rollcall-page",
+            "rollcall-planning",
             "rollcall-proto",
+            "rollcall-release",
             "rollcall-rollout",
             "rollcall-tls",
             "rollcall-toml",
@@ -52,6 +54,7 @@ const ARROWS: [(&str, &[&str]); 23] = [
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml", "rollcall-upgrades"]),
     ("rollcall-packages", &[]),
     ("rollcall-upgrades", &["rollcall-ident"]),
+    ("rollcall-planning", &["rollcall-ident", "rollcall-proto", "rollcall-release", "rollcall-upgrades"]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),
     (
         "rollcall-cli",
@@ -59,6 +62,7 @@ const ARROWS: [(&str, &[&str]); 23] = [
             "rollcall-daemon",
             "rollcall-ident",
             "rollcall-page",
+            "rollcall-planning",
             "rollcall-proto",
             "rollcall-release",
             "rollcall-tls",

@@ -79,6 +79,9 @@ mod tests {
         let code = files.filter(|(path, _)| !["README.md", "adopt.toml"].contains(path));
         let mut hash = Context::new(&SHA256);
         code.flat_map(|(path, text)| [path, text]).for_each(|part| hash.update(part.as_bytes()));
+        // A release keeps the hops that were logged with it, so only a new revision brings others to a group.
+        let hops = crate::recipes::Pack::find(pack).map(|pack| pack.hops()).unwrap_or_default();
+        hops.iter().for_each(|hop| hash.update(format!("{hop:?}").as_bytes()));
         hash.finish().as_ref()[..6].iter().map(|byte| format!("{byte:02x}")).collect()
     }
 

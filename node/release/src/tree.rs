@@ -41,6 +41,7 @@ pub struct Entry {
 }
 
 /// The entry types that a release may contain.
+#[derive(Debug)]
 pub enum EntryKind {
     /// A folder.
     Folder,

@@ -238,6 +238,11 @@ features! {
         KeepGoing,
         /// A member reports that it can't serve, which keeps the last other one up, and what its restart forgets.
         ServingFacts,
+        /// A stored release has its pack's hops, and no automatic rollout takes a forbidden one.
+        LoggedHops,
+        /// A peer copies a group's release with other versions. If they are only newer, that needs a patch's rights, and a
+        /// pending configuration stays pending.
+        PlannedUpgrades,
     }
 }
 

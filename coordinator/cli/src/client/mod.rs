@@ -28,7 +28,7 @@ use tracing::debug;
 
 pub use services::{
     access, alerts, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages,
-    rollouts, stores, tasks, tokens, views, windows,
+    rollouts, stores, tasks, tokens, upgrades, views, windows,
 };
 pub use transport::{Transport, TransportOptions, inline_secret};
 pub use write::operator;

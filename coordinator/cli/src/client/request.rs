@@ -77,6 +77,19 @@ impl ApiRequest for v1::TestReceiverRequest {
     }
 }
 
+reads! { UpgradeRequest }
+
+/// The peer asks the members again.
+impl ApiRequest for v1::StartUpgradeRequest {
+    fn request_id(&mut self) -> Option<&mut String> {
+        self.options.as_mut().map(|options| &mut options.request_id)
+    }
+
+    fn is_slow(&self) -> bool {
+        true
+    }
+}
+
 reads! { GetAlertmanagerRequest }
 writes! { ConfigureAlertmanagerRequest, ConnectAlertmanagerRequest, DisconnectAlertmanagerRequest, PassAlertRequest }
 

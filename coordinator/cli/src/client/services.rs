@@ -16,6 +16,7 @@ use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
 use rollcall_proto::v1::task_service_client::TaskServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
+use rollcall_proto::v1::upgrade_service_client::UpgradeServiceClient;
 use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_proto::v1::window_service_client::WindowServiceClient;
 use tonic::transport::Channel;
@@ -41,6 +42,8 @@ services! {
     rollouts: RolloutServiceClient,
     /// Patches, runs and drains.
     tasks: TaskServiceClient,
+    /// Upgrades that a peer plans.
+    upgrades: UpgradeServiceClient,
     /// Nodes.
     nodes: NodeServiceClient,
     /// The logs of services and hooks.

@@ -1,13 +1,13 @@
 //! `rollcall finalize`: runs the hook `finalize` on one member of a group.
 
 use rollcall_ident::GroupName;
+use rollcall_planning::bare_release;
 use rollcall_proto::v1;
 
 use crate::app::App;
 use crate::args::{Format, ReadArgs, WriteArgs};
 use crate::client::rollouts;
 use crate::commands::group;
-use crate::commands::pack::bare_release;
 use crate::failure::{Failure, Outcome};
 use crate::guided::{Roll, announce, say};
 

@@ -86,13 +86,8 @@ pub async fn fetch(name: &str, read: &ReadArgs, app: &App) -> Result<At<GroupVie
     Ok(At { revision: response.revision, item: GroupView::from(group) })
 }
 
-/// Fetches the names of the other groups whose failures count for this one. Peers before version 0.4 name none.
-pub async fn fetch_trusted(name: &GroupName, app: &App) -> Result<Vec<GroupName>, Failure> {
-    let response = request_group(name.as_str(), &ReadArgs::default(), app).await?;
-    Ok(response.trusted_groups.iter().filter_map(|other| other.parse().ok()).collect())
-}
-
-async fn request_group(name: &str, read: &ReadArgs, app: &App) -> Result<v1::GetGroupResponse, Failure> {
+/// Fetches one group as the peer sends it.
+pub async fn request_group(name: &str, read: &ReadArgs, app: &App) -> Result<v1::GetGroupResponse, Failure> {
     let request = v1::GetGroupRequest { name: name.to_string(), options: read_options(read) };
     app.client.call(request, async |channel, request| groups(channel).get(request).await).await
 }

@@ -1,21 +1,21 @@
 //! The settings of a group whose release was made from a pack.
 
 use rollcall_ident::GroupName;
+use rollcall_planning::bare_release;
 use rollcall_proto::v1;
 use rollcall_release::recipes::PACK_KEY;
 
 use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::group;
-use crate::commands::pack::{Stored, bare_release};
 use crate::failure::Failure;
-use crate::guided::changes_text;
+use crate::guided::{changes_text, pack_release_of, release_of, stored_releases};
 use crate::view::{GroupView, SettingsView};
 
 /// The settings, as far as the caller may read them. Without a leader or the release's file, that is what the peer knows.
 pub async fn fetch(group: &GroupView, read: &ReadArgs, app: &App) -> Result<Option<SettingsView>, Failure> {
-    let stored = Stored::list(group.package.as_deref(), read, app).await?;
-    let Some(release) = stored.release_of(group) else { return Ok(None) };
+    let stored = stored_releases(group.package.as_deref(), read, app).await?;
+    let Some(release) = release_of(&stored, group) else { return Ok(None) };
     let public = stored.record(&release).map(|record| record.settings.clone()).unwrap_or_default();
     // The peers know nothing of a release that was uploaded below feature level 7.
     let is_incomplete = if public.is_empty() { group.is_adopted() } else { public.values().any(String::is_empty) };
@@ -39,8 +39,8 @@ pub async fn check_config(spec: &v1::GroupSpec, app: &App) -> Result<(), Failure
     if new_keys.is_empty() {
         return Ok(());
     }
-    let stored = Stored::list(group.package.as_deref(), &ReadArgs::default(), app).await?;
-    let Some(release) = stored.pack_release_of(&group, app).await? else { return Ok(()) };
+    let stored = stored_releases(group.package.as_deref(), &ReadArgs::default(), app).await?;
+    let Some(release) = pack_release_of(&stored, &group, app).await? else { return Ok(()) };
     let unread: Vec<&str> = new_keys.into_iter().filter(|key| !release.recipe.reads_config(key)).collect();
     if unread.is_empty() {
         return Ok(());
@@ -60,14 +60,14 @@ pub async fn check_config(spec: &v1::GroupSpec, app: &App) -> Result<(), Failure
 /// Shows the settings that a rollout to `target` replaces, if both releases are from a pack.
 pub async fn show_replaced(name: &GroupName, target: &str, app: &App) -> Result<(), Failure> {
     let Some(target) = bare_release(target) else { return Ok(()) };
-    let stored = Stored::list(Some(&target.package().to_string()), &ReadArgs::default(), app).await?;
+    let stored = stored_releases(Some(&target.package().to_string()), &ReadArgs::default(), app).await?;
     let Some(record) = stored.record(&target) else { return Ok(()) };
     let Some(group) = group::find(name.as_str(), app).await?.map(|found| found.item) else { return Ok(()) };
-    if (record.settings.is_empty() && !group.is_adopted()) || stored.release_of(&group).as_ref() == Some(&target) {
+    if (record.settings.is_empty() && !group.is_adopted()) || release_of(&stored, &group).as_ref() == Some(&target) {
         return Ok(());
     }
     // A rollout can start while the peers lack a file.
-    let Ok(Some(current)) = stored.pack_release_of(&group, app).await else { return Ok(()) };
+    let Ok(Some(current)) = pack_release_of(&stored, &group, app).await else { return Ok(()) };
     let Ok(Some(new)) = stored.pack_release(&target, app).await else { return Ok(()) };
     let changes = current.recipe.changes_in(&new.recipe);
     if !changes.is_empty() {

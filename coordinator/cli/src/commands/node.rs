@@ -205,15 +205,24 @@ pub async fn run(command: NodeCommand, app: &App) -> Outcome {
 
 /// Fetches the members of one group, or all nodes.
 pub async fn fetch_all(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Result<List<NodeView>, Failure> {
+    Ok(in_natural_order(fetch_pages::<NodeView>(group, &list.read, app).await?, list.limit, |node| &node.name))
+}
+
+/// The same nodes in the peer's order, as any type.
+pub async fn fetch_pages<T: From<v1::Node>>(
+    group: Option<&GroupName>,
+    read: &ReadArgs,
+    app: &App,
+) -> Result<List<T>, Failure> {
     let group = group.map(ToString::to_string).unwrap_or_default();
     let all = all_pages(None, async |page_size, page_token| {
-        let options = read_options(&list.read);
+        let options = read_options(read);
         let request = v1::ListNodesRequest { group: group.clone(), options, page_size, page_token };
         let response = app.client.call(request, async |channel, request| nodes(channel).list(request).await).await?;
-        let items = response.nodes.into_iter().map(NodeView::from).collect();
+        let items = response.nodes.into_iter().map(T::from).collect();
         Ok(OnePage { revision: response.revision, items, next_token: response.next_page_token })
     });
-    Ok(in_natural_order(all.await?, list.limit, |node| &node.name))
+    all.await
 }
 
 /// Fetches one node by its name or id.

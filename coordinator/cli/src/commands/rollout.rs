@@ -228,12 +228,21 @@ pub async fn fetch_plan(
 
 /// Fetches the rollouts of one group or of all.
 pub async fn fetch_all(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Result<List<RolloutView>, Failure> {
+    fetch_pages(group, list, app).await
+}
+
+/// The same rollouts as any type.
+pub async fn fetch_pages<T: From<v1::Rollout>>(
+    group: Option<&GroupName>,
+    list: &ListArgs,
+    app: &App,
+) -> Result<List<T>, Failure> {
     let group = group.map(ToString::to_string).unwrap_or_default();
     all_pages(list.limit, async |page_size, page_token| {
         let options = read_options(&list.read);
         let request = v1::ListRolloutsRequest { group: group.clone(), options, page_size, page_token };
         let response = app.client.call(request, async |channel, request| rollouts(channel).list(request).await).await?;
-        let items = response.rollouts.into_iter().map(RolloutView::from).collect();
+        let items = response.rollouts.into_iter().map(T::from).collect();
         Ok(OnePage { revision: response.revision, items, next_token: response.next_page_token })
     })
     .await

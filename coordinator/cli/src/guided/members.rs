@@ -5,10 +5,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, NodePattern, PackageName, ParseError};
+use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
 
-use super::inspection::{Inspected, inspect};
+use super::inspection::inspect;
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
 use crate::client::{RECONNECT_AFTER, assignments, events, groups};

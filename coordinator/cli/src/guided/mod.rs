@@ -5,8 +5,8 @@
 
 mod consent;
 mod inspection;
-mod inventory;
 mod members;
+mod planner_host;
 mod roll;
 mod settings;
 
@@ -14,9 +14,9 @@ use crate::app::App;
 use crate::args::Format;
 use crate::failure::{Exit, Outcome};
 pub use consent::{ConsentArgs, confirm};
-pub use inspection::{Inspected, fold_answers, gather, inspect, package_version, refuse_problems, warn_of};
-pub use inventory::usable_form;
+pub use inspection::{fold_answers, fold_stream, gather, inspect, refuse_problems, spinner, warn_of};
 pub use members::{SelectorArgs, assign, await_members, declare_group};
+pub use planner_host::{pack_release_of, release_of, stored_releases};
 pub use roll::{Roll, RollView, announce};
 pub use settings::{SettingArgs, SettingChangeView, changes_text};
 

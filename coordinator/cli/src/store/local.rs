@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{Hop, ReleaseIdent};
 use rollcall_proto::v1;
-use rollcall_release::recipes::{Values, public_settings};
+use rollcall_release::recipes::{Recipe, Values, recipe_at};
 use rollcall_release::{Archive, Draft, DraftError};
 
 use super::in_background;
@@ -22,6 +22,8 @@ pub struct LocalRelease {
     pub draft: Arc<Draft>,
     /// What every viewer may know of a release from a pack.
     pub public_settings: Values,
+    /// The hops of its pack.
+    pub hops: Vec<Hop>,
     /// The archive that a dry run has packed, for the upload that follows it.
     kept: Mutex<Option<(ReleaseIdent, Archive)>>,
 }
@@ -39,10 +41,12 @@ impl LocalRelease {
                 "warning: {path} holds {private}; everyone who can download the release can read that"
             ));
         }
+        let recipe = recipe_at(path);
         Ok(Self {
             path: path.to_owned(),
             draft: Arc::new(draft),
-            public_settings: public_settings(path),
+            public_settings: recipe.as_ref().map(Recipe::public_values).unwrap_or_default(),
+            hops: recipe.map(|recipe| recipe.pack().hops()).unwrap_or_default(),
             kept: Mutex::default(),
         })
     }

@@ -1,6 +1,7 @@
 //! Stores a release on the peers, unless they have its contents already.
 
 use rollcall_ident::ReleaseIdent;
+use rollcall_planning::hop_to_wire;
 use rollcall_proto::v1;
 
 use super::{LocalRelease, read_usage, transfer};
@@ -48,6 +49,7 @@ pub async fn upload(
         contents: draft.contents().to_string(),
         any_timestamp: !draft.has_timestamp(),
         settings: release.public_settings.clone().into_iter().collect(),
+        hops: release.hops.iter().cloned().map(hop_to_wire).collect(),
     };
     let mut archive = None;
     let mut refusal = None;

@@ -13,7 +13,7 @@ pub fn plan_blocks<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a Pa
     let inner = Page { width: page.width.saturating_sub(2), ..*page };
     let block = |(names, plan): (Vec<String>, &PatchPlanView)| {
         let platform = if plan.platform.is_empty() { String::new() } else { format!(" ({})", plan.platform) };
-        let verdict = if plan.has_work() { "" } else { ": nothing to do" };
+        let verdict = if plan.has_work { "" } else { ": nothing to do" };
         let head = format!("{}{}{verdict}", some_of(page, &names, ", "), escape_controls(&platform));
         let rows = key_values(&inner, plan_rows(page, plan));
         rows.lines().fold(head, |block, row| format!("{block}\n  {row}"))
@@ -29,7 +29,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 9] {
     let reboot = match (&plan.reboot, &plan.reboot_left_out) {
         (Some(why), _) => format!("yes: {why}"),
         (None, Some(why)) => format!("no, although one is due: {why}"),
-        (None, None) if plan.has_work() => "no".to_owned(),
+        (None, None) if plan.has_work => "no".to_owned(),
         (None, None) => String::new(),
     };
     let warnings = plan.warnings.iter().map(|text| escape_controls(text));

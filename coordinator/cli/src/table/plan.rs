@@ -25,6 +25,7 @@ impl At<PlanView> {
             ("unchanged", some_of(page, &plan.unchanged_nodes, " ")),
             ("updates", waves),
             ("downgrade", notes_text(&plan.notes, "downgrade")),
+            ("forbidden hop", notes_text(&plan.notes, "forbidden_hop")),
             ("kept", notes_text(&plan.notes, "kept")),
             ("takes", takes),
             ("window", window),

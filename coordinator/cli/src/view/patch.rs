@@ -31,6 +31,8 @@ pub struct PatchPlanView {
     pub new_config_files: Vec<String>,
     /// The sources that could not be refreshed. Their updates are unknown.
     pub dead_sources: Vec<String>,
+    #[serde(skip)]
+    pub has_work: bool,
 }
 
 /// A package that a patch removes.
@@ -90,6 +92,7 @@ pub struct PendingView {
 
 impl From<v1::PatchPlan> for PatchPlanView {
     fn from(plan: v1::PatchPlan) -> Self {
+        let has_work = rollcall_planning::patch::has_work(&plan);
         let changes = plan.changes.into_iter().map(|v1::PatchChange { name, from, to, class }| PatchChangeView {
             name,
             from: empty_as_none(from),
@@ -114,6 +117,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             warnings: plan.warnings,
             new_config_files: plan.new_config_files,
             dead_sources: plan.dead_sources,
+            has_work,
         }
     }
 }
@@ -126,15 +130,6 @@ impl LeftOutView {
 }
 
 impl PatchPlanView {
-    /// Whether it installs, removes, restarts or reboots anything.
-    pub fn has_work(&self) -> bool {
-        self.change_count() > 0
-            || !self.removed.is_empty()
-            || !self.groups.is_empty()
-            || !self.restarted_units.is_empty()
-            || self.reboot.is_some()
-    }
-
     pub fn change_count(&self) -> usize {
         self.changes.len() + self.more_changes as usize
     }

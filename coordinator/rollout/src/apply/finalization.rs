@@ -48,7 +48,8 @@ impl Transition<'_> {
         } else if phase == Phase::Succeeded
             && let Some(group) = self.state.groups.get_mut(&name)
         {
-            group.finalized = Some(release);
+            group.finalized = Some(release.clone());
+            self.judge_hops_again(&release);
         }
     }
 

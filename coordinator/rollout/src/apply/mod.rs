@@ -71,6 +71,7 @@ mod swap;
 mod take_back;
 mod task;
 mod turn;
+mod upgrade;
 mod window;
 
 pub use access::{NewCa, RecoveredAccess};

@@ -85,7 +85,7 @@ impl Transition<'_> {
             if downgrade::is_target(group, target) { group.releases.chosen.clone() } else { Default::default() };
         let mut arrived = Vec::new();
         for (node, service) in self.state.members(group) {
-            if downgrade::is_chosen(group, service, target, choice) {
+            if downgrade::is_chosen(self.state, group, service, target, choice) {
                 chosen.put(node.id, service.release.clone());
             } else if service.restored.is_some() && service.release.as_ref() == Some(target) {
                 arrived.push(node.id);
@@ -263,7 +263,7 @@ impl Transition<'_> {
 
     /// # Panics
     /// If the group does not exist.
-    fn group_mut(&mut self, name: &GroupName) -> &mut Group {
+    pub(super) fn group_mut(&mut self, name: &GroupName) -> &mut Group {
         self.state.groups.get_mut(name).expect("the caller looked the group up")
     }
 }

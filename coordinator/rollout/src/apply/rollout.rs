@@ -9,7 +9,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::state::{
     AlarmKey, Batch, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, Service, SkipCause,
-    Source, Step, StepIndex, Turn, Upgrade, member_count,
+    Source, State, Step, StepIndex, Turn, member_count,
 };
 use crate::rules::downgrade::{self, Choice};
 use crate::rules::follow::channel_head;
@@ -48,16 +48,6 @@ impl Transition<'_> {
         Ok(Reply::RolloutStarted(id))
     }
 
-    pub(super) fn start_upgrade(&mut self, upgrade: &Upgrade) -> Result<Reply, Rejection> {
-        self.expect_feature(Feature::DowngradeGuard)?;
-        let Upgrade { group, target, digest, version, is_named } = upgrade;
-        if let Some(version) = version {
-            self.note_package_version(group, target, version);
-        }
-        let choice = if *is_named { Choice::Named } else { Choice::Implied };
-        self.start_rollout_by_request(group, target, *digest, RolloutKind::Update, choice)
-    }
-
     fn is_below_target(&self, name: &GroupName, release: &ReleaseIdent) -> bool {
         let Some((group, Some(target))) = self.state.groups.get(name).map(|group| (group, &group.target)) else {
             return false;
@@ -68,7 +58,7 @@ impl Transition<'_> {
 
     /// Declines the channel's head when an operator starts another release, so that the head does not start
     /// automatically.
-    fn decline_channel_head(&mut self, name: &GroupName, target: &ReleaseIdent) {
+    pub(super) fn decline_channel_head(&mut self, name: &GroupName, target: &ReleaseIdent) {
         let head = self.state.groups.get(name).and_then(|group| channel_head(self.state, group));
         if let Some(head) = head.filter(|head| *head != target.bare())
             && let Some(group) = self.state.groups.get_mut(name)
@@ -92,7 +82,7 @@ impl Transition<'_> {
         if kind != RolloutKind::CatchUp {
             self.state.has_policy_labels(group)?;
         }
-        if kind == RolloutKind::Rollback && choice == Choice::Implied {
+        if kind == RolloutKind::Rollback && choice != Choice::Named {
             downgrade::check_way_back(self.state, group, target)?;
         }
         self.expect_group_unchanged(group)?;
@@ -133,6 +123,7 @@ impl Transition<'_> {
         let keeps_contents = self.state.members(&self.state.groups[name]).any(|(_, service)| is_installed(service));
         let rollout = self.new_rollout(&self.state.groups[name], target, kind, source);
         let id = self.activate(Rollout { digest, previous, was_settled, unchanged, ..rollout }, steps);
+        let keeps_config = keeps_pending_config(self.state, &self.state.rollouts[&id]);
         let group = self.state.groups.get_mut(name).expect("looked up above");
         // A change of configuration alone keeps the declined release.
         if group.target.as_ref().map(ReleaseIdent::bare) != Some(target.bare()) {
@@ -141,7 +132,9 @@ impl Transition<'_> {
         group.target = Some(target.clone());
         group.contents.take_if(|_| !keeps_contents);
         // The target's configuration becomes the group's, even if it is an earlier one.
-        group.config = target.config();
+        if !keeps_config {
+            group.config = target.config();
+        }
         let left_out = std::mem::take(&mut group.left_out);
         group.settled = false;
         if self.state.has(Feature::LastingSkips) {
@@ -313,6 +306,7 @@ impl Transition<'_> {
         self.clear_rollout_timers(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
+        let keeps_config = keeps_pending_config(self.state, &self.state.rollouts[&id]);
         let group = self.state.groups.get_mut(&name).expect("a rollout's group can't be deleted while it is active");
         group.active_rollout = None;
         group.closed = None;
@@ -320,7 +314,8 @@ impl Transition<'_> {
             _ if is_restart => {}
             RolloutStatus::RolledBack | RolloutStatus::Denied => {
                 group.declined = std::mem::replace(&mut group.target, previous);
-                group.config = group.target.as_ref().map_or(group.config, ReleaseIdent::config);
+                group.config =
+                    group.target.as_ref().filter(|_| !keeps_config).map_or(group.config, ReleaseIdent::config);
                 group.settled = was_settled;
             }
             _ => group.settled = status == RolloutStatus::Succeeded,
@@ -393,4 +388,9 @@ impl Transition<'_> {
             target.iter().for_each(|target| self.forget_reboots(target));
         }
     }
+}
+
+/// Whether a configuration that the group has and its members lack outlasts the rollout.
+fn keeps_pending_config(state: &State, rollout: &Rollout) -> bool {
+    rollout.is_routine_upgrade || (rollout.kind == RolloutKind::CatchUp && state.has(Feature::PlannedUpgrades))
 }

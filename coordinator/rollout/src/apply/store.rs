@@ -3,17 +3,18 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{Feature, GroupName, Hop, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use super::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::log::Actor;
-use crate::model::state::{Rollout, State};
+use crate::model::state::{Group, Rollout, State};
 use crate::model::store::{
     Archive, MAX_RELEASES, Need, Size, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
 };
 use crate::rules::access::is_same_person;
+use crate::rules::hops::hops_of;
 
 impl State {
     /// Who uploaded the release that the rollout brings. A restart or a new configuration brings none.
@@ -31,10 +32,23 @@ impl Transition<'_> {
         }
         self.expect_unchanged_since(self.state.store.modified_revision)?;
         match command {
-            StoreCommand::Record { release, archive } => self.record_release(release.bare(), *archive, BTreeMap::new()),
+            StoreCommand::Record { release, archive } => self.record_release(release.bare(), self.new_record(*archive)),
             StoreCommand::RecordWithSettings { release, archive, settings } => {
                 self.expect_feature(Feature::PublicSettings)?;
-                self.record_release(release.bare(), *archive, settings.clone())
+                self.record_release(
+                    release.bare(),
+                    StoredRelease { settings: settings.clone(), ..self.new_record(*archive) },
+                )
+            }
+            StoreCommand::RecordWithHops { release, archive, settings, hops } => {
+                self.expect_feature(Feature::LoggedHops)?;
+                let stored =
+                    StoredRelease { settings: settings.clone(), hops: hops.clone(), ..self.new_record(*archive) };
+                self.record_release(release.bare(), stored)
+            }
+            StoreCommand::NoteHops { release, hops } => {
+                self.expect_feature(Feature::LoggedHops)?;
+                self.note_hops(release.bare(), hops)
             }
             StoreCommand::Remove { release } => self.remove_release(release.bare()),
             StoreCommand::RestrictDownloads { is_restricted } => {
@@ -67,12 +81,47 @@ impl Transition<'_> {
         self.state.store.restricts_downloads = is_new;
     }
 
-    fn record_release(
+    /// The record of an archive that the caller uploads now.
+    pub(super) fn new_record(&self, archive: Archive) -> StoredRelease {
+        StoredRelease {
+            archive,
+            uploader: self.actor.clone(),
+            uploaded_at: self.now,
+            revision: self.revision,
+            groups: self.limit.clone(),
+            settings: BTreeMap::new(),
+            hops: Vec::new(),
+        }
+    }
+
+    /// The first hops of a release stay, so a leader with another pack can't change them.
+    fn note_hops(&mut self, release: ReleaseIdent, hops: &[Hop]) -> Result<(), StoreRejection> {
+        match self.state.store.releases.get_mut(&release) {
+            Some(stored) if stored.hops.is_empty() => stored.hops = hops.to_vec(),
+            Some(_) => return Err(StoreRejection::AlreadyStored(release)),
+            None => return Err(StoreRejection::NotStored(release)),
+        }
+        self.judge_hops_again(&release);
+        self.emit(Event::Store(StoreEvent::HopsRecorded { release }));
+        Ok(())
+    }
+
+    /// Follows a change of what the rule on hops knows about the release.
+    pub(super) fn judge_hops_again(&mut self, release: &ReleaseIdent) {
+        let has_hops =
+            |group: &&Group| group.target.as_ref().is_some_and(|target| hops_of(self.state, target).is_some());
+        let groups = self.state.groups_running(release).filter(has_hops);
+        for name in groups.map(|group| group.name.clone()).collect::<Vec<_>>() {
+            self.touch_all_members(&name);
+        }
+    }
+
+    pub(super) fn record_release(
         &mut self,
         release: ReleaseIdent,
-        archive: Archive,
-        settings: BTreeMap<String, String>,
+        stored: StoredRelease,
     ) -> Result<(), StoreRejection> {
+        let archive = stored.archive;
         let (store, file) = (&self.state.store, archive.file);
         match store.get(&release).map(|stored| stored.archive) {
             Some(stored) if stored.file == file || stored.contents == archive.contents => {
@@ -90,12 +139,10 @@ impl Transition<'_> {
         if size.0 > max_release_bytes {
             return Err(StoreRejection::ReleaseTooLarge { size, limit: Size(max_release_bytes) });
         }
-        let (uploader, groups) = (self.actor.clone(), self.limit.clone());
-        let stored =
-            StoredRelease { archive, uploader, uploaded_at: self.now, revision: self.revision, groups, settings };
         self.state.store.removed.remove(&release);
         self.state.store.releases.insert(release.clone(), stored);
         self.emit(Event::Store(StoreEvent::ReleaseStored { release: release.clone(), file }));
+        self.judge_hops_again(&release);
         // ORDER: the releases that this one displaces don't count against the quota. A refusal restores them.
         self.expire_releases(release.package());
         let used = self.state.store.used_bytes();

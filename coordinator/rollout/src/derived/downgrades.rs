@@ -1,11 +1,12 @@
 //! Downgrades and kept members, in words.
 
-use rollcall_ident::{NodeId, ReleaseIdent};
+use rollcall_ident::{HopBan, NodeId, ReleaseIdent};
 
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::state::{Group, Node, Rollout, Service, SkipCause, State, Step, Way};
 use crate::rules::downgrade::{self, Kept};
+use crate::rules::hops::{ForbiddenHop, forbidden_hop};
 
 /// Why the member keeps its release instead of moving to `to`, if it does.
 pub(crate) fn kept_text(
@@ -18,12 +19,28 @@ pub(crate) fn kept_text(
     let because = match downgrade::why_kept(state, group, node.id, service, to)? {
         Kept::Newer => format!("{to} would be a downgrade that nobody asked for"),
         Kept::OneWay(release) => format!("{to} would be a downgrade, and {} has `rollback = false`", release.bare()),
+        Kept::ForbiddenHop => hop_text(forbidden_hop(state, group, service.release.as_ref()?, to)?),
         Kept::Restored(restored) => match &restored.release {
             Some(release) => format!("the cluster was restored from a time when it ran {release}"),
             None => "the cluster was restored from a time when it ran nothing".to_owned(),
         },
     };
     Some(format!("kept on {}, because {because}", service.release.as_ref()?))
+}
+
+fn hop_text(ForbiddenHop { rules, from, to, ban }: ForbiddenHop<'_>) -> String {
+    match ban {
+        HopBan::NoRule => format!("{to} can't follow {from}; the pack allows {}", rules.followers_of(from)),
+        HopBan::NotFinalized => format!("{to} can follow only once {from} is finalized"),
+    }
+}
+
+/// The members that a rollout takes over a forbidden hop, by the hop. One that has drifted may have any version.
+pub(crate) fn forbidden_hops_of(state: &State, rollout: &Rollout) -> Vec<(NameList, String)> {
+    remarks_on_steps(state, rollout, |group, _, service, step| {
+        let is_taken = step.skipped.is_none() && step.way == Way::Forward && service.facts.drift.is_empty();
+        forbidden_hop(state, group, step.from.as_ref().filter(|_| is_taken)?, rollout.target_of(step)).map(hop_text)
+    })
 }
 
 /// The members that a rollout keeps, by the reason.
@@ -47,13 +64,15 @@ pub(crate) fn downgraded_by(state: &State, rollout: &Rollout) -> Vec<(NameList, 
     })
 }
 
-/// One sentence for each downgrade of the rollout, and for each reason why it keeps members.
+/// One sentence for each downgrade and each forbidden hop of the rollout, and for each reason why it keeps members.
 #[must_use]
 pub fn downgrade_warnings(state: &State, rollout: &Rollout) -> Vec<String> {
     let downgraded =
         downgraded_by(state, rollout).into_iter().map(|(nodes, text)| format!("downgrades {nodes} {text}"));
     let kept = kept_by(state, rollout).into_iter().map(|(nodes, text)| format!("skips {nodes}: {text}"));
-    downgraded.chain(kept).collect()
+    let hops = forbidden_hops_of(state, rollout).into_iter();
+    let hops = hops.map(|(nodes, text)| format!("takes {nodes} over a forbidden hop: {text}"));
+    downgraded.chain(hops).chain(kept).collect()
 }
 
 /// What the group's target means for a new member.
@@ -66,6 +85,8 @@ pub enum CatchUp {
     Downgrade,
     /// It keeps its higher version.
     Keep,
+    /// It keeps its lower version.
+    ForbiddenHop,
 }
 
 /// What a catch-up does to a new member that runs `release`. `None` if it needs none.
@@ -73,12 +94,11 @@ pub enum CatchUp {
 pub fn catch_up_from(state: &State, group: &Group, release: &ReleaseIdent) -> Option<CatchUp> {
     let target = group.target.as_ref().filter(|target| *target != release)?;
     let service = Service { release: Some(release.clone()), ..Service::unprovisioned(state.now) };
-    Some(if downgrade::is_kept(state, group, NodeId([0; 16]), &service) {
-        CatchUp::Keep
-    } else if downgrade::is_downgrade(group, release, target) {
-        CatchUp::Downgrade
-    } else {
-        CatchUp::Update
+    Some(match downgrade::why_kept(state, group, NodeId([0; 16]), &service, target) {
+        Some(Kept::ForbiddenHop) => CatchUp::ForbiddenHop,
+        Some(_) => CatchUp::Keep,
+        None if downgrade::is_downgrade(group, release, target) => CatchUp::Downgrade,
+        None => CatchUp::Update,
     })
 }
 

@@ -268,6 +268,7 @@ released! {
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
         watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts, has_only_swaps,
+        is_routine_upgrade,
         pause_origins
     ]
 }

@@ -4,7 +4,8 @@
 //! itself has left the member's release. Only an operator's choice passes `rollback = false`, or moves a member that
 //! differs from a restored state.
 //!
-//! [`why_kept`] is the rule. A member that it *keeps* gets no step and starts no catch-up.
+//! [`why_kept`] is the rule. A member that it *keeps* gets no step and starts no catch-up. It also keeps a member from a
+//! forbidden hop.
 
 use std::cmp::Ordering;
 
@@ -14,6 +15,7 @@ use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::state::{Group, PackageVersion, Phase, Restored, Rollout, RolloutKind, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
+use crate::rules::hops::forbidden_hop;
 use crate::rules::package_order::compare_versions;
 
 /// Why a member keeps what it runs.
@@ -25,6 +27,8 @@ pub(crate) enum Kept<'a> {
     OneWay(&'a ReleaseIdent),
     /// The restored state has another release or configuration for it.
     Restored(&'a Restored),
+    /// The pack forbids the hop.
+    ForbiddenHop,
 }
 
 /// Who chose the target of a rollout.
@@ -32,8 +36,10 @@ pub(crate) enum Kept<'a> {
 pub(crate) enum Choice {
     /// An operator named it.
     Named,
-    /// It follows from a channel, a configuration, the group's history or the newest package.
+    /// It follows from a channel, a configuration or the group's history.
     Implied,
+    /// The planner of an upgrade chose it, and has checked the hops against the installed versions.
+    Planned { has_mixed_platforms: bool },
 }
 
 /// Whether the cluster enforces the rule.
@@ -58,6 +64,9 @@ pub(crate) fn why_kept<'a>(
     }
     if let Some(release) = one_way_release_above(group, service, to) {
         return Some(Kept::OneWay(release));
+    }
+    if forbidden_hop(state, group, from, to).is_some() {
+        return Some(Kept::ForbiddenHop);
     }
     (!was_target(group, from) && is_downgrade(group, from, to)).then_some(Kept::Newer)
 }
@@ -87,11 +96,24 @@ pub(crate) fn must_be_skipped(candidate: &Candidate<'_>) -> bool {
 ///
 /// A named target always is. An implied one is only for a member that differs from a restored state, and only if the
 /// member loses nothing by it: the rollout brings no lower version, and no configuration from before the restore.
-pub(crate) fn is_chosen(group: &Group, service: &Service, target: &ReleaseIdent, choice: Choice) -> bool {
+/// A planned one also is for a member whose release may not say what it has installed.
+pub(crate) fn is_chosen(
+    state: &State,
+    group: &Group,
+    service: &Service,
+    target: &ReleaseIdent,
+    choice: Choice,
+) -> bool {
     let Some(from) = service.release.as_ref().filter(|from| *from != target) else { return false };
     let restored = differs_from_restored(service);
-    if choice == Choice::Named {
-        return restored.is_some() || is_downgrade(group, from, target);
+    let is_forbidden = forbidden_hop(state, group, from, target).is_some();
+    match choice {
+        Choice::Named => return restored.is_some() || is_forbidden || is_downgrade(group, from, target),
+        Choice::Planned { has_mixed_platforms } if is_forbidden && restored.is_none() => {
+            return has_mixed_platforms || !service.facts.drift.is_empty();
+        }
+        Choice::Planned { .. } | Choice::Implied if is_forbidden => return false,
+        Choice::Planned { .. } | Choice::Implied => {}
     }
     restored.is_some_and(|restored| {
         let is_new_config = target.config().is_some_and(|config| config.0 >= restored.at.0);

@@ -85,6 +85,9 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
             Feature::Finalization
         }
         Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
+        Command::StartUpgrade(upgrade) if upgrade.copy.is_some() || upgrade.request.is_some() => {
+            Feature::PlannedUpgrades
+        }
         Command::FreeSuspects { .. } => Feature::KeepGoing,
         Command::OpenSessionAfterStops { .. } => Feature::PlannedStops,
         Command::StartTask(request) if request.job.reloads() => Feature::Reloads,

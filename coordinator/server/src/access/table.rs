@@ -112,6 +112,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Task", "Plan" | "Start") => (Operator, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
+        // The service requires the rights for the group, and for what the plan turns out to do.
+        ("Upgrade", "Plan" | "Start") => (Operator, WhileOpen),
         // `Updates` names packages only to a caller who may patch their machine.
         ("View", "Get" | "Watch" | "Updates") => (Viewer, UntilFinished),
         ("Window", "List" | "ListFreezes") => (Viewer, UntilFinished),

@@ -60,7 +60,7 @@ pub use moment::{moment, timestamp, wall_time};
 pub use node::{member, node, phase, redundancy};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
-pub use patch::{parse_package_names, parse_sets, patch_query, version_set};
+pub use patch::{parse_package_names, parse_sets, patch_query};
 pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::{quarantined, suspects};
@@ -74,5 +74,5 @@ pub use status::{
 pub use task::{add_script, notes_of_task, task, task_head, task_step};
 pub use token::tokens;
 pub use updates::{last_patch, pending};
-pub use upgrade::upgrade;
+pub use upgrade::{refused_by_planner, upgrade, upgrade_intent};
 pub use window::{freeze, group_windows, window};

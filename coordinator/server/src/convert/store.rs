@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{Digest, ReleaseIdent};
+use rollcall_ident::{Digest, Hop, ReleaseIdent};
+use rollcall_planning::{hop_from_wire, hop_to_wire};
 use rollcall_proto::v1;
 use rollcall_rollout::{Archive, StoreLimits, StoredFile, StoredRelease};
 
@@ -10,6 +11,15 @@ use super::{FieldError, moment, optional, required};
 
 /// BOUND: the names and values of a release's settings, which enter the state.
 const MAX_SETTINGS_BYTES: usize = 4096;
+
+/// BOUND: the encoded hops of a release, which enter the state. RabbitMQ's take 150 bytes.
+const MAX_HOPS_BYTES: usize = 16 << 10;
+
+/// Whether a release's hops are within their limit.
+pub fn hops_fit(hops: &[Hop]) -> bool {
+    let names = hops.iter().flat_map(|hop| hop.to.iter().chain([&hop.from]));
+    names.map(|name| name.len() + 4).sum::<usize>() <= MAX_HOPS_BYTES
+}
 
 /// A release that a client wants to store.
 pub struct Offer {
@@ -19,11 +29,12 @@ pub struct Offer {
     pub has_digest: bool,
     pub is_any_timestamp: bool,
     pub settings: BTreeMap<String, String>,
+    pub hops: Vec<Hop>,
 }
 
 /// Parses an offer.
 pub fn parse_offer(offer: Option<v1::ReleaseOffer>) -> Result<Offer, FieldError> {
-    let v1::ReleaseOffer { ident, digest, size_bytes, format, contents, any_timestamp, settings } =
+    let v1::ReleaseOffer { ident, digest, size_bytes, format, contents, any_timestamp, settings, hops } =
         offer.ok_or_else(|| FieldError::new("offer", "is missing"))?;
     let (release, digest) = (required::<ReleaseIdent>("ident", &ident)?.bare(), optional::<Digest>("digest", &digest)?);
     if size_bytes == 0 && digest.is_some() {
@@ -33,12 +44,16 @@ pub fn parse_offer(offer: Option<v1::ReleaseOffer>) -> Result<Offer, FieldError>
         return Err(FieldError::new("settings", format!("must have at most {MAX_SETTINGS_BYTES} bytes")));
     }
     let settings = settings.into_iter().collect();
+    let hops: Vec<Hop> = hops.into_iter().map(hop_from_wire).collect();
+    if !hops_fit(&hops) {
+        return Err(FieldError::new("hops", format!("must have at most {MAX_HOPS_BYTES} bytes")));
+    }
     let archive = Archive {
         file: StoredFile { digest: digest.unwrap_or(Digest([0; 32])), size_bytes },
         format: format.parse().map_err(|_| FieldError::new("format", "must be tar.zst or tar.gz"))?,
         contents: required("contents", &contents)?,
     };
-    Ok(Offer { release, archive, has_digest: digest.is_some(), is_any_timestamp: any_timestamp, settings })
+    Ok(Offer { release, archive, has_digest: digest.is_some(), is_any_timestamp: any_timestamp, settings, hops })
 }
 
 /// Converts a record, without what needs it.
@@ -54,6 +69,7 @@ pub fn stored_release(release: &ReleaseIdent, stored: &StoredRelease) -> v1::Sto
         uploaded_at: Some(moment(stored.uploaded_at)),
         needed_by: Vec::new(),
         settings: stored.settings.clone().into_iter().collect(),
+        hops: stored.hops.iter().cloned().map(hop_to_wire).collect(),
     }
 }
 

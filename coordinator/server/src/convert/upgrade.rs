@@ -1,16 +1,60 @@
-//! The versions of system packages. A cluster below the level of the rule on downgrades ignores them.
+//! Upgrades, and the versions of system packages. A cluster below the level of the rule on downgrades ignores those.
 
 use std::collections::{BTreeMap, HashMap};
 
-use rollcall_ident::{Digest, Feature, GroupName, ReleaseIdent};
+use rollcall_ident::{Digest, Feature, GroupName, Millis, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{PackageManager, PackageVersion, Upgrade};
+use rollcall_upgrades::Refusal;
+use rollcall_upgrades::upgrade::Intent;
+use tonic::{Code, Status};
 
 use super::agent::{at_most, short};
-use super::{FieldError, required};
+use super::{FieldError, optional, problem, required};
 
 /// BOUND: the versions in one request. The group remembers each.
 const MAX_VERSIONS: usize = 100;
+
+/// BOUND: the text of a refusal. A status holds it twice, and many clients take only 8 KiB of trailers.
+const MAX_REFUSAL_BYTES: usize = 1_600;
+
+/// Parses the request for a plan.
+///
+/// # Errors
+/// Names the first invalid field.
+pub fn upgrade_intent(request: &v1::UpgradeRequest) -> Result<(GroupName, Intent), FieldError> {
+    let to = request.to.as_deref().map(|version| match version.trim() {
+        "" => Err(FieldError::new("to", "is empty; leave it out for the newest version")),
+        version => short("to", version),
+    });
+    let intent = Intent {
+        to: to.transpose()?,
+        from: optional("from_group", &request.from_group)?,
+        min_age: request.min_age_ms.map(Millis),
+        allows_one_way: request.allow_one_way,
+    };
+    match &intent {
+        Intent { to: Some(_), from: Some(_), .. } => {
+            Err(FieldError::new("to", "can't go with `from_group`; give only one"))
+        }
+        Intent { min_age: Some(_), from: None, .. } => Err(FieldError::new("min_age_ms", "needs `from_group`")),
+        _ => Ok((required("group", &request.group)?, intent)),
+    }
+}
+
+/// The status for a refusal by the planner of upgrades and patches.
+pub fn refused_by_planner(refusal: &Refusal) -> Status {
+    let code = match refusal {
+        Refusal::UnknownGroup(_) => Code::NotFound,
+        Refusal::NothingToPatch => Code::AlreadyExists,
+        _ => Code::FailedPrecondition,
+    };
+    let mut text = refusal.to_string();
+    if text.len() > MAX_REFUSAL_BYTES {
+        text.replace_range(text.floor_char_boundary(MAX_REFUSAL_BYTES).., " …");
+    }
+    problem(code, refusal.name(), text)
+}
 
 /// Parses the request for a rollout to a package version. `None` means an ordinary rollout.
 ///
@@ -25,7 +69,7 @@ pub fn upgrade(
 ) -> Result<Option<Upgrade>, FieldError> {
     let Some(upgrade) = upgrade.filter(|_| Feature::DowngradeGuard.is_in(feature_level)) else { return Ok(None) };
     let version = upgrade.version.map(|version| package_version("upgrade.version", &version)).transpose()?;
-    Ok(Some(Upgrade { group: group.clone(), target: target.clone(), digest, version, is_named: upgrade.named }))
+    Ok(Some(Upgrade { digest, version, is_named: upgrade.named, ..Upgrade::new(group.clone(), target.clone()) }))
 }
 
 /// Parses the versions in an assignment.

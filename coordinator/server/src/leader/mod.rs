@@ -6,6 +6,7 @@
 //! - `peer_watch` records the status of the voters.
 //! - `doctor_watch` records the lasting errors of `doctor`.
 //! - `level_watch` raises the feature level.
+//! - `hop_watch` records the hops of releases that were stored without them.
 //! - `rotate_after_removals` replaces the CA key that a removed peer has.
 //! - `hand_over` transfers leadership before the leader's machine is updated.
 //! - `send_all` sends notifications.
@@ -20,6 +21,7 @@
 
 mod doctor_watch;
 mod hand_over;
+mod hop_watch;
 mod host_watch;
 mod level_watch;
 mod peer_watch;
@@ -66,6 +68,7 @@ pub async fn lead(consensus: Consensus, clock: ClusterClock, stopping: Cancellat
                 rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
                 crate::notify::send_all(consensus.clone()).boxed(),
+                hop_watch::run(consensus.clone()).boxed(),
             ];
             for task in tasks {
                 work.spawn(task);

@@ -107,6 +107,12 @@ impl Caller {
         verdict.map_err(|rejection| convert::refused(&rejection))
     }
 
+    /// Checks the rights that every upgrade of the group needs.
+    pub(super) fn authorize_routine_upgrade(&self, state: &State, group: &GroupName) -> Result<(), Status> {
+        let verdict = state.authorize_routine_upgrade(self.proof(), self.arrival_in(state), group);
+        verdict.map_err(|rejection| convert::refused(&rejection))
+    }
+
     fn arrival_in(&self, state: &State) -> Stamp {
         Stamp { wall_time: self.wall_time(), ..state.now() }
     }

@@ -38,11 +38,13 @@ mod serving;
 mod snapshot_stream;
 mod store;
 mod task;
+mod task_patch;
 mod task_plans;
 mod task_selection;
 mod task_versions;
 mod token;
 mod updates;
+mod upgrade;
 mod upload;
 mod view;
 mod window;
@@ -80,6 +82,7 @@ pub struct Services {
     /// What the views have computed.
     view_sources: Arc<Sources>,
     uploads: Semaphore,
+    upgrade_plans: Arc<Semaphore>,
     /// Held while the CA key is created or moved.
     pub changing_authority: Arc<Mutex<()>>,
 }
@@ -87,6 +90,14 @@ pub struct Services {
 impl Services {
     pub fn new(api: Api, sessions: Sessions, guard: Guard) -> Self {
         let uploads = Semaphore::new(store::MAX_UPLOADS);
-        Self { api, sessions, guard, view_sources: Arc::default(), uploads, changing_authority: Arc::default() }
+        Self {
+            api,
+            sessions,
+            guard,
+            view_sources: Arc::default(),
+            uploads,
+            upgrade_plans: Arc::new(Semaphore::new(upgrade::MAX_PLANS)),
+            changing_authority: Arc::default(),
+        }
     }
 }

@@ -322,7 +322,7 @@ fn unknown(id: RolloutId) -> Status {
 }
 
 /// The rollouts of `group`, or else all rollouts and tasks. The newest comes first.
-fn listed(state: &State, group: Option<&GroupName>) -> Vec<RolloutId> {
+pub(super) fn listed(state: &State, group: Option<&GroupName>) -> Vec<RolloutId> {
     let rollouts = state.rollouts().values().filter(|rollout| group.is_none_or(|group| rollout.group == *group));
     let tasks = state.tasks().keys().copied().filter(|_| group.is_none());
     let mut ids: Vec<RolloutId> = rollouts.map(|rollout| rollout.id).chain(tasks).collect();

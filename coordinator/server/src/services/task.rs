@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use futures::TryStreamExt as _;
 use prost::Message as _;
 use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
@@ -14,9 +13,10 @@ use tonic::{Request, Response, Status};
 
 use super::api::{Api, Caller};
 use super::rollout::start_with;
+use super::task_patch::{lacks_versions, settle};
 use super::task_plans::machine_plans;
 use super::task_selection::select_machines;
-use super::task_versions::{expect_known_platforms, highest_versions, versions_like};
+use super::task_versions::{expect_known_platforms, versions_like};
 use super::{ResponseStream, Services};
 use crate::convert::{self, AnswerLimit, FieldError};
 use crate::raft::View;
@@ -31,8 +31,13 @@ impl TaskService for Services {
     ) -> Result<Response<ResponseStream<v1::MachinePlan>>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        let (view, start) = self.resolve(&caller, &request).await?;
-        self.plans(&caller, &view, request.options, &start).await.map(Response::new)
+        let (view, mut start) = self.resolve(&caller, &request).await?;
+        expect_acceptance(&caller, &view, request.options, &start).await?;
+        if !request.strict {
+            return machine_plans(&self.api, &self.sessions, &view.state, &start).map(Response::new);
+        }
+        let (plans, _) = settle(&self.api, &self.sessions, &mut start, true).await?;
+        Ok(Response::new(Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))))
     }
 
     async fn start(&self, request: Request<v1::TaskRequest>) -> Result<Response<v1::StartRolloutResponse>, Status> {
@@ -46,17 +51,13 @@ impl TaskService for Services {
             return start_with(&self.api, &caller, limit, request.options, retry).await;
         }
         let (view, mut start) = self.resolve(&caller, &request).await?;
-        if let Job::Patch(patch) = &*start.job
-            && patch.sets.is_empty()
-        {
-            let mut patch = patch.clone();
+        if request.strict || lacks_versions(&start) {
             let asked_at = Instant::now();
-            let plans = self.plans(&caller, &view, request.options.clone(), &start).await?;
-            let plans: Vec<v1::MachinePlan> = plans.try_collect().await?;
-            patch.sets = highest_versions(&plans, start.terms.keeps_going)?;
-            let unplanned = plans.iter().filter(|machine| start.terms.keeps_going && machine.patch.is_none());
-            start.unplanned_nodes = unplanned.filter_map(|machine| machine.node_id.parse().ok()).collect();
-            start.job = Arc::new(Job::Patch(patch));
+            expect_acceptance(&caller, &view, request.options.clone(), &start).await?;
+            let (_, survey) = settle(&self.api, &self.sessions, &mut start, request.strict).await?;
+            if request.strict {
+                survey.check_work().map_err(|refusal| convert::refused_by_planner(&refusal))?;
+            }
             // The agents have their own time limit, which is longer than that of a write.
             caller.deadline += asked_at.elapsed();
         }
@@ -70,6 +71,9 @@ impl Services {
         let mut job = job_of(request)?;
         let (terms, unplanned_nodes) = terms_of(request)?;
         let like = parse_like(request, &job)?;
+        if request.strict && !matches!(job, Job::Patch(_)) {
+            return Err(FieldError::new("strict", "is only for a patch").into());
+        }
         let view = self.api.read(caller, None).await?;
         if terms.are_set() {
             self.api.expect_feature(Feature::KeepGoing, if terms.keeps_going { "keep_going" } else { "until" })?;
@@ -100,18 +104,16 @@ impl Services {
             self.api.expect_feature(Feature::RunNow, "run_now")
         }
     }
+}
 
-    /// ORDER: no agent is asked about a task that the cluster would refuse.
-    async fn plans(
-        &self,
-        caller: &Caller,
-        view: &View,
-        options: Option<v1::WriteOptions>,
-        start: &StartTask,
-    ) -> Result<ResponseStream<v1::MachinePlan>, Status> {
-        Api::dry_run(caller, view, options, Command::StartTask(Box::new(start.clone()))).await?;
-        machine_plans(&self.api, &self.sessions, &view.state, start)
-    }
+/// ORDER: no agent is asked about a task that the cluster would refuse.
+async fn expect_acceptance(
+    caller: &Caller,
+    view: &View,
+    options: Option<v1::WriteOptions>,
+    start: &StartTask,
+) -> Result<(), Status> {
+    Api::dry_run(caller, view, options, Command::StartTask(Box::new(start.clone()))).await.map(drop)
 }
 
 /// Hashes what the client asks for. The job and the labels are sorted first, because the order of a map's entries varies.

@@ -3,32 +3,37 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, NodeId, RolloutId, WallTime};
-use rollcall_proto::v1;
+use rollcall_planning::patch::sets_to_wire;
 use rollcall_rollout::{
     Group, Job, JobKind, Node, Phase, Rejection, RolloutStatus, State, Step, Task, VersionSets, outage_in,
     trouble_of_member,
 };
+use rollcall_upgrades::patch::Survey;
 use tonic::{Code, Status};
 
 use crate::convert::{self, FieldError};
 
 /// The highest version of each package that the machines of each platform would install.
-pub(super) fn highest_versions(plans: &[v1::MachinePlan], keeps_going: bool) -> Result<VersionSets, Status> {
-    if let Some(failed) = plans.iter().find(|machine| !machine.problem.is_empty() && !keeps_going) {
-        let v1::MachinePlan { node_name, problem, .. } = failed;
-        let message = format!("{node_name} can't plan the patch: {problem}; --keep-going patches the other machines");
-        return Err(refusal("not_planned", message));
-    }
-    let mut highest = rollcall_upgrades::VersionSets::default();
-    for plan in plans.iter().filter_map(|machine| machine.patch.as_ref()) {
-        highest.add(&plan.platform, plan.changes.iter().map(|change| (change.name.as_str(), change.to.as_str())));
-    }
-    let sets: Vec<_> = highest.iter().map(|(platform, versions)| convert::version_set(platform, versions)).collect();
-    if sets.is_empty() && !keeps_going {
+pub(super) fn highest_versions(survey: &Survey) -> Result<VersionSets, Status> {
+    expect_plans(survey)?;
+    let sets = sets_to_wire(&survey.highest_versions());
+    if sets.is_empty() && !survey.keeps_going {
         let message = "none of the machines can be patched now; `rollcall patch --dry-run` says why";
         return Err(refusal("not_planned", message.to_owned()));
     }
     Ok(convert::parse_sets(&sets)?)
+}
+
+/// Names only the first machine without a plan. There may be thousands.
+pub(super) fn expect_plans(survey: &Survey) -> Result<(), Status> {
+    survey.check_planned().map_err(|not_planned| {
+        let mut problems = survey.answers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
+        let (node, problem) = problems.next().expect("the check has found one");
+        refusal(
+            not_planned.name(),
+            format!("{node} can't plan the patch: {problem}; --keep-going patches the other machines"),
+        )
+    })
 }
 
 /// The versions of the patch `id`, for those platforms on which a step has succeeded, and no failed one was skipped.

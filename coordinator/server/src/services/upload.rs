@@ -19,12 +19,12 @@ use crate::storage::CopyError;
 use crate::store::{self, Failures, IDLE_TIMEOUT, Spread};
 
 /// BOUND: one chunk, as the API states it.
-const MAX_CHUNK_BYTES: usize = 1 << 20;
+pub(super) const MAX_CHUNK_BYTES: usize = 1 << 20;
 
 /// BOUND: the write after the transfer. It allows for an election and a retry.
-const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 
-const TIMESTAMP_FORMAT: &str = "%Y%m%d%H%M%S";
+pub(super) const TIMESTAMP_FORMAT: &str = "%Y%m%d%H%M%S";
 
 /// Says whether and under which ident an offer must be uploaded.
 pub async fn check(
@@ -113,7 +113,14 @@ async fn recorded_file(
 
 fn command(api: &Api, offer: &Offer) -> Result<Command, Status> {
     let release = offer.release.clone();
-    let command = if !offer.settings.is_empty() && Feature::PublicSettings.is_in(api.feature_level()?) {
+    let command = if !offer.hops.is_empty() && Feature::LoggedHops.is_in(api.feature_level()?) {
+        StoreCommand::RecordWithHops {
+            release,
+            archive: offer.archive,
+            settings: offer.settings.clone(),
+            hops: offer.hops.clone(),
+        }
+    } else if !offer.settings.is_empty() && Feature::PublicSettings.is_in(api.feature_level()?) {
         StoreCommand::RecordWithSettings { release, archive: offer.archive, settings: offer.settings.clone() }
     } else {
         StoreCommand::Record { release, archive: offer.archive }
@@ -179,7 +186,7 @@ async fn record(
 }
 
 /// INVARIANT I-39: the voters may have changed during the transfer, and a peer may have given up waiting for the record.
-async fn confirm_copies(consensus: &Consensus, view: &View, release: &ReleaseIdent) -> Result<(), Status> {
+pub(super) async fn confirm_copies(consensus: &Consensus, view: &View, release: &ReleaseIdent) -> Result<(), Status> {
     let Some(file) = view.state.store().get(release).map(|stored| stored.archive.file) else { return Ok(()) };
     if store::is_on_majority(consensus, file).await
         || store::copy_to_majority(consensus, &[file], &store::voters(consensus)).await.is_empty()
@@ -198,7 +205,7 @@ fn stored_in(view: &View, release: &ReleaseIdent) -> Result<v1::StoredRelease, S
     stored.ok_or_else(|| convert::refused(&StoreRejection::NotStored(release.clone()).into()))
 }
 
-fn not_stored(file: StoredFile, failures: &Failures) -> Status {
+pub(super) fn not_stored(file: StoredFile, failures: &Failures) -> Status {
     let message = format!("no majority of the peers can store the archive of {}: {failures}", Size(file.size_bytes));
     let all = |is_kind: fn(&CopyError) -> bool| !failures.0.is_empty() && failures.0.iter().all(|(_, it)| is_kind(it));
     if all(|error| *error == CopyError::Mismatch) {
@@ -211,7 +218,7 @@ fn not_stored(file: StoredFile, failures: &Failures) -> Status {
 }
 
 /// The first ident from `release` on, second by second, that the store has never used.
-fn first_free(store: &Store, release: &ReleaseIdent) -> ReleaseIdent {
+pub(super) fn first_free(store: &Store, release: &ReleaseIdent) -> ReleaseIdent {
     let next = |release: &ReleaseIdent| {
         let time = DateTime::strptime(TIMESTAMP_FORMAT, release.release()).ok()?.checked_add(1.second()).ok()?;
         format!("{}/{}/{}", release.package(), release.version(), time.strftime(TIMESTAMP_FORMAT)).parse().ok()

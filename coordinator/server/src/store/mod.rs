@@ -5,6 +5,7 @@
 //! | `local` | reads and writes this peer's files, off the runtime and within bounds |
 //! | `spread` | sends an upload to all voters while it arrives |
 //! | `copies` | asks the peers what they hold, and completes their copies |
+//! | `unpack` | reads a release that was made from a pack |
 //! | `upkeep` | fetches missing files, removes unrecorded ones, and looks for damage |
 //!
 //! # Invariants
@@ -14,11 +15,13 @@
 mod copies;
 mod local;
 mod spread;
+mod unpack;
 mod upkeep;
 
 pub use copies::{Shortfall, complete_copy, copy_to_majority, is_on_majority, survey, voters};
 pub use local::{IDLE_TIMEOUT, LocalCopies};
 pub use spread::{Failures, Spread, check_room};
+pub use unpack::{MAX_PACK_ARCHIVE_BYTES, unpack};
 pub use upkeep::keep_up;
 
 /// How many of `count` voters are a majority.

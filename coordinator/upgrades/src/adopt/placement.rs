@@ -13,6 +13,8 @@ pub enum CatchUp {
     Downgrade,
     /// The member keeps its newer version.
     Keep,
+    /// The member keeps its older version, because the pack forbids the hop.
+    ForbiddenHop,
     /// Nothing, until an operator starts a rollout.
     Manual,
 }
@@ -62,7 +64,9 @@ impl Placement {
         match self {
             Self::JoinsBeside(_, CatchUp::Update) => Effect::Restart,
             Self::JoinsBeside(_, CatchUp::Downgrade) => Effect::Downgrade,
-            Self::JoinsBeside(_, CatchUp::Keep | CatchUp::Manual) | Self::Joins | Self::Stays(_) => Effect::Nothing,
+            Self::JoinsBeside(_, CatchUp::Keep | CatchUp::ForbiddenHop | CatchUp::Manual)
+            | Self::Joins
+            | Self::Stays(_) => Effect::Nothing,
         }
     }
 
@@ -80,6 +84,10 @@ impl Placement {
                     format!("the group has left this version, so its catch-up downgrades it to {target}")
                 }
                 CatchUp::Keep => format!("keeps its version, which is newer than the group's {}", target.version()),
+                CatchUp::ForbiddenHop => format!(
+                    "keeps its version, because the pack forbids the hop to {}; see `rollcall doctor`",
+                    target.version()
+                ),
                 CatchUp::Manual => format!("lacks {target} until the group's next rollout"),
             }),
         }

@@ -1,25 +1,9 @@
-//! Which versions of a service may follow which. A *series* is a version's first two numbers, or what a rule names.
+//! Applies a pack's hops to the versions that a group's members have installed.
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{Hop, HopBan, HopRules, ReleaseIdent, series_of};
 
 use super::{Group, Survey};
-use crate::{Manager, NodeTexts, Pin, Refusal, ident_version, is_named};
-
-/// Stands for every series in a rule.
-const ANY: &str = "*";
-
-/// One rule of a pack.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Hop {
-    /// The beginning of the version that runs.
-    pub from: String,
-    /// The beginnings of the versions that may follow it.
-    pub to: Vec<String>,
-    /// The earlier version can't run afterwards.
-    pub is_one_way: bool,
-    /// The earlier version must be finalized first.
-    pub needs_finalize: bool,
-}
+use crate::{NodeTexts, Pin, Refusal, ident_version, is_named};
 
 /// The rules for one group's own package. Without any, every upgrade is allowed.
 #[derive(Debug, Clone, Default)]
@@ -34,8 +18,6 @@ pub struct Hops {
     pub tried_series: Vec<String>,
     /// The version that the group has last finalized, as in an ident.
     pub finalized: Option<String>,
-    /// The manager whose rules order the versions.
-    pub manager: Manager,
 }
 
 /// What keeps a member from a version.
@@ -51,45 +33,23 @@ enum Obstacle {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Next(pub String);
 
-fn series_of(version: &str) -> String {
-    let version = ident_version(version);
-    version.split(|it: char| !it.is_ascii_digit()).take(2).collect::<Vec<_>>().join(".")
-}
-
 impl Hops {
-    fn is_same_series(&self, left: &str, right: &str) -> bool {
-        let mut names = self.rules.iter().flat_map(|rule| rule.to.iter().chain([&rule.from]));
-        series_of(left) == series_of(right) || names.any(|name| is_named(left, name) && is_named(right, name))
-    }
-
-    fn is_lower(&self, left: &str, right: &str) -> bool {
-        self.manager.compare(&ident_version(left), &ident_version(right)).is_lt()
-    }
-
-    /// The first rule for a move up to another series.
-    fn rule_for(&self, from: &str, to: &str) -> Option<&Hop> {
-        let names = |name: &String, version: &str| name == ANY || is_named(version, name);
-        let is_hop = !self.is_same_series(from, to) && self.is_lower(from, to);
-        self.rules.iter().find(|rule| is_hop && names(&rule.from, from) && rule.to.iter().any(|name| names(name, to)))
+    fn rules(&self) -> HopRules<'_> {
+        HopRules(&self.rules)
     }
 
     /// `has_consent`: a person has named the version, or will be asked.
     fn obstacle(&self, from: &str, to: &str, has_consent: bool) -> Option<Obstacle> {
-        if self.is_same_series(from, to) {
-            return None;
-        }
-        if self.is_lower(to, from) {
-            let is_final =
-                self.finalized.as_ref().is_some_and(|it| self.is_lower(to, it) && !self.is_same_series(to, it));
-            let can_go_back = self.rules.is_empty() || self.rule_for(to, from).is_some_and(|rule| !rule.is_one_way);
+        let rules = self.rules();
+        if rules.is_hop(to, from) {
+            let is_final = self.finalized.as_ref().is_some_and(|finalized| rules.is_hop(to, finalized));
+            let can_go_back = self.rules.is_empty() || rules.rule_for(to, from).is_some_and(|rule| !rule.is_one_way);
             return (is_final || !can_go_back).then_some(Obstacle::NoWayBack);
         }
-        match self.rule_for(from, to) {
-            None => (!self.rules.is_empty()).then_some(Obstacle::NoRule),
-            Some(rule) if rule.needs_finalize && self.finalized != Some(ident_version(from)) => {
-                Some(Obstacle::Finalize)
-            }
-            Some(rule) => (rule.is_one_way && !has_consent).then_some(Obstacle::Consent),
+        match rules.ban(from, to, self.finalized == Some(ident_version(from))) {
+            Some(HopBan::NoRule) => Some(Obstacle::NoRule),
+            Some(HopBan::NotFinalized) => Some(Obstacle::Finalize),
+            None => (rules.is_one_way(from, to) && !has_consent).then_some(Obstacle::Consent),
         }
     }
 
@@ -97,7 +57,7 @@ impl Hops {
         let Self { group, package, .. } = self;
         match obstacle {
             Obstacle::NoRule => {
-                format!("{package} {to} can't follow {from}; the pack allows {}", self.followers_of(from))
+                format!("{package} {to} can't follow {from}; the pack allows {}", self.rules().followers_of(from))
             }
             Obstacle::NoWayBack => {
                 format!("{package} {to} can't run after {from}, because that upgrade is one-way or finalized")
@@ -109,12 +69,6 @@ impl Hops {
                 "{package} {to} has no way back to {from}: run `rollcall upgrade {group}` without --yes, or with --to {to}"
             ),
         }
-    }
-
-    fn followers_of(&self, version: &str) -> String {
-        let rules = self.rules.iter().filter(|rule| is_named(version, &rule.from));
-        let names: Vec<&str> = rules.flat_map(|rule| &rule.to).map(String::as_str).collect();
-        if names.is_empty() { "no later series".to_owned() } else { format!("only {} next", names.join(" or ")) }
     }
 
     /// The group as if its members were offered only the versions that they can take now.
@@ -137,7 +91,7 @@ impl Hops {
         for machine in &survey.machines {
             let Some(installed) = machine.inventory.package(&self.package) else { continue };
             let (from, to) = (&installed.version, pin.version_on(&machine.inventory.platform));
-            is_one_way |= self.rule_for(from, to).is_some_and(|rule| rule.is_one_way);
+            is_one_way |= self.rules().is_one_way(from, to);
             if let Some(obstacle) = self.obstacle(from, to, has_consent) {
                 problems.add(&machine.member.name, self.explain(obstacle, from, to));
             }
@@ -163,7 +117,7 @@ impl Hops {
         })
     }
 
-    /// Judges the members that did not answer by their releases, because a catch-up takes them straight to the pin.
+    /// Judges the members that did not answer by their releases, because no catch-up could take them to the pin.
     ///
     /// # Errors
     /// No rule leads there from what one of them runs.
@@ -188,9 +142,8 @@ impl Hops {
         survey.machines.iter().filter(|_| !self.rules.is_empty()).find_map(|machine| {
             let from = pin.version_on(&machine.inventory.platform);
             let offered = machine.inventory.package(&self.package)?.offered.iter();
-            let later: Vec<&String> =
-                offered.filter(|to| self.is_lower(from, to) && !self.is_same_series(from, to)).collect();
-            let to = later.iter().find(|to| self.rule_for(from, to).is_some()).or(later.last())?;
+            let later: Vec<&String> = offered.filter(|to| self.rules().is_hop(from, to)).collect();
+            let to = later.iter().find(|to| self.rules().rule_for(from, to).is_some()).or(later.last())?;
             Some(Next(self.obstacle(from, to, false).map_or_else(
                 || format!("{} {to} can follow: run `rollcall upgrade {}` again", self.package, self.group),
                 |obstacle| self.explain(obstacle, from, to),

@@ -1,20 +1,27 @@
 //! The decisions of `upgrade`, in their order:
 //!
-//! 1. [`Group::survey`] says whose inventories count.
-//! 2. [`Choice::make`] chooses the versions, and says whether the group is up to date.
-//! 3. [`Hops::check`] refuses a version that can't follow the installed one.
+//! 1. [`UnfinishedTarget::is_abandoned`] says which release the upgrade builds on.
+//! 2. [`Intent::aim`] says where the versions come from.
+//! 3. [`Decision::make`] chooses them within the pack's hops, and says which rights they need.
 //! 4. [`History::check`] refuses what a timer must not decide.
 
+mod base;
 mod choice;
+mod decision;
 mod group;
 mod history;
 mod hops;
+mod intent;
 mod offers;
 mod order;
 mod versions;
 
+pub use base::UnfinishedTarget;
 pub use choice::{Choice, Move, Request, Wish};
+pub use decision::{Decision, Excess, Facts};
 pub use group::{Group, Machine, Member, Survey};
 pub use history::{Fate, History, Proven, Record, Source, Status};
-pub use hops::{Hop, Hops, Next};
+pub use hops::{Hops, Next};
+pub use intent::{Aim, Intent};
 pub use order::Followed;
+pub use rollcall_ident::Hop;

@@ -1,7 +1,7 @@
 //! Which versions an upgrade may take, by a pack's rules.
 
+use rollcall_upgrades::Pin;
 use rollcall_upgrades::upgrade::{Hop, Hops};
-use rollcall_upgrades::{Manager, Pin};
 
 use crate::support::{Case, words};
 
@@ -19,7 +19,6 @@ fn hops(finalized: Option<&str>) -> Hops {
         package: "web".to_owned(),
         rules: vec![rule("3.12", "3.13", false), rule("3.13", "4.0 4.1", true)],
         finalized: finalized.map(str::to_owned),
-        manager: Manager::Apt,
     }
 }
 

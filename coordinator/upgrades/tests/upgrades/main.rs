@@ -4,9 +4,11 @@
 
 mod adoption;
 mod choice;
+mod decision;
 mod discovery;
 mod history;
 mod hops;
 mod options;
+mod patch;
 mod properties;
 mod support;

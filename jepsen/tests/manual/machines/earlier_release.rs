@@ -24,3 +24,9 @@ fn group_of_an_earlier_release_is_upgraded_and_undone() {
 fn debs_replace_an_earlier_release_that_was_installed_by_hand() {
     run_for_each_release(". by-hand.sh");
 }
+
+#[test]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
+fn cli_and_peers_of_two_releases_upgrade_a_group_and_its_hops_are_logged() {
+    run_for_each_release(". earlier-planner.sh; upgrade_across_releases");
+}

@@ -172,6 +172,26 @@ fn own_pack_is_adopted_upgraded_and_changed_without_its_folder() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn catch_up_takes_no_forbidden_hop_and_upgrade_no_refused_hooks() {
+    SystemdMachines::start().run(
+        ". own-pack.sh; run_cases apt 'm1 m2' upgrade_after_a_refused_swap_keeps_the_hooks_that_run \
+         leave_a_machine_two_hops_behind adopted_machine_takes_no_forbidden_hop",
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn patchers_key_upgrades_and_patches_from_python_while_leaders_die() {
+    SystemdMachines::start().run(
+        ". api.sh; run_cases apt 'm1 m2 m3' set_up_peers_and_client client_upgrades_and_patches_while_leaders_die \
+         patch_like_another_is_refused_a_withdrawn_version_only_on_request \
+         start_is_bound_to_its_plan_and_changes_only_versions \
+         patcher_is_refused_a_forbidden_hop_a_downgrade_and_new_hooks",
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn own_pack_has_hops_a_finalization_and_long_recoveries() {
     SystemdMachines::start().run(
         ". own-pack.sh; run_cases apt 'm1 m2' hops_wait_for_finalize \

@@ -5,9 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::{built_in_folder, built_in_text};
-use rollcall_ident::pack_revision;
+use rollcall_ident::{Hop, pack_revision};
 use rollcall_toml::{ConfigTypes, ValueType};
-use rollcall_upgrades::upgrade::Hop;
 use serde::Deserialize;
 
 use super::folder::{COPY, Folder};
@@ -220,6 +219,11 @@ impl Pack {
     /// The contents of its `adopt.toml`.
     pub fn adoption_rules(&self) -> AdoptionRules {
         toml::from_str(self.text(RULES)).expect("a pack has valid rules")
+    }
+
+    /// Which versions of its service may follow which.
+    pub fn hops(&self) -> Vec<Hop> {
+        self.adoption_rules().hops.into_iter().map(Hop::from).collect()
     }
 
     /// The heading of the pack's README.

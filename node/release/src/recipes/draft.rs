@@ -5,10 +5,12 @@ use std::path::PathBuf;
 
 use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_upgrades::{Form, Pins, ident_version};
-use tempfile::TempDir;
 
 use super::error::RecipeError;
+use super::pinning::VERSION;
+use super::private_folder::PrivateFolder;
 use super::recipe::Recipe;
+use super::version_copy;
 
 /// A release in a temporary folder.
 #[derive(Debug)]
@@ -17,7 +19,7 @@ pub struct PackDraft {
     pub folder: PathBuf,
     /// What it was made from, with its pins.
     pub recipe: Recipe,
-    _depot: TempDir,
+    _depot: PrivateFolder,
 }
 
 impl PackDraft {
@@ -33,10 +35,18 @@ impl PackDraft {
         Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()), form)
     }
 
+    /// A copy of the release that `base` was read from. It takes only the pins and the one-way mark of `new`.
+    pub fn copy_of(base: &Recipe, new: &Recipe, package: &PackageName) -> Result<Self, RecipeError> {
+        let name = format!("{package}/{}", ident_version(new.settings.get(VERSION)));
+        let depot = PrivateFolder::new()?;
+        version_copy::write(base, new, &name, depot.path())?;
+        Ok(Self { folder: depot.path().to_owned(), recipe: Recipe::read(depot.path(), &name)?, _depot: depot })
+    }
+
     fn write(recipe: Recipe, name: &str, form: &Form) -> Result<Self, RecipeError> {
         let ident = format!("{name}/19700101000000").parse();
         let ident = ident.map_err(|_| RecipeError::Failed(format!("can't name a release {name:?}")))?;
-        let depot = TempDir::new().map_err(RecipeError::failed)?;
+        let depot = PrivateFolder::new()?;
         let folder = recipe.release(&ident, name, form)?.store(depot.path())?;
         Ok(Self { folder, recipe, _depot: depot })
     }

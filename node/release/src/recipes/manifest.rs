@@ -41,6 +41,10 @@ impl ManifestText {
         self.values.contains_key("rollback")
     }
 
+    pub fn is_one_way(&self) -> bool {
+        self.values.get("rollback") == Some(&false.into())
+    }
+
     /// Adds or removes `rollback = false`.
     pub fn set_one_way(&mut self, is_one_way: bool) {
         const LINE: &str = "rollback = false\n";

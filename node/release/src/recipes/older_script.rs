@@ -39,7 +39,7 @@ fn statements(script: &str) -> Vec<&str> {
 }
 
 /// The lines of a shell script. A quoted text may span several.
-fn pieces(script: &str) -> Vec<&str> {
+pub(super) fn pieces(script: &str) -> Vec<&str> {
     let (mut found, mut start, mut quote) = (Vec::new(), 0, None);
     let mut characters = script.char_indices();
     while let Some((index, character)) = characters.next() {

@@ -8,7 +8,6 @@ use rollcall_toml::variable_for;
 
 use super::catalog::{Pack, SCRIPT};
 use super::error::RecipeError;
-use super::pinning::EXTRA_PACKAGES;
 use super::settings::Settings;
 
 /// Every hook sources this file, if the release has it.
@@ -52,9 +51,7 @@ impl OwnCode {
 
     /// The script that needs the hooks to install the packages: it uses their code, or sets a version.
     pub fn that_needs_old_form(&self, settings: &Settings) -> Option<String> {
-        let rules = settings.pack.adoption_rules().pins;
-        let keys = rules.into_iter().flat_map(|rule| rule.package_setting.into_iter().chain([rule.version_setting]));
-        let assignments: Vec<_> = keys.chain([EXTRA_PACKAGES.to_owned()]).map(|key| format!("{key}=")).collect();
+        let assignments: Vec<_> = settings.pin_keys().into_iter().map(|key| format!("{key}=")).collect();
         let sets_pin = |line: &str| {
             let mut commands =
                 line.split([';', '&', '|', ')', '{']).map(|command| command.trim().trim_start_matches("then "));

@@ -15,6 +15,9 @@ pub const VERSION: &str = "version";
 /// The setting with further packages, as `NAME=VERSION` separated by spaces.
 pub const EXTRA_PACKAGES: &str = "extra_packages";
 
+/// BOUND: a name, a version or a platform. Debian's longest have about 100 bytes.
+const MAX_PIN_TEXT: usize = 256;
+
 impl Settings {
     /// The service's own package, if the settings name it.
     pub fn own_package(&self) -> Option<&str> {
@@ -51,8 +54,16 @@ impl Settings {
         versions.map(|(platform, version)| (platform.clone(), version.to_owned())).collect()
     }
 
+    /// The settings that pin a package.
+    pub(super) fn pin_keys(&self) -> Vec<String> {
+        let rules = self.pack.adoption_rules().pins.into_iter();
+        let keys = rules.flat_map(|rule| rule.package_setting.into_iter().chain([rule.version_setting]));
+        keys.chain([EXTRA_PACKAGES.to_owned()]).collect()
+    }
+
     /// Replaces the pins.
     pub fn pin(&mut self, pins: &Pins) -> Result<(), RecipeError> {
+        pins.all().try_for_each(check).map_err(RecipeError::Failed)?;
         let package = &pins.own.package;
         match self.pack.package_setting() {
             Some(key) => self.set(&key, package.clone()),
@@ -113,4 +124,17 @@ impl Settings {
 
 fn extra_pins(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split_whitespace().filter_map(|pin| pin.split_once('='))
+}
+
+/// Agents supply these texts. None may become a second pin, an option or shell code.
+fn check(pin: &Pin) -> Result<(), String> {
+    let mut texts = [&pin.package, &pin.version].into_iter().chain(pin.platforms.keys()).chain(pin.platforms.values());
+    if texts.any(|text| text.len() > MAX_PIN_TEXT) {
+        return Err(format!("a package's name, version or platform has more than {MAX_PIN_TEXT} bytes"));
+    }
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "._-+~/".contains(character);
+    if let Some(platform) = pin.platforms.keys().find(|platform| !platform.chars().all(is_plain)) {
+        return Err(format!("{platform:?} is not a platform, such as debian-12/amd64"));
+    }
+    PackagePin::new(vec![pin.package.clone()], pin.version.clone(), pin.platforms.clone()).map(drop)
 }

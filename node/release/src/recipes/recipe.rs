@@ -27,10 +27,10 @@ const MAX_PUBLIC_BYTES: usize = 3000;
 pub struct Recipe {
     /// What the hooks read.
     pub settings: Settings,
-    manifest: ManifestText,
+    pub(super) manifest: ManifestText,
     own_code: OwnCode,
     /// The folder and the pack of an earlier release, whose added files a new one also gets.
-    base: Option<(PathBuf, Pack)>,
+    pub(super) base: Option<(PathBuf, Pack)>,
 }
 
 impl Recipe {
@@ -159,13 +159,24 @@ impl Recipe {
 
     /// Whether the release that was read has an earlier revision of its pack than a new one would.
     pub fn has_older_hooks(&self) -> bool {
-        let revision_in = |folder: &Path| fs::read_to_string(folder.join(REVISION_FILE)).ok()?.trim().parse().ok();
-        self.base.as_ref().is_some_and(|(folder, pack)| revision_in(folder).unwrap_or(1) < pack.revision())
+        self.base.as_ref().is_some_and(|(folder, pack)| revision_in(folder) < pack.revision())
+    }
+
+    /// Whether the two releases that were read have different code of their packs.
+    pub fn has_other_hooks_than(&self, other: &Self) -> bool {
+        let code_of = |recipe: &Self| recipe.base.as_ref().map(|(folder, pack)| (pack.label(), revision_in(folder)));
+        code_of(self) != code_of(other)
+    }
+
+    /// Whether the two differ in a setting that pins no package.
+    pub fn has_other_settings_than(&self, other: &Self) -> bool {
+        let pin_keys = self.settings.pin_keys();
+        self.changes_in(other).iter().any(|change| !pin_keys.contains(&change.key))
     }
 
     /// Says in the manifest whether the hop to this release is one-way, if the pack has hops and leaves that open.
     pub fn set_one_way(&mut self, is_one_way: bool) {
-        if !self.pack().adoption_rules().hops.is_empty() && !Self::of(self.pack()).manifest.names_rollback() {
+        if (is_one_way || !self.pack().hops().is_empty()) && !Self::of(self.pack()).manifest.names_rollback() {
             self.manifest.set_one_way(is_one_way);
         }
     }
@@ -212,8 +223,11 @@ fn with_edits(stored: Settings, script: &str) -> Settings {
     edited
 }
 
-/// The settings of the release at `path` that every viewer may read. Empty unless it is a folder from today's packs.
-pub fn public_settings(path: &Path) -> Values {
-    let recipe = path.join(SETTINGS_FILE).exists().then(|| Recipe::read(path, "").ok()).flatten();
-    recipe.map(|recipe| recipe.public_values()).unwrap_or_default()
+fn revision_in(folder: &Path) -> u32 {
+    fs::read_to_string(folder.join(REVISION_FILE)).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(1)
+}
+
+/// The recipe of the release at `path`, if that is a folder from today's packs.
+pub fn recipe_at(path: &Path) -> Option<Recipe> {
+    path.join(SETTINGS_FILE).exists().then(|| Recipe::read(path, "").ok()).flatten()
 }

@@ -36,19 +36,19 @@ pub struct Settings {
 
 /// The contents of [`SETTINGS_FILE`].
 #[derive(Serialize, Deserialize)]
-struct Stored {
+pub(super) struct Stored {
     pack: String,
     /// Agents swap the hooks of two releases that differ in this, and not in their packages.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     revision: String,
     /// The BLAKE3 of the generated `settings.sh`. It shows whether somebody has edited that.
-    script_digest: String,
+    pub script_digest: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     shell: Vec<String>,
     #[serde(default)]
-    settings: BTreeMap<String, toml::Value>,
+    pub settings: BTreeMap<String, toml::Value>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    platforms: BTreeMap<String, Values>,
+    pub platforms: BTreeMap<String, Values>,
 }
 
 impl Settings {
@@ -99,11 +99,7 @@ impl Settings {
             let index = template.lines().position(|line| line == setting.line).expect("the template has this line");
             lines[index] = setting.line_with(&value);
         }
-        for (platform, values) in &self.platforms {
-            let known = values.iter().filter(|(key, _)| settings.contains_key(*key));
-            let assignments: Vec<_> = known.map(|(key, value)| format!("{key}={}", shell_quoted(value))).collect();
-            lines.push(format!("{PLATFORM_CASE} {}) {} ;; esac", shell_quoted(platform), assignments.join(" ")));
-        }
+        lines.extend(self.platform_lines(|key| settings.contains_key(key)));
         let script: String = lines.iter().chain(&self.shell).flat_map(|line| [line.as_str(), "\n"]).collect();
         let stored = Stored {
             pack: self.pack.name.clone(),
@@ -115,9 +111,19 @@ impl Settings {
         };
         Ok((format!("{HEADING}{}", toml::to_string(&stored).map_err(RecipeError::failed)?), script))
     }
+
+    /// The lines of `settings.sh` that give each platform its versions.
+    pub(super) fn platform_lines(&self, is_known: impl Fn(&String) -> bool) -> Vec<String> {
+        let line = |(platform, values): (&String, &Values)| {
+            let known = values.iter().filter(|(key, _)| is_known(key));
+            let assignments: Vec<_> = known.map(|(key, value)| format!("{key}={}", shell_quoted(value))).collect();
+            format!("{PLATFORM_CASE} {}) {} ;; esac", shell_quoted(platform), assignments.join(" "))
+        };
+        self.platforms.iter().map(line).collect()
+    }
 }
 
-fn digest_of(script: &str) -> String {
+pub(super) fn digest_of(script: &str) -> String {
     blake3::hash(script.as_bytes()).to_hex().to_string()
 }
 

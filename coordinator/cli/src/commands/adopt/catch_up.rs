@@ -39,6 +39,7 @@ impl CatchUps {
     pub fn of(&self, release: &ReleaseIdent) -> CatchUp {
         match self.by_release.get(&release.to_string()).map(String::as_str) {
             Some("keep") => CatchUp::Keep,
+            Some("forbidden_hop") => CatchUp::ForbiddenHop,
             _ if self.is_manual => CatchUp::Manual,
             Some("downgrade") => CatchUp::Downgrade,
             _ => CatchUp::Update,

@@ -1,5 +1,6 @@
 //! Asks the nodes which pack their service needs.
 
+use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_release::recipes::Pack;
 use rollcall_upgrades::NodeTexts;
@@ -9,7 +10,6 @@ use super::AdoptArgs;
 use super::search::Found;
 use crate::app::App;
 use crate::failure::Failure;
-use crate::guided::Inspected;
 
 const ADVICE: &str = "name the service with --pack, or its apt or dnf package with --package";
 

@@ -10,6 +10,7 @@ mod view;
 use std::collections::BTreeMap;
 
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
+use rollcall_planning::{PackRelease, usable_form};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{GENERIC, Pack, Recipe};
 use rollcall_upgrades::SettingChange;
@@ -22,11 +23,9 @@ use self::view::{AdoptView, NodeView, policy_text};
 use crate::app::App;
 use crate::args::{Format, WriteArgs};
 use crate::commands::group;
-use crate::commands::pack::{PackRelease, parse_pack, warn_of_old_form};
+use crate::commands::pack::{parse_pack, warn_of_old_form};
 use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{
-    ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say, usable_form,
-};
+use crate::guided::{ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say};
 use crate::view::{AssignmentView, GroupView, MemberView};
 
 /// The setting with the user of a pack's hooks.

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use rollcall_ident::{PackageName, ReleaseIdent};
+use rollcall_planning::upgrade::{Base, Subject};
+use rollcall_planning::{PackRelease, bare_release, package_version};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{PackDraft, Recipe};
 use rollcall_upgrades::adopt::pins_across_platforms;
@@ -12,21 +14,25 @@ use super::catch_up::CatchUps;
 use super::search::{Found, adoptees};
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
-use crate::commands::pack::{PackRelease, Stored, bare_release};
 use crate::failure::Failure;
-use crate::guided::package_version;
-use crate::store::Draft;
-use crate::store::upload;
+use crate::guided::stored_releases;
+use crate::store::{Draft, upload};
 use crate::view::GroupView;
 
-/// The release whose settings an adoption keeps: the group's target, or else the newest that it has adopted.
+/// The release whose settings an adoption keeps: the one that an upgrade builds on, or else the newest that was adopted.
 pub(super) async fn earlier_release(group: Option<&GroupView>, app: &App) -> Result<Option<PackRelease>, Failure> {
     let Some(group) = group else { return Ok(None) };
+    // A new member must not get the hooks of a swap that was stopped.
+    if let (Some(_), Ok(name)) = (&group.target, group.name.parse())
+        && let Ok(base) = Base::read(Subject::read(&name, app).await?, false, app).await
+    {
+        return Ok(Some(base.release));
+    }
     let assignment = group.proposed_assignment.as_ref().or(group.assignment.as_ref());
     let adopted = assignment.into_iter().flat_map(|assignment| assignment.adopted.values());
     let newest = adopted.filter_map(|adopted| bare_release(&adopted.release)).max_by(ReleaseIdent::cmp_by_version);
     let Some(release) = group.target.as_deref().and_then(bare_release).or(newest) else { return Ok(None) };
-    Stored::list(group.package.as_deref(), &ReadArgs::default(), app).await?.pack_release(&release, app).await
+    stored_releases(group.package.as_deref(), &ReadArgs::default(), app).await?.pack_release(&release, app).await
 }
 
 /// A release for each combination of installed versions.

@@ -1,6 +1,7 @@
 //! Finds the service on the selected nodes.
 
 use rollcall_ident::ReleaseIdent;
+use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_release::recipes::Recipe;
 use rollcall_upgrades::Inventory;
@@ -9,7 +10,6 @@ use rollcall_upgrades::adopt::{Adoptee, Finding, Search};
 use super::{AdoptArgs, USER_SETTING};
 use crate::app::App;
 use crate::failure::Failure;
-use crate::guided::Inspected;
 use crate::view::{GroupView, MemberView};
 
 /// A selected node.

@@ -1,5 +1,6 @@
 //! What `deploy` checks before it uploads anything.
 
+use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 
 use super::{DeployArgs, NewMembers};
@@ -7,7 +8,7 @@ use crate::app::App;
 use crate::args::ReadArgs;
 use crate::commands::node_out;
 use crate::failure::Failure;
-use crate::guided::{Inspected, inspect, refuse_problems, warn_of};
+use crate::guided::{inspect, refuse_problems, warn_of};
 use crate::store::LocalRelease;
 use crate::view::GroupView;
 

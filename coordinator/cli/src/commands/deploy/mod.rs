@@ -6,6 +6,7 @@ mod start;
 use std::path::PathBuf;
 
 use rollcall_ident::{GroupName, UnitName};
+use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
 use serde::Serialize;
@@ -16,9 +17,7 @@ use crate::app::App;
 use crate::args::Format;
 use crate::commands::group;
 use crate::failure::{Failure, Outcome};
-use crate::guided::{
-    Inspected, Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say,
-};
+use crate::guided::{Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say};
 use crate::store::{LocalRelease, upload};
 use crate::view::{AssignmentView, GroupView};
 

@@ -2,7 +2,6 @@
 
 mod argument;
 mod new;
-mod stored;
 mod view;
 
 use std::path::{Path, PathBuf};
@@ -13,7 +12,6 @@ use rollcall_release::recipes::{Pack, Recipe, Release, parse_assignments, renewa
 use rollcall_upgrades::{Form, OldFormCause};
 
 pub use self::argument::parse_pack;
-pub use self::stored::{PackRelease, Stored, bare_release};
 use self::view::{PackView, PacksView, WrittenView};
 use crate::app::App;
 use crate::failure::{Exit, Failure, Outcome};

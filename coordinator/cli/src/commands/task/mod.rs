@@ -8,7 +8,9 @@ mod script;
 use std::collections::BTreeSet;
 
 use rollcall_ident::{Millis, natural_key};
+use rollcall_planning::patch::survey_of;
 use rollcall_proto::v1;
+use rollcall_upgrades::patch::Survey;
 use serde::Serialize;
 
 use crate::app::App;
@@ -61,6 +63,9 @@ struct Task {
     rollout: Option<RolloutView>,
     #[serde(skip)]
     request: v1::TaskRequest,
+    /// The machines' plans, as the rules of a patch read them.
+    #[serde(skip)]
+    survey: Survey,
 }
 
 impl Task {
@@ -73,9 +78,12 @@ impl Task {
         // The actor decides whose approval counts. A plan must not use up the request id of the start.
         let planned = v1::TaskRequest { options: Some(roll.write.for_follow_up().into_wire()), ..request.clone() };
         let open = async || app.client.call(planned.clone(), async |channel, it| tasks(channel).plan(it).await).await;
-        let plans = gather(doing, open, app).await.map_err(|failure| with_unknown_job_explained(failure, command))?;
-        let mut machines: Vec<_> = plans.into_iter().map(MachinePlanView::from).collect();
-        machines.sort_by_cached_key(|machine| natural_key(&machine.node_name));
+        let mut plans =
+            gather(doing, open, app).await.map_err(|failure| with_unknown_job_explained(failure, command))?;
+        plans.sort_by_cached_key(|machine| natural_key(&machine.node_name));
+        let terms = request.unattended_patch.as_ref().and_then(|patch| patch.terms);
+        let survey = survey_of(&plans, terms.is_some_and(|terms| terms.keep_going));
+        let machines: Vec<_> = plans.into_iter().map(MachinePlanView::from).collect();
         if machines.is_empty() {
             return Err(Failure::Failed(
                 "no node is selected; `rollcall node list` shows the nodes that have joined".to_owned(),
@@ -83,12 +91,20 @@ impl Task {
         }
         let node_ids = machines.iter().map(|machine| machine.node_id.clone()).collect();
         let request = v1::TaskRequest { node_ids, nodes: Vec::new(), labels: [].into(), ..request };
-        Ok(Self { machines, request, ..Self::unplanned(roll) })
+        Ok(Self { machines, request, survey, ..Self::unplanned(roll) })
     }
 
     fn unplanned(roll: &Roll) -> Self {
         let (dry_run, request) = (roll.consent.dry_run, v1::TaskRequest::default());
-        Self { revision: None, dry_run, changed: false, machines: Vec::new(), rollout: None, request }
+        Self {
+            revision: None,
+            dry_run,
+            changed: false,
+            machines: Vec::new(),
+            rollout: None,
+            request,
+            survey: Survey::default(),
+        }
     }
 
     /// The machines that take part.

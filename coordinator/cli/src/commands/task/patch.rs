@@ -4,18 +4,19 @@ use std::collections::BTreeSet;
 
 use clap::ValueEnum;
 use rollcall_ident::{Millis, RolloutId, escape_controls};
+use rollcall_planning::patch::sets_to_wire;
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
-use rollcall_upgrades::VersionSets;
+use rollcall_upgrades::Refusal;
 
 use super::{MachineArgs, Task, job_timeout_arg};
 use crate::app::App;
 use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{Roll, refuse_problems, say};
+use crate::guided::{Roll, say};
 use crate::output::{Page, wrap};
 use crate::table::patch::plan_blocks;
 use crate::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
-use crate::view::{MachinePlanView, PatchPlanView, is_missed};
+use crate::view::{MachinePlanView, PatchPlanView};
 use crate::when::When;
 
 /// Install the pending updates on machine after machine, and restart or reboot only what needs it
@@ -76,7 +77,7 @@ enum Reboot {
 pub async fn run(args: PatchArgs, app: &App) -> Outcome {
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
-    let busy_count = plans_of(&task).filter(|(_, plan)| plan.has_work()).count() + postponed(&task).count();
+    let busy_count = task.survey.busy_count();
     args.roll.consent.show(&plan_text(&task, busy_count > 0, page), app)?;
     let outcome = if busy_count > 0 {
         let question = format!("Patch {}?", pace_text(busy_count, task.request.parallel));
@@ -116,18 +117,11 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
     // A plan for fixed versions gives another reason for these.
     warn_of_unclassified(&task, app);
     if args.like.is_some() {
-        refuse_withdrawn(&task)?;
+        task.survey.check_offered()?;
         return Ok(task);
     }
-    let mut sets = VersionSets::default();
-    for (_, plan) in plans_of(&task) {
-        sets.add(&plan.platform, plan.changes.iter().map(|change| (change.name.as_str(), change.to.as_str())));
-    }
-    let wire = sets.iter().map(|(platform, versions)| v1::VersionSet {
-        platform: platform.to_owned(),
-        versions: versions.clone().into_iter().collect(),
-    });
-    let patch = job(args, wire.collect(), app);
+    let sets = task.survey.highest_versions();
+    let patch = job(args, sets_to_wire(&sets), app);
     if let Some(unattended) = &mut task.request.unattended_patch {
         let unplanned = task.machines.iter().filter(|machine| machine.patch.is_none());
         unattended.unplanned_node_ids = unplanned.map(|machine| machine.node_id.clone()).collect();
@@ -135,40 +129,14 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
     } else {
         task.request.job = Some(v1::Job { kind: Some(Kind::Patch(patch)) });
     }
-    // The plan that is shown must be the one for the chosen versions.
-    if sets.disputed().is_empty() {
-        return if has_other_machines_version(&task, &sets) {
-            plan_everywhere(task.request, args, app).await
-        } else {
-            Ok(task)
-        };
+    if !sets.disputed().is_empty() {
+        let disputed = crate::table::some_of(app.output.page(), &sets.disputed(), ", ");
+        app.output.note(&format!(
+            "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
+        ));
     }
-    let disputed = crate::table::some_of(app.output.page(), &sets.disputed(), ", ");
-    app.output.note(&format!(
-        "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
-    ));
-    plan_everywhere(task.request, args, app).await
-}
-
-/// Whether a machine has left a package out that the patch installs on another of its platform.
-fn has_other_machines_version(task: &Task, sets: &VersionSets) -> bool {
-    plans_of(task).any(|(_, plan)| {
-        let mut own_sets = sets.iter().filter(|(platform, _)| *platform == plan.platform);
-        own_sets.any(|(_, versions)| plan.left_out.iter().any(|package| versions.contains_key(&package.name)))
-    })
-}
-
-/// A version that only some machines lack comes from a source of the others. One that no machine can get is gone.
-fn refuse_withdrawn(task: &Task) -> Result<(), Failure> {
-    let changes = plans_of(task).flat_map(|(_, plan)| &plan.changes);
-    let offered: BTreeSet<_> = changes.map(|change| (&change.name, &change.to)).collect();
-    let problems = plans_of(task).filter(|(_, plan)| plan.dead_sources.is_empty()).filter_map(|(node, plan)| {
-        let missing = plan.left_out.iter().filter(|it| it.reason == "not_offered");
-        let gone = missing.filter(|it| !offered.contains(&(&it.name, &it.version)));
-        let gone: Vec<String> = gone.map(|it| format!("{}={}", it.name, it.version)).collect();
-        (!gone.is_empty()).then(|| (node, format!("no source of this machine offers {}", gone.join(" "))))
-    });
-    refuse_problems("versions of that patch are gone; leave their packages out with --exclude", problems)
+    // The plan that is shown must be the one for the chosen versions.
+    if task.survey.is_outdated_by(&sets) { plan_everywhere(task.request, args, app).await } else { Ok(task) }
 }
 
 async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {
@@ -178,10 +146,7 @@ async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) 
         (false, None) => "`rollcall patch`",
     };
     let task = Task::plan(request, &args.roll, command, app).await?;
-    let problems = task.participants().filter_map(|machine| Some((machine.node_name.as_str(), problem_of(machine)?)));
-    let refusal =
-        "not every machine can plan the patch; repair these, choose others with --nodes, or pass --keep-going";
-    refuse_problems(refusal, problems.filter(|_| !args.keep_going))?;
+    task.survey.check_planned()?;
     Ok(task)
 }
 
@@ -189,13 +154,9 @@ fn problem_of(machine: &MachinePlanView) -> Option<String> {
     machine.problem.clone().or_else(|| machine.patch.is_none().then(|| "it has sent no plan".to_owned()))
 }
 
-fn keeps_going(task: &Task) -> bool {
-    task.request.unattended_patch.as_ref().and_then(|patch| patch.terms).is_some_and(|terms| terms.keep_going)
-}
-
 /// The machines without a plan for which a patch that keeps going waits, each with its reason.
 fn postponed(task: &Task) -> impl Iterator<Item = (&MachinePlanView, String)> {
-    task.machines.iter().filter(|_| keeps_going(task)).filter_map(|machine| match machine.skipped.as_deref() {
+    task.machines.iter().filter(|_| task.survey.keeps_going).filter_map(|machine| match machine.skipped.as_deref() {
         None => Some((machine, problem_of(machine)?)),
         Some(skipped) => (skipped == "offline").then(|| (machine, "it is offline".to_owned())),
     })
@@ -232,7 +193,7 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
     blocks.push(machine_lines(page, reasons).join("\n"));
     if has_work {
         let warning = "A patch has no way back: Rollcall does not downgrade these packages.".to_owned();
-        let subject = if keeps_going(task) { "The turn of a member" } else { "It" };
+        let subject = if task.survey.keeps_going { "The turn of a member" } else { "It" };
         let sentences: Vec<_> = approval_line(page, &task.machines, subject).into_iter().chain([warning]).collect();
         blocks.push(wrap(&sentences.join("\n"), page.width).join("\n"));
     }
@@ -272,8 +233,7 @@ fn still_pending(task: &Task, page: &Page) -> String {
 
 /// A machine that could not be asked may have updates pending.
 fn without_work(task: &Task, app: &App) -> Outcome {
-    let is_unknown = |machine: &&MachinePlanView| machine.skipped.as_ref().is_some_and(|why| is_missed("patch", why));
-    let missed: Vec<_> = task.machines.iter().filter(is_unknown).map(|machine| machine.node_name.clone()).collect();
+    let missed = if let Err(Refusal::MachinesMissed(names)) = task.survey.check_work() { names } else { Vec::new() };
     if missed.is_empty() || task.dry_run {
         let asked_count = task.participants().count();
         let text = match (asked_count, task.machines.len() - asked_count) {

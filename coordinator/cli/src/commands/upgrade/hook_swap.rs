@@ -5,29 +5,30 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_planning::upgrade::{Base, Edits};
+use rollcall_planning::{Cluster as _, PackRelease, bare_release};
 use rollcall_proto::v1;
-use rollcall_release::recipes::{PackDraft, VERSION};
+use rollcall_release::recipes::{PackDraft, Recipe, VERSION};
 use rollcall_upgrades::Form;
 
 use super::UpgradeArgs;
-use super::decision::read_group;
 use crate::app::App;
 use crate::args::{ReadArgs, WriteArgs};
-use crate::client::rollouts;
-use crate::commands::pack::{PackRelease, bare_release};
+use crate::client::{rollouts, stores};
 use crate::commands::{group, rollout};
 use crate::failure::{Exit, Failure};
 use crate::guided::{announce, changes_text, say};
 use crate::live::{self, Patience};
-use crate::store::Draft;
-use crate::store::upload;
+use crate::store::{Draft, upload};
 use crate::view::{GroupView, MemberView};
 
 /// What has become of the swap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Swap {
-    /// The hooks are current, or only a step can replace them.
+    /// The group keeps its hooks.
     None,
+    /// Only a step can replace them, so a new release has the new ones.
+    WithStep,
     /// A dry run has shown it.
     Planned,
     Done,
@@ -35,29 +36,76 @@ pub(super) enum Swap {
     Waits(String),
 }
 
-/// Swaps the hooks, if the group's pack has changed.
-pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Result<Swap, Failure> {
-    let (found, _, base) = read_group(name, args, app).await?;
-    let mut recipe = base.recipe.with_pack(args.pack.as_ref().unwrap_or(base.recipe.pack()))?;
-    let is_changed = base.recipe.has_older_hooks() || recipe.pack().label() != base.recipe.pack().label();
-    // The caller has decided about the group as it is now, and a swap would change it.
-    if !is_changed || recipe.pack().name != base.recipe.pack().name || args.roll.write.expected_revision.is_some() {
+impl Swap {
+    /// Whether a rollout of its own brings the hooks, or would.
+    pub fn is_separate(&self) -> bool {
+        !matches!(self, Self::None | Self::WithStep)
+    }
+}
+
+/// Swaps the hooks, if the group's pack has changed. `may_start`: the caller may start any rollout of the group.
+pub(super) async fn run(
+    base: &Base,
+    edits: &Edits,
+    may_start: bool,
+    args: &UpgradeArgs,
+    app: &App,
+) -> Result<Swap, Failure> {
+    let name = &base.subject.name;
+    let present = &base.release.recipe;
+    let recipe = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
+    let is_changed = present.has_older_hooks() || recipe.pack() != present.pack();
+    // Only an option tries a swap again that somebody has just stopped.
+    if !is_changed || (edits.is_empty() && base.abandoned_rollout.is_some()) {
         return Ok(Swap::None);
     }
+    if edits.is_empty() && !(may_start && may_publish(base, app).await?) {
+        let who = if may_start { "a publisher" } else { "an admin" };
+        app.output.note(&format!("note: {name} keeps its older hooks until {who} runs `rollcall upgrade {name}`"));
+        return Ok(Swap::None);
+    }
+    // The caller has decided about the group as it is now, and a swap would change it.
+    if recipe.pack().name != present.pack().name || args.roll.write.expected_revision.is_some() {
+        return Ok(Swap::WithStep);
+    }
+    swap(base, recipe, edits, args, app).await
+}
+
+/// Offers the stored release again, which needs the rights of an upload.
+async fn may_publish(base: &Base, app: &App) -> Result<bool, Failure> {
+    let v1::StoredRelease { ident, digest, size_bytes, format, contents, .. } =
+        base.subject.stored.record(&base.release.ident).cloned().unwrap_or_default();
+    let offer = Some(v1::ReleaseOffer { ident, digest, size_bytes, format, contents, ..v1::ReleaseOffer::default() });
+    let request = v1::CheckUploadRequest { offer };
+    match app.client.call(request, async |channel, request| stores(channel).check_upload(request).await).await {
+        Err(failure) if failure.is_refusal("role_missing") || failure.is_refusal("group_not_allowed") => Ok(false),
+        checked => checked.map(|_| true),
+    }
+}
+
+async fn swap(
+    Base { subject, release: base, .. }: &Base,
+    mut recipe: Recipe,
+    edits: &Edits,
+    args: &UpgradeArgs,
+    app: &App,
+) -> Result<Swap, Failure> {
+    let name = &subject.name;
+    let group = GroupView::from(subject.group.clone());
     let without_swap = |why: String| {
         app.output.note(&format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}"));
-        Ok(Swap::None)
+        Ok(Swap::WithStep)
     };
     // The new hooks may need a setting. One that changes the packages waits for the upgrade itself.
     let mut with_settings = recipe.clone();
-    with_settings.set(&args.settings.values(recipe.pack())?)?;
+    with_settings.set(&edits.values)?;
     if with_settings.settings.manifest_pins().ok() == recipe.settings.manifest_pins().ok() {
         recipe = with_settings;
     }
     let form = recipe.form(Form::New);
     if recipe.settings.get(VERSION).is_empty() {
         return without_swap("its release names no package version".to_owned());
-    } else if let Some(why) = obstacle(&found.item, &base, app).await? {
+    } else if let Some(why) = obstacle(&group, base, app).await? {
         return without_swap(why);
     }
     recipe.set_one_way(false);
@@ -68,7 +116,7 @@ pub(super) async fn run(name: &GroupName, args: &UpgradeArgs, app: &App) -> Resu
     let upgrade = Some(v1::PackageUpgrade { version: None, named: true });
     let plan = rollout::fetch_plan(name, planned.to_string(), upgrade.clone(), &ReadArgs::default(), app).await?;
     let config_of = |release: &str| release.parse::<ReleaseIdent>().ok().and_then(|release| release.config());
-    let mut releases = found.item.members.iter().filter_map(|member| member.release.as_deref());
+    let mut releases = group.members.iter().filter_map(|member| member.release.as_deref());
     if releases.any(|release| config_of(release) != config_of(&plan.item.target)) {
         return without_swap("some members lack its configuration".to_owned());
     }
@@ -129,8 +177,12 @@ async fn obstacle(group: &GroupView, base: &PackRelease, app: &App) -> Result<Op
         return Ok(Some(format!("{id} is active")));
     }
     for release in others {
-        let pins =
-            PackRelease::download(&release, app).await.ok().and_then(|it| it.recipe.settings.manifest_pins().ok());
+        let pins = app
+            .release(&release)
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .and_then(|it| it.recipe.settings.manifest_pins().ok());
         if pins.is_none() || pins != base.recipe.settings.manifest_pins().ok() {
             return Ok(Some("its members run different versions".to_owned()));
         }

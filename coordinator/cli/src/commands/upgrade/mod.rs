@@ -1,14 +1,11 @@
 //! `rollcall upgrade`: rolls groups to a newer version of their system packages.
 
-mod decision;
-mod history;
 mod hook_swap;
-mod members;
 mod package_plans;
+mod planner;
 mod prepared;
 mod series;
 mod view;
-mod wish;
 
 use std::time::Duration;
 

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::GroupName;
-use rollcall_upgrades::Pins;
-use rollcall_upgrades::upgrade::Survey;
+use rollcall_ident::{GroupName, SettingChange};
+use rollcall_proto::v1;
 use serde::Serialize;
 
 use super::UpgradeArgs;
@@ -116,50 +115,55 @@ impl SummaryRow {
 }
 
 impl UpgradeView {
-    /// `package` is the installed one, which a successor may replace in `pins`.
-    pub fn new(roll: RollView, survey: &Survey<'_>, package: &str, pins: &Pins) -> Self {
-        let nodes = survey.machines.iter().filter_map(|machine| {
-            let inventory = machine.inventory;
-            let installed = inventory.package(package)?;
-            Some(MemberVersions {
-                node_name: machine.member.name.clone(),
-                installed: installed.version.clone(),
-                offered: installed.offered.clone(),
-                platform: Some(inventory.platform.clone()).filter(|platform| !platform.is_empty()),
-                phased: installed.phased.clone(),
-                stale_units: inventory.stale_units.clone(),
-            })
+    pub fn new(roll: RollView, plan: &v1::UpgradePlan) -> Self {
+        let unless_empty = |text: String| Some(text).filter(|text| !text.is_empty());
+        let nodes = plan.members.iter().flat_map(|members| members.values.clone()).map(|member| MemberVersions {
+            node_name: member.node_name,
+            installed: member.installed,
+            offered: member.offered,
+            platform: unless_empty(member.platform),
+            phased: unless_empty(member.phased),
+            stale_units: member.stale_units,
         });
-        let all = pins.all().cloned().map(|pin| PinView {
-            package: pin.package,
+        let pins = plan.pins.iter().cloned().map(|pin| PinView {
+            package: pin.names.concat(),
             version: pin.version,
-            platforms: pin.platforms,
+            platforms: pin.platforms.into_iter().collect(),
         });
+        let own = plan.pins.first().cloned().unwrap_or_default();
         Self {
-            roll,
-            package: pins.own.package.clone(),
-            version: pins.own.version.clone(),
+            roll: RollView { target: Some(plan.target.clone()), ..roll },
+            package: own.names.concat(),
+            version: own.version,
             nodes: nodes.collect(),
-            pins: all.collect(),
-            setting_changes: Vec::new(),
-            package_plans: Vec::new(),
+            pins: pins.collect(),
+            setting_changes: setting_changes(plan).into_iter().map(Into::into).collect(),
+            package_plans: plan.package_plans.iter().cloned().map(PackagePlanView::of).collect(),
             swaps_hooks: false,
-            one_way: false,
-            next: None,
+            one_way: plan.one_way,
+            next: unless_empty(plan.next.clone()),
         }
     }
+}
 
-    /// The platforms show only if they differ.
-    pub fn versions_table(&self, page: &Page) -> String {
-        let is_mixed = self.nodes.iter().any(|node| node.platform != self.nodes[0].platform);
-        let rows = self.nodes.iter().map(|node| {
-            let offered = node.offered.first().map_or("-", String::as_str);
-            let platform = node.platform.as_deref().filter(|_| is_mixed).unwrap_or_default();
-            [&node.node_name, &node.installed, offered, platform].map(|text| cell(text, Tone::Plain))
-        });
-        let headings = ["NODE", "INSTALLED", "OFFERED", "PLATFORM"];
-        table_with_optional(page, headings, &["PLATFORM"], &["PLATFORM", "OFFERED"], rows)
-    }
+pub(super) fn setting_changes(plan: &v1::UpgradePlan) -> Vec<SettingChange> {
+    plan.setting_changes
+        .iter()
+        .cloned()
+        .map(|v1::SettingChange { key, from, to }| SettingChange { key, from, to })
+        .collect()
+}
+
+/// The platforms show only if they differ.
+pub(super) fn versions_table(members: &[v1::MemberVersions], page: &Page) -> String {
+    let is_mixed = members.iter().any(|member| member.platform != members[0].platform);
+    let rows = members.iter().map(|member| {
+        let offered = member.offered.first().map_or("-", String::as_str);
+        let platform = if is_mixed { member.platform.as_str() } else { "" };
+        [&member.node_name, &member.installed, offered, platform].map(|text| cell(text, Tone::Plain))
+    });
+    let headings = ["NODE", "INSTALLED", "OFFERED", "PLATFORM"];
+    table_with_optional(page, headings, &["PLATFORM"], &["PLATFORM", "OFFERED"], rows)
 }
 
 impl View for Summary {

@@ -24,6 +24,8 @@ pub enum Guarantee {
     NoAlerts,
     /// A drained member does a rollback or a restart that it has missed before it serves again.
     MissedWork,
+    /// A member takes only the hops that its pack allows.
+    AllowedHops,
 }
 
 impl Guarantee {
@@ -45,6 +47,7 @@ impl Guarantee {
             Self::Quarantine => "lets the quarantined release start",
             Self::NoDowngrade => "is a downgrade",
             Self::NoAlerts => "takes members down although the alert fires",
+            Self::AllowedHops => "takes a hop that the pack forbids",
             Self::MissedWork => "lets it serve without that work",
         }
     }

@@ -6,7 +6,9 @@ use crate::derived::explain::kept_members;
 pub(super) fn member_kept(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         for kept in kept_members(context.state, group) {
-            found.add(Severity::Warning, of_group(group), format!("{}: {}", kept.nodes, kept.text), kept.advice);
+            // An error that lasts becomes a concern.
+            let severity = if kept.is_behind { Severity::Error } else { Severity::Warning };
+            found.add(severity, of_group(group), format!("{}: {}", kept.nodes, kept.text), kept.advice);
         }
     }
 }

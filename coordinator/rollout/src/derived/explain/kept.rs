@@ -9,6 +9,7 @@ use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::state::{Group, Node, Service, State};
 use crate::rules::downgrade::{self, Kept};
+use crate::rules::hops::forbidden_hop;
 
 /// Members that keep the same release for the same reason.
 pub(crate) struct KeptMembers {
@@ -16,6 +17,8 @@ pub(crate) struct KeptMembers {
     /// The release and the reason.
     pub text: String,
     pub advice: AdviceList,
+    /// The reason is a forbidden hop, so they get no upgrade any more.
+    pub is_behind: bool,
 }
 
 /// The kept members of a group, except those that an operator has skipped.
@@ -32,17 +35,24 @@ fn kept_among<'a>(
     let rolls_back = state.active_update(&group.name).filter(|rollout| rollout.going_back.is_some());
     let Some(target) = rolls_back.map_or(&group.target, |rollout| &rollout.previous) else { return Vec::new() };
     let remarks = members.filter_map(|(node, service)| {
-        let is_restored = matches!(downgrade::why_kept(state, group, node.id, service, target)?, Kept::Restored(_));
+        let why = downgrade::why_kept(state, group, node.id, service, target)?;
+        let is_restored = matches!(why, Kept::Restored(_));
         let text = kept_text(state, group, node, service, target)?;
-        Some(((text, service.release.as_ref()?, is_restored), &node.name))
+        Some(((text, service.release.as_ref()?, is_restored, why == Kept::ForbiddenHop), &node.name))
     });
-    let describe = |(nodes, (text, release, is_restored))| {
-        let advice = move_group(state, group, release, is_restored)
-            .or(start(state, group, target).map(|advice| advice.when("to move it to the group's target,")));
+    let describe = |(nodes, (text, release, is_restored, is_behind))| {
+        let best = if is_behind { take_hops(group).into() } else { move_group(state, group, release, is_restored) };
+        let advice =
+            best.or(start(state, group, target).map(|advice| advice.when("to move it to the group's target,")));
         let other = || Advice::run(Action::StartRollout { group: group.name.clone(), release: None }).into();
-        KeptMembers { nodes, text, advice: if advice.as_slice().is_empty() { other() } else { advice } }
+        KeptMembers { nodes, text, is_behind, advice: if advice.as_slice().is_empty() { other() } else { advice } }
     };
     by_remark(remarks).into_iter().map(describe).collect()
+}
+
+fn take_hops(group: &Group) -> Advice {
+    let by_hand = "take it to the group's series by hand, one allowed hop at a time, and then";
+    Advice::run_line(format!("rollcall upgrade {}", group.name)).when(by_hand)
 }
 
 /// How to make what the members run the group's target.
@@ -67,11 +77,16 @@ fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> 
     Some(marking_downgrade(state, group, target, advice))
 }
 
-/// Says that the advice is a downgrade, if naming `target` takes a member to a lower version.
+/// Says so if naming `target` takes a member to a lower version, or over a forbidden hop.
 pub(super) fn marking_downgrade(state: &State, group: &Group, target: &ReleaseIdent, advice: Advice) -> Advice {
-    let mut releases = state.members(group).filter_map(|(_, service)| service.release.as_ref());
-    let downgrades = releases.any(|release| downgrade::is_downgrade(group, release, target));
-    if downgrades { advice.giving_up(Guarantee::NoDowngrade) } else { advice }
+    let releases = || state.members(group).filter_map(|(_, service)| service.release.as_ref());
+    if releases().any(|release| downgrade::is_downgrade(group, release, target)) {
+        advice.giving_up(Guarantee::NoDowngrade)
+    } else if releases().any(|release| forbidden_hop(state, group, release, target).is_some()) {
+        advice.giving_up(Guarantee::AllowedHops)
+    } else {
+        advice
+    }
 }
 
 impl Chain<'_> {

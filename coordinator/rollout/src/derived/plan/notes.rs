@@ -3,7 +3,7 @@
 use rollcall_ident::ReleaseIdent;
 
 use super::outages::{Stop, loss_of_clients};
-use crate::derived::downgrades::{downgraded_by, kept_by};
+use crate::derived::downgrades::{downgraded_by, forbidden_hops_of, kept_by};
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::placement::sets_of;
@@ -78,7 +78,12 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
 
 /// The members that a new rollout downgrades, and those that it keeps.
 pub(super) fn on_downgrades(state: &State, rollout: &Rollout) -> Vec<PlanNote> {
-    let kinds = [("downgrade", downgraded_by(state, rollout)), ("kept", kept_by(state, rollout))].into_iter();
+    let kinds = [
+        ("downgrade", downgraded_by(state, rollout)),
+        ("forbidden_hop", forbidden_hops_of(state, rollout)),
+        ("kept", kept_by(state, rollout)),
+    ]
+    .into_iter();
     kinds
         .flat_map(|(kind, remarks)| remarks.into_iter().map(move |(nodes, text)| PlanNote { kind, nodes, text }))
         .collect()

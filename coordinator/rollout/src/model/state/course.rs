@@ -107,6 +107,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             unchanged: Default::default(),
             begun: Default::default(),
             has_only_swaps: Default::default(),
+            is_routine_upgrade: Default::default(),
             pause_origins: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),

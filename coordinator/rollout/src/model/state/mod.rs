@@ -58,7 +58,7 @@ pub(crate) use queue_place::{Queue, QueuePlace, Seniority};
 pub use rank::Rank;
 pub(crate) use rank::Urgency;
 pub(crate) use releases::{KnownRelease, ReleaseHistory, Restored};
-pub use releases::{PackageManager, PackageVersion, Upgrade};
+pub use releases::{PackageManager, PackageVersion, Upgrade, VersionCopy};
 pub(crate) use resoak::{Resoak, Resoaks};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,

@@ -44,6 +44,7 @@ fn fingerprint(value: &impl Encode) -> Fingerprint {
 fn fingerprint_of(command: &Command) -> Fingerprint {
     match command {
         Command::StartTask(start) if start.request.is_some() => fingerprint(&start.request),
+        Command::StartUpgrade(upgrade) if upgrade.request.is_some() => fingerprint(&upgrade.request),
         _ => fingerprint(&*oldest_form(command)),
     }
 }

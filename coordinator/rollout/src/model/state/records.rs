@@ -2,6 +2,7 @@
 
 use bincode::record;
 
+use super::VersionCopy;
 use super::releases::{KnownRelease, ReleaseHistory, Upgrade};
 use super::{
     ChannelRelease, Claimant, DrainRecord, FetchFacts, Group, GroupPatch, Lock, MissedWork, Node, PackagePlan, Profile,
@@ -58,7 +59,12 @@ record! { KnownRelease {
 
 record! { Upgrade {
     required: [group, target],
-    optional: [1 digest, 2 version, 3 is_named],
+    optional: [1 digest, 2 version, 3 is_named, 4 copy, 5 request],
+}}
+
+record! { VersionCopy {
+    required: [base, archive],
+    optional: [1 settings, 2 is_routine],
 }}
 
 record! { Assignment {
@@ -159,7 +165,7 @@ macro_rules! rollout_record {
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
                 31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
-                37 pause_origins,
+                37 pause_origins, 38 is_routine_upgrade,
             ],
         }}
     };

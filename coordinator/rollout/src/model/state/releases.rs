@@ -1,9 +1,12 @@
 //! What a group and its members remember about releases, so that no step goes back unasked.
 
+use std::collections::BTreeMap;
+
 use bincode::{Decode, Encode};
 use rollcall_ident::{Digest, GroupName, NodeId, ReleaseIdent, Revision};
 
 use crate::model::map::Map;
+use crate::model::store::Archive;
 
 /// A group's memory of releases. Empty below feature level 7.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -76,4 +79,40 @@ pub struct Upgrade {
     pub version: Option<PackageVersion>,
     /// An operator has named the version. Otherwise a program has chosen it, and it may downgrade no member.
     pub is_named: bool,
+    /// How a peer has made the target. No caller can supply it. Since feature level 9.
+    pub copy: Option<VersionCopy>,
+    /// The hash of the request that the peer has planned. It is the same for every try. Since feature level 9.
+    pub request: Option<[u8; 32]>,
+}
+
+/// A release that differs from a stored one only in its ident, its pins and its one-way mark, or not at all.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VersionCopy {
+    /// The stored release.
+    pub base: ReleaseIdent,
+    /// The archive of the copy. A majority of the voters has its file.
+    pub archive: Archive,
+    /// The public settings of the copy.
+    pub settings: BTreeMap<String, String>,
+    /// By the members' inventories, it brings them only newer versions of their packages, and has a way back.
+    pub is_routine: bool,
+}
+
+impl Upgrade {
+    /// An upgrade to a release that a client has stored, of which nothing else is known.
+    #[must_use]
+    pub fn new(group: GroupName, target: ReleaseIdent) -> Self {
+        Self { group, target, digest: None, version: None, is_named: false, copy: None, request: None }
+    }
+
+    /// The command that stands for every try of the request with this hash. It starts nothing.
+    #[must_use]
+    pub fn retry_of(group: GroupName, request: [u8; 32]) -> Self {
+        let target = "none/none/0/19700101000000".parse().expect("this is an ident");
+        Self { request: Some(request), ..Self::new(group, target) }
+    }
+
+    pub(crate) fn is_only_retry(&self) -> bool {
+        self.request.is_some() && self.copy.is_none()
+    }
 }

@@ -105,6 +105,8 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub begun: bool,
     /// Members have swapped their hooks, and no step was granted. Since feature level 8.
     pub(crate) has_only_swaps: bool,
+    /// It is an upgrade that needs only a patch's rights. Since feature level 9.
+    pub(crate) is_routine_upgrade: bool,
     /// What is behind those of its pause causes that can pass by themselves. Since feature level 9.
     pub(crate) pause_origins: BTreeMap<PauseCause, PauseOrigin>,
     /// When it started.

@@ -5,7 +5,7 @@ use std::fmt;
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{Hop, ReleaseIdent};
 
 use super::{Archive, Size, StoreLimits, StoredFile};
 
@@ -47,6 +47,24 @@ pub enum StoreCommand {
         /// Each setting's name and value.
         settings: BTreeMap<String, String>,
     },
+    /// Like `RecordWithSettings`, with the hops of its pack. Since feature level 9.
+    RecordWithHops {
+        /// The release.
+        release: ReleaseIdent,
+        /// Its archive.
+        archive: Archive,
+        /// Each setting's name and value.
+        settings: BTreeMap<String, String>,
+        /// The pack's rules.
+        hops: Vec<Hop>,
+    },
+    /// The leader adds the hops of a release that was recorded without them. Since feature level 9.
+    NoteHops {
+        /// The release.
+        release: ReleaseIdent,
+        /// The pack's rules.
+        hops: Vec<Hop>,
+    },
 }
 
 /// An [`Event`](crate::Event) of the store.
@@ -68,6 +86,9 @@ pub enum StoreEvent {
     StoreLimitsChanged(StoreLimits),
     DownloadsRestricted,
     DownloadsOpened,
+    HopsRecorded {
+        release: ReleaseIdent,
+    },
 }
 
 impl fmt::Display for StoreEvent {
@@ -78,6 +99,7 @@ impl fmt::Display for StoreEvent {
             }
             Self::ReleaseRemoved { release } => write!(f, "{release} removed from the store"),
             Self::ReleaseExpired { release } => write!(f, "{release} removed from the store: old and not needed"),
+            Self::HopsRecorded { release } => write!(f, "the hops of the pack of {release} are recorded"),
             Self::DownloadsRestricted => f.write_str("a download needs a role for one of the package's groups"),
             Self::DownloadsOpened => f.write_str("every viewer may download every release"),
             Self::StoreLimitsChanged(StoreLimits { max_release_bytes, quota_bytes, keep_count }) => write!(

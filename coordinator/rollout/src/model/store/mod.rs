@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{Digest, PackageName, ReleaseIdent, Revision};
+use rollcall_ident::{Digest, Hop, PackageName, ReleaseIdent, Revision};
 
 use crate::model::access::Patterns;
 use crate::model::answer::Rejection;
@@ -60,11 +60,13 @@ pub struct StoredRelease {
     pub(crate) groups: Patterns,
     /// The settings that its uploader has declared as public. Since feature level 7.
     pub settings: BTreeMap<String, String>,
+    /// Which versions its pack lets follow which. Since feature level 9.
+    pub hops: Vec<Hop>,
 }
 
 record! { StoredRelease {
     required: [archive, uploader, uploaded_at, revision],
-    optional: [1 groups, 2 settings],
+    optional: [1 groups, 2 settings, 3 hops],
 }}
 
 /// The packed form of a release.

@@ -59,7 +59,10 @@ impl Rules<'_> {
         match command {
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => vec![group],
             Command::Steer { rollout, verb } => {
-                let moved = state.rollouts.get(rollout).filter(|rollout| self.moves(rollout, verb));
+                let moved = state
+                    .rollouts
+                    .get(rollout)
+                    .filter(|rollout| self.moves(rollout, verb) && !self.steers_as_patcher(rollout, verb));
                 moved.map(|rollout| &rollout.group).into_iter().collect()
             }
             // These can fail a step, and so cause a rollback.

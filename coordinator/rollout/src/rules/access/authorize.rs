@@ -123,7 +123,7 @@ impl Rules<'_> {
             Command::StartRollout { group, .. } | Command::UndoRollout { group, .. } => self.may_start(group),
             // An abort needs the same rights.
             Command::TakeBack { group, .. } => self.may_start(group),
-            Command::StartUpgrade(upgrade) => self.may_start(&upgrade.group),
+            Command::StartUpgrade(upgrade) => self.may_upgrade(upgrade),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
             Command::StartReload { group } | Command::StartFinalize { group, .. } => self.may_restart(group, false),
             Command::StartTask(request) => self.may_start_task(request.job.kind(), &request.nodes),
@@ -234,10 +234,15 @@ impl Rules<'_> {
 
     /// Checks that the caller may choose which hooks run on the group's machines, and may stop what depends on it there.
     pub(super) fn may_start(&self, group: &GroupName) -> Verdict {
+        self.may_stop_members(group)?;
+        self.may_change_on_peers([group])
+    }
+
+    /// Checks that the caller may stop the group's members, and what depends on them.
+    pub(super) fn may_stop_members(&self, group: &GroupName) -> Verdict {
         let members = self.state.groups.get(group).into_iter().flat_map(|group| self.state.members(group));
         let dependents = members.flat_map(|(_, service)| &service.facts.dependent_groups);
-        self.may_operate([group].into_iter().chain(dependents))?;
-        self.may_change_on_peers([group])
+        self.may_operate([group].into_iter().chain(dependents))
     }
 
     /// A reboot also stops the other services on the members' machines.

@@ -15,6 +15,7 @@ mod packages;
 mod pending;
 mod store;
 mod tasks;
+mod upgrades;
 
 pub(crate) use authorize::refuse_unless;
 pub use identity::Identity;

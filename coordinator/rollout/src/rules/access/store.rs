@@ -30,9 +30,12 @@ impl Rules<'_> {
     pub(super) fn may_change_store(&self, command: &StoreCommand) -> Verdict {
         refuse_unless(self.identity != Identity::Claimed, || AccessRejection::CredentialRequired)?;
         match command {
-            StoreCommand::Record { release, .. } | StoreCommand::RecordWithSettings { release, .. } => {
+            StoreCommand::Record { release, .. }
+            | StoreCommand::RecordWithSettings { release, .. }
+            | StoreCommand::RecordWithHops { release, .. } => {
                 self.may_publish(release).and_then(|()| self.may_supply(release))
             }
+            StoreCommand::NoteHops { .. } => Err(AccessRejection::CoordinatorOnly.into()),
             StoreCommand::Remove { release } => self.may_publish(release),
             StoreCommand::SetLimits { .. } | StoreCommand::RestrictDownloads { .. } => {
                 self.identity.require(Role::Admin)
@@ -41,14 +44,14 @@ impl Rules<'_> {
     }
 
     /// Needs the role for each group that has a say in the package, and for at least one of its groups.
-    fn may_publish(&self, release: &ReleaseIdent) -> Verdict {
+    pub(super) fn may_publish(&self, release: &ReleaseIdent) -> Verdict {
         self.identity.require(Role::Publisher)?;
         self.state.groups_running(release).filter(has_say).try_for_each(|group| self.covers(Some(&group.name)))?;
         self.covers_any(self.state.groups_running(release))
     }
 
     /// The first archive of a release that a group already uses runs without another command.
-    fn may_supply(&self, release: &ReleaseIdent) -> Verdict {
+    pub(super) fn may_supply(&self, release: &ReleaseIdent) -> Verdict {
         if self.state.store.digest_of(release).is_some() {
             return Ok(());
         }

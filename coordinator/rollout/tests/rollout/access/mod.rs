@@ -3,6 +3,7 @@
 mod assignments;
 mod isolation;
 mod properties;
+pub mod releases;
 pub mod script;
 
 use rollcall_ident::{ClusterTime, KeyId, Revision, WallTime};
@@ -51,6 +52,11 @@ scenarios!(
     expiry,
     recovery
 );
+
+#[test]
+fn patcher_starts_only_routine_upgrades() {
+    Scenario::run(include_str!("../../access/upgrades.txt"));
+}
 
 /// The logs to record for feature level 4. A recovery is not a log entry.
 pub fn logs() -> Vec<Vec<(Revision, LogEntry)>> {

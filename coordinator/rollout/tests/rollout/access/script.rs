@@ -10,8 +10,9 @@ use rollcall_rollout::{
     Patterns, PendingCaller, PrefetchReport, Proof, Recovery, Rejection, Report, RolloutKind, Subject, diagnose,
     explain,
 };
-use rollcall_rollout::{Archive, ArchiveFormat, StoreCommand, StoredFile, Task, TaskSupport, Upgrade};
+use rollcall_rollout::{Task, TaskSupport, Upgrade};
 
+use super::releases::{self, digest};
 use crate::script;
 use crate::support::{MIDNIGHT, World, agent, release};
 
@@ -24,10 +25,6 @@ pub fn key(name: &str) -> KeyId {
 
 fn secret(name: &str) -> SecretHash {
     SecretHash(key(name).0)
-}
-
-fn digest(number: &str) -> Digest {
-    Digest([number.parse().unwrap(); 32])
 }
 
 fn ca(name: &str) -> CaCertificates {
@@ -140,8 +137,8 @@ impl Scenario {
         if let Some(command) = access_command(world, words) {
             return propose_access(world, command);
         }
-        if let Some(command) = store_command(words) {
-            return world.propose(Command::Store(Box::new(command)));
+        if let Some(command) = releases::command(world, words) {
+            return world.propose(command);
         }
         if let Some(command) = super::assignments::command(world, words) {
             return world.propose(command);
@@ -166,7 +163,7 @@ impl Scenario {
             }
             ["upgrade", version] => {
                 let group = world.group.clone();
-                let upgrade = Upgrade { group, target: release(version), digest: None, version: None, is_named: true };
+                let upgrade = Upgrade { is_named: true, ..Upgrade::new(group, release(version)) };
                 world.propose(Command::StartUpgrade(Box::new(upgrade)))
             }
             ["promote", version, "into", channel, ref number @ ..] => {
@@ -297,34 +294,6 @@ fn machine_id(world: &mut World, name: &str) -> NodeId {
 }
 
 /// The digest and the contents of an upload default to the version's number.
-fn store_command(words: &[&str]) -> Option<StoreCommand> {
-    let option = |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
-    let number = |name| option(name).map(|number| number.parse().unwrap());
-    Some(match *words {
-        ["upload", version, ..] => {
-            let bytes = option("digest").unwrap_or(version);
-            let file = StoredFile { digest: digest(bytes), size_bytes: number("size").unwrap_or(100) };
-            let contents = digest(option("contents").unwrap_or(bytes));
-            let archive = Archive { file, format: ArchiveFormat::TarZst, contents };
-            match option("port") {
-                Some(port) => {
-                    let settings = [("port".to_owned(), port.to_owned())].into();
-                    StoreCommand::RecordWithSettings { release: release(version), archive, settings }
-                }
-                None => StoreCommand::Record { release: release(version), archive },
-            }
-        }
-        ["downloads", who] => StoreCommand::RestrictDownloads { is_restricted: who == "groups" },
-        ["unstore", version] => StoreCommand::Remove { release: release(version) },
-        ["limits", ..] => StoreCommand::SetLimits {
-            max_release_bytes: number("max"),
-            quota_bytes: number("quota"),
-            keep_count: option("keep").map(|count| count.parse().unwrap()),
-        },
-        _ => return None,
-    })
-}
-
 fn access_command(world: &mut World, words: &[&str]) -> Option<AccessCommand> {
     let option = |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('='));
     let patterns =

@@ -1,5 +1,6 @@
 //! Nothing goes back unless somebody asked for it. The scripts in `tests/downgrades` take each route by which it could.
 
+mod hops;
 mod property;
 mod story;
 

@@ -4,10 +4,11 @@ use std::fmt::Write as _;
 
 use rollcall_ident::{ClusterId, PeerId};
 use rollcall_rollout::{
-    Actor, Adoption, AssignmentPatch, Command, PackageManager, PackageVersion, Recovery, State, Upgrade,
-    downgrade_warnings, preview,
+    Actor, Adoption, AssignmentPatch, Command, PackageManager, PackageVersion, Recovery, Severity, State, Upgrade,
+    diagnose, downgrade_warnings, preview,
 };
 
+use crate::access::releases;
 use crate::golden;
 use crate::level_change::restored;
 use crate::support::{World, release};
@@ -33,7 +34,16 @@ impl Story {
 
     fn output_of(&mut self, line: &str) -> String {
         let world = &mut self.world;
-        match line.split_whitespace().collect::<Vec<_>>()[..] {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        if let Some(command) = releases::command(world, &words) {
+            return world
+                .propose(command)
+                .outcome
+                .err()
+                .map(|refusal| format!("refused: {refusal}\n"))
+                .unwrap_or_default();
+        }
+        match words[..] {
             ["new"] => *self = Self::at_level(rollcall_rollout::known_level()),
             ["new", "at", "level", level] => *self = Self::at_level(level.parse().unwrap()),
             ["raise-level"] => world.raise_level(),
@@ -55,6 +65,18 @@ impl Story {
                 world.report_status(name).unwrap();
                 world.service(name).facts.is_one_way = false;
             }
+            ["drifts", name] => {
+                world.service(name).facts.drift = "another version is installed".to_owned();
+                world.report_status(name).unwrap();
+                world.service(name).facts.drift.clear();
+            }
+            ["errors"] => {
+                let errors = diagnose(&world.state, world.state.now())
+                    .into_iter()
+                    .filter(|finding| finding.severity == Severity::Error);
+                return errors.map(|finding| format!("{}: {}\n", finding.check, finding.text)).collect();
+            }
+            ["config"] => return format!("{:?}\n", world.state.groups()[&world.group].config_text()),
             ["adopt", name, manager, version] => self.adopt(name, manager, version),
             ["upgrade", manager, version, ref options @ ..] => {
                 return self.upgrade(manager, version, options.contains(&"--to"));
@@ -116,7 +138,7 @@ impl Story {
         let version = package_version(manager, version);
         let group = self.world.group.clone();
         let target = release(&version.version);
-        let upgrade = Upgrade { group, target, digest: None, version: Some(version), is_named };
+        let upgrade = Upgrade { version: Some(version), is_named, ..Upgrade::new(group, target) };
         let outcome = self.world.propose(Command::StartUpgrade(Box::new(upgrade))).outcome;
         outcome.err().map(|refusal| format!("refused: {refusal}\n")).unwrap_or_default()
     }

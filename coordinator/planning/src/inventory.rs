@@ -1,0 +1,150 @@
+//! Converts the agents' answers to the types with which `adopt` and `upgrade` decide.
+
+use std::collections::BTreeMap;
+
+use rollcall_ident::{GroupName, natural_key};
+use rollcall_proto::v1;
+use rollcall_release::recipes::Pack;
+use rollcall_upgrades::adopt::Sighting;
+use rollcall_upgrades::{Agent, Form, Installed, Inventory, Manager, Successor, Unit};
+
+use crate::Cluster;
+
+/// One node's answer.
+#[derive(Debug, Clone)]
+pub struct Inspected {
+    /// The node's id.
+    pub id: String,
+    /// The node's name.
+    pub name: String,
+    /// What its agent has sent.
+    pub inventory: v1::Inventory,
+}
+
+impl Inspected {
+    /// Sorts the answers by their nodes' names, and notes their warnings.
+    pub fn all_of(answers: Vec<v1::InspectResponse>, cluster: &impl Cluster) -> Vec<Self> {
+        let nodes = answers.into_iter().map(|answer| Self {
+            id: answer.node_id,
+            name: answer.node_name,
+            inventory: answer.inventory.unwrap_or_default(),
+        });
+        let mut nodes: Vec<Self> = nodes.collect();
+        nodes.sort_by_cached_key(|node| natural_key(&node.name));
+        let warnings =
+            nodes.iter().flat_map(|node| node.inventory.warnings.iter().map(|text| (&*node.name, text.clone())));
+        cluster.warn_of(&warnings.collect());
+        nodes
+    }
+
+    /// Why it gave no inventory.
+    pub fn problem(&self) -> Option<String> {
+        Some(self.inventory.problem.clone()).filter(|problem| !problem.is_empty())
+    }
+
+    /// Why a group can't assign it.
+    pub fn obstacle_to_assignment(&self) -> Option<String> {
+        const DECLINED: &str =
+            "it accepts no assigned services; set `managed = true` in its agent's config, and restart that";
+        self.problem().or_else(|| (!self.inventory.managed && !self.inventory.own_service).then(|| DECLINED.to_owned()))
+    }
+
+    /// One of the packages that were asked for.
+    pub fn package(&self, name: &str) -> Option<&v1::InstalledPackage> {
+        self.inventory.packages.iter().find(|package| package.name == name)
+    }
+
+    /// Its inventory, or why it gave none.
+    pub fn answer(&self) -> Result<Inventory, String> {
+        self.problem().map_or(Ok(()), Err)?;
+        let inventory = self.inventory.clone();
+        let units = inventory.units.into_iter().map(|unit| Unit {
+            is_active: unit.state == "active",
+            name: unit.name,
+            group: unless_empty(unit.group),
+            user: unless_empty(unit.user),
+        });
+        Ok(Inventory {
+            platform: inventory.platform,
+            packages: inventory.packages.into_iter().map(installed).collect(),
+            unit_packages: inventory.unit_packages.into_iter().map(installed).collect(),
+            units: units.collect(),
+            outdated_process: unless_empty(inventory.outdated_process),
+            stale_units: inventory.stale_units,
+            lacks_user: inventory.lacks_user,
+        })
+    }
+
+    /// Its answer to `discover`, or why it gave none.
+    pub fn sightings(&self) -> Result<Vec<Sighting>, String> {
+        self.obstacle_to_assignment().map_or(Ok(()), Err)?;
+        let discovery = self.inventory.discovery.clone().ok_or("its agent or its peer is older than 0.5")?;
+        let sighting = |v1::DiscoveredService { unit, package, pack, cluster, problem, ports, group }| Sighting {
+            node: self.name.clone(),
+            unit,
+            group,
+            package,
+            // A newer agent may know more packs.
+            pack: Pack::find(&pack).map(|_| pack).unwrap_or_default(),
+            cluster,
+            problem,
+            ports,
+        };
+        Ok(discovery.services.into_iter().map(sighting).collect())
+    }
+}
+
+fn installed(package: v1::InstalledPackage) -> Installed {
+    let successor = Successor { name: package.successor, version: package.successor_version };
+    Installed {
+        name: package.name,
+        version: package.version,
+        offered: package.offered,
+        available: package.available,
+        manager: match package.manager.as_str() {
+            "apt" => Some(Manager::Apt),
+            "dnf" => Some(Manager::Dnf),
+            _ => None,
+        },
+        epochs: package.epochs.into_iter().collect(),
+        source_problem: unless_empty(package.source_problem),
+        phased: unless_empty(package.phased),
+        successor: Some(successor).filter(|successor| !successor.name.is_empty()),
+    }
+}
+
+fn unless_empty(text: String) -> Option<String> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+/// A version of the package that these nodes have, with its manager and any epoch that they know.
+pub fn package_version(packages: &[&v1::InstalledPackage], version: &str) -> Option<v1::PackageVersion> {
+    // Agents before 0.4 name no manager.
+    let manager = packages.iter().map(|package| &package.manager).max()?.clone();
+    let lists_it = |package: &&&v1::InstalledPackage| {
+        let mut listed = package.offered.iter().chain(&package.available).chain([&package.version]);
+        package.manager == "dnf" && listed.any(|listed| listed == version)
+    };
+    let version = match packages.iter().find(lists_it) {
+        Some(package) => format!("{}:{version}", package.epochs.get(version).unwrap_or(&0)),
+        None => version.to_owned(),
+    };
+    Some(v1::PackageVersion { manager, version })
+}
+
+/// The form that the cluster and the agents of these nodes can use. A node without an answer is a member of `group`.
+pub async fn usable_form<C: Cluster>(group: &GroupName, nodes: &[Inspected], cluster: &C) -> Result<Form, C::Error> {
+    let level = cluster.now().await?.feature_level;
+    let mut versions = BTreeMap::new();
+    if nodes.iter().any(|node| node.problem().is_some()) {
+        versions = cluster.nodes(group).await?.into_iter().map(|node| (node.node_id, node.agent_version)).collect();
+    }
+    let agents = nodes.iter().map(|node| {
+        let agent = match node.problem() {
+            None => Agent::Answered(&node.inventory.platform),
+            Some(_) => Agent::LastSeen(versions.get(&node.id).map_or("", String::as_str)),
+        };
+        (node.name.as_str(), agent)
+    });
+    Ok(Form::for_cluster(level, agents))
+}

@@ -1,0 +1,23 @@
+//! Plans the upgrade of one group. A host goes through these steps:
+//!
+//! 1. [`Base::read`] finds the release to build on.
+//! 2. [`Planning::begin`] asks the members and chooses the versions.
+//! 3. Unless the group is up to date, the host writes any [`Edition`] and finds its ident.
+//! 4. [`Planning::complete`] checks the history and the members' package plans.
+
+mod base;
+mod completion;
+mod edition;
+mod history;
+mod members;
+mod planning;
+mod subject;
+mod wish;
+
+pub use base::Base;
+pub use edition::{Edition, Edits};
+pub use planning::{Lists, Planning};
+pub use subject::Subject;
+
+/// The reason with which a peer refuses an upgrade whose release it can't read or copy. The CLI then plans it.
+pub const NEEDS_UPLOAD: &str = "needs_upload";

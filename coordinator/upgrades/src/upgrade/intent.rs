@@ -1,0 +1,45 @@
+//! What a caller asks of an upgrade, and what the group's policy adds.
+
+use rollcall_ident::{GroupName, Millis};
+
+/// The options that choose the versions.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Intent {
+    /// A version of the service's package, or its beginning.
+    pub to: Option<String>,
+    /// The group whose versions to take, in place of the policy's.
+    pub from: Option<GroupName>,
+    /// How long they must have run there, in place of the policy's time.
+    pub min_age: Option<Millis>,
+    /// A person sees the plan before it starts, so it may take a one-way hop.
+    pub allows_one_way: bool,
+}
+
+/// Where the versions come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Aim {
+    /// The members' repositories.
+    Newest,
+    /// The caller.
+    Named(String),
+    /// This group, once it has run them for this long.
+    ProvenIn(GroupName, Millis),
+    /// The group's own release.
+    Kept,
+}
+
+impl Intent {
+    /// `followed` and `min_age` are the policy's. A named version and a change of settings don't wait for the followed group.
+    #[must_use]
+    pub fn aim(&self, followed: Option<GroupName>, min_age: Millis, changes_settings: bool) -> Aim {
+        let min_age = self.min_age.unwrap_or(min_age);
+        match (&self.from, &self.to, followed) {
+            (Some(group), ..) => Aim::ProvenIn(group.clone(), min_age),
+            (None, Some(version), _) => Aim::Named(version.trim().to_owned()),
+            // The followed group has not tried the newest versions.
+            (None, None, Some(_)) if changes_settings => Aim::Kept,
+            (None, None, Some(group)) => Aim::ProvenIn(group, min_age),
+            (None, None, None) => Aim::Newest,
+        }
+    }
+}

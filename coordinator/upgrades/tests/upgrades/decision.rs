@@ -1,0 +1,61 @@
+//! Which rights an upgrade needs, and which release it builds on.
+
+use rollcall_upgrades::upgrade::{Decision, Excess, Facts, Hop, Hops, Request, UnfinishedTarget, Wish};
+use rollcall_upgrades::{Form, OldFormCause, Successor};
+
+use crate::support::{Case, named, pins, words};
+
+/// The hop from 2 to 3 is one-way.
+fn excess_of(case: &Case) -> Option<Excess> {
+    let hop =
+        |from: &str, to, is_one_way| Hop { from: from.to_owned(), to: words(to), is_one_way, needs_finalize: false };
+    let hops =
+        Hops { package: "web".to_owned(), rules: vec![hop("1", "2", false), hop("2", "3", true)], ..Hops::default() };
+    let Case { group, current, packages, wish, form, .. } = case;
+    let request =
+        Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false, form };
+    Decision::make(&Facts { request, hops: &hops, allows_one_way: true }).unwrap().excess
+}
+
+#[test]
+fn only_newer_versions_of_the_same_packages_are_routine() {
+    let plain = Case::new("web=1 lib=5", &["web 1 2, lib 5 6 / 4"]);
+    assert_eq!(excess_of(&plain), None);
+    assert_eq!(excess_of(&Case { wish: named("2"), ..plain.clone() }), None);
+    assert_eq!(excess_of(&Case::new("web=2", &["web 2 3"])), Some(Excess::OneWay));
+    assert_eq!(excess_of(&Case { form: Form::Old(OldFormCause::Level(6)), ..plain.clone() }), Some(Excess::OldForm));
+    assert_eq!(excess_of(&Case { wish: named("4"), ..plain.clone() }), Some(Excess::Downgrade));
+    let one_is_ahead = Case::new("web=1", &["web 1 1.2 1.1", "web 1.2 / 1.1"]);
+    assert_eq!(excess_of(&Case { wish: named("1.1"), ..one_is_ahead }), Some(Excess::Downgrade));
+
+    for stored in ["web=1.9 lib=5 other=1", "web=1.9"] {
+        let wish = Wish::Named { version: "1.9".to_owned(), earlier: Some(pins(stored)) };
+        assert_eq!(excess_of(&Case { wish, ..plain.clone() }), Some(Excess::OtherPackage), "{stored}");
+    }
+    let mut obsolete = plain;
+    obsolete.inventory(0).packages[0].successor = Some(Successor { name: "web2".to_owned(), version: "2".to_owned() });
+    assert_eq!(excess_of(&obsolete), Some(Excess::OtherPackage));
+}
+
+#[test]
+fn upgrade_builds_on_the_hooks_that_run() {
+    let swap = UnfinishedTarget { has_other_hooks: true, ..UnfinishedTarget::default() };
+    let setting = UnfinishedTarget { has_other_settings: true, ..UnfinishedTarget::default() };
+    let version = UnfinishedTarget { has_other_versions: true, ..UnfinishedTarget::default() };
+    // Whether a plain and a named upgrade leave the target, and whether the plain one changes a member's hooks or settings.
+    for (target, expected) in [
+        (swap, [true, true, false]),
+        (UnfinishedTarget { is_running: true, ..swap }, [true, true, true]),
+        (UnfinishedTarget { is_active: true, ..swap }, [false, true, true]),
+        (UnfinishedTarget { is_running: true, has_other_versions: true, ..swap }, [false, false, true]),
+        (setting, [true, true, false]),
+        (UnfinishedTarget { is_running: true, ..setting }, [false, false, true]),
+        (version, [false, false, false]),
+    ] {
+        assert_eq!(
+            [target.is_abandoned(false), target.is_abandoned(true), target.changes_a_member(false)],
+            expected,
+            "{target:?}"
+        );
+    }
+}
