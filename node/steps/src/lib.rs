@@ -24,6 +24,7 @@ mod decide;
 mod event;
 mod fences;
 mod health;
+mod in_place;
 mod milestone;
 mod orders;
 mod pending;
@@ -42,6 +43,7 @@ pub use decide::{Action, Facts, Wanted, decide, end_to_record, resumes_without_o
 pub use event::{Baseline, Drain, Event, Failure, FailureReason, Instance, Outcome, RunToken, StepOpened, Timings};
 pub use fences::Fences;
 pub use health::{Health, HealthRules};
+pub use in_place::CheckedSwap;
 pub use milestone::Milestone;
 pub use orders::{
     Direction, GroupOrders, OrderedStep, PrefetchFor, RebootPermission, Target, abandons_hook, journal_is_behind,

@@ -2,9 +2,8 @@
 
 use std::sync::Mutex;
 
-use rollcall_ident::ReleaseIdent;
 use rollcall_packages::{Occasion, Staleness};
-use rollcall_steps::{Instance, PackagePlan, ServiceFacts};
+use rollcall_steps::{CheckedSwap, Instance, PackagePlan, ServiceFacts};
 use tokio::sync::watch;
 
 /// What the tasks of a service share about its system packages.
@@ -15,7 +14,7 @@ pub struct PackageState {
     /// The processes that use replaced files.
     pub stale: watch::Sender<StaleView>,
     /// A release with the present packages and other hooks, which have passed their checks.
-    pub checked_swap: watch::Sender<Option<ReleaseIdent>>,
+    pub checked_swap: watch::Sender<Option<CheckedSwap>>,
 }
 
 /// The result of the last look for processes that use replaced files.

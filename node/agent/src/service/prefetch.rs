@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::{Digest, ReleaseIdent, RolloutId};
-use rollcall_steps::{GroupOrders, PrefetchFor, PrefetchOutcome, Target};
+use rollcall_steps::{GroupOrders, PrefetchFor, PrefetchOutcome, ServiceStatus, Target};
 use tokio::sync::watch;
 
 use crate::context::service::ServiceContext;
@@ -108,8 +108,16 @@ pub(crate) async fn run_prefetch(
             if let Some((target, rollout)) = &target {
                 ordered.insert(target.release.bare());
                 fetch_with_retries(&context, target, *rollout, &checks, &prefetched).await;
-                // Report again in the next session: a recovered or restored cluster may have lost the report.
-                let _ = repeat_requests.changed().await;
+                let swap = context.packages.checked_swap.borrow().clone();
+                let is_outdated = |status: &ServiceStatus| {
+                    swap.as_ref().is_some_and(|swap| swap.is_outdated(status.release.as_ref()))
+                };
+                let mut status = checks.status.clone();
+                tokio::select! {
+                    // Report again in the next session: a recovered or restored cluster may have lost the report.
+                    _ = repeat_requests.changed() => {}
+                    Ok(_) = status.wait_for(is_outdated) => {}
+                }
             } else {
                 std::future::pending().await
             }
@@ -180,7 +188,7 @@ async fn fetch_with_retries(
         }
         if let Ok((_, readiness)) = &fetched {
             // ORDER: after the report. The cluster would otherwise take the member for one that never needed a step.
-            context.packages.checked_swap.send_replace(Some(target.release.clone()).filter(|_| readiness.is_swap));
+            context.packages.checked_swap.send_replace(readiness.swap.clone());
             let current = checks.journal.lock().unwrap_or_else(PoisonError::into_inner).state().current.clone();
             prefetched.send_replace(Some(target.release.clone()).filter(|release| Some(release) != current.as_ref()));
             return;
@@ -209,7 +217,7 @@ pub fn report_readiness(
         }
     };
     let (fetched, readiness) = fetched.as_ref().ok().cloned().unzip();
-    let Readiness { no_way_back, plan, is_swap } = readiness.unwrap_or_default();
+    let Readiness { no_way_back, plan, swap } = readiness.unwrap_or_default();
     let reported = (ServiceContext::occasion(rollout, release), plan.clone());
     *context.packages.reported.lock().unwrap_or_else(PoisonError::into_inner) = Some(reported);
     context.node.outbox.push_prefetch(PrefetchOutcome {
@@ -226,7 +234,7 @@ pub fn report_readiness(
         no_way_back,
         is_before_approval,
         plan,
-        is_swap,
+        is_swap: swap.is_some(),
     });
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_packages::{Plan, Wish};
-use rollcall_steps::{Hook, PackagePlan, PrefetchFor, ServiceStatus};
+use rollcall_steps::{CheckedSwap, Hook, PackagePlan, PrefetchFor, ServiceStatus};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -35,7 +35,7 @@ pub struct Readiness {
     /// What the release's system packages do to the machine.
     pub plan: PackagePlan,
     /// The release changes only the hooks, so the agent takes it without a step.
-    pub is_swap: bool,
+    pub swap: Option<CheckedSwap>,
 }
 
 /// Downloads the packages of `wish`, and runs the `preflight` hook. Returns `None` if there is neither. Dropping the future
@@ -111,7 +111,8 @@ impl EarlyChecks {
         }
         if let Some(status) = swapping {
             check_new_hooks(context, &status, &release).await?;
-            return Ok(Readiness { is_swap: true, ..Readiness::default() });
+            let swap = status.release.map(|from| CheckedSwap { from, to: target.clone() });
+            return Ok(Readiness { swap, ..Readiness::default() });
         }
         let voters = read_voters(end.as_ref(), &release);
         self.target_voters.send_replace(voters);
@@ -148,6 +149,6 @@ async fn readiness(
     Ok(Readiness {
         no_way_back: plan.no_way_back.as_deref().or(of_hook).unwrap_or_default().to_owned(),
         plan: context.effects_of(&plan).await.map_err(FetchError::Unit)?,
-        is_swap: false,
+        swap: None,
     })
 }

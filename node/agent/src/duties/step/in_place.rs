@@ -17,14 +17,8 @@ impl Engine {
     /// Whether the stopping phase leaves the service running.
     pub(super) fn keeps_process(&self) -> bool {
         let step = self.step();
-        let has_begun_to_stop = step.old_gone.is_some() || step.hooks_started.contains(&Hook::PreStop);
-        let runs = !has_begun_to_stop && !self.is_unit_blocked() && self.process.borrow().instance.is_some();
-        match step.opened.reason {
-            _ if step.is_in_place => true,
-            Reason::Finalize => true,
-            Reason::Reload => runs,
-            _ => runs && installs(&step) && self.context.load(&step.opened.to).is_ok_and(|it| it.switches_in_place()),
-        }
+        let is_running = !self.is_unit_blocked() && self.process.borrow().instance.is_some();
+        step.keeps_process(is_running, || self.context.load(&step.opened.to).is_ok_and(|it| it.switches_in_place()))
     }
 
     /// Ends the stopping phase of such a step.

@@ -47,7 +47,7 @@ impl Engine {
         let reported = self.context.packages.reported.lock().unwrap_or_else(PoisonError::into_inner).clone();
         if plan != reported.filter(|(of, _)| *of == occasion).map(|(_, plan)| plan).unwrap_or_default() {
             let no_way_back = self.package_plan().and_then(|plan| plan.no_way_back).unwrap_or_default();
-            let readiness = Ok((fetched, Readiness { no_way_back, plan, is_swap: false }));
+            let readiness = Ok((fetched, Readiness { no_way_back, plan, swap: None }));
             report_readiness(&self.context, &opened.to, Some(opened.rollout), false, &readiness);
         }
         Ok(())

@@ -1,7 +1,6 @@
 //! Makes a release that changes only the hooks the current one, between steps. The service keeps running.
 
-use rollcall_ident::ReleaseIdent;
-use rollcall_steps::Event;
+use rollcall_steps::{CheckedSwap, Event};
 
 use super::engine::{Engine, lock};
 use crate::context::unit_record::{Installation, UnitRecord};
@@ -10,7 +9,7 @@ use crate::host::disk::JournalError;
 impl Engine {
     /// Returns whether a swap was due.
     pub(super) async fn swap_if_due(&mut self) -> Result<bool, JournalError> {
-        let Some((from, to)) = self.due_swap() else { return Ok(false) };
+        let Some(CheckedSwap { from, to }) = self.due_swap() else { return Ok(false) };
         self.append(&[Event::HooksSwapped(to.clone())]).await?;
         // CRASH: without this record, a later step to this release runs `install` again.
         let kept = UnitRecord::update(&self.context.layout, |record| {
@@ -26,13 +25,10 @@ impl Engine {
         Ok(true)
     }
 
-    /// A service that was drained with one release's hooks is undrained with the same.
-    fn due_swap(&self) -> Option<(ReleaseIdent, ReleaseIdent)> {
+    fn due_swap(&self) -> Option<CheckedSwap> {
         let checked = self.context.packages.checked_swap.borrow().clone()?;
-        let orders = self.orders.borrow().clone().filter(|orders| orders.may_swap && orders.step.is_none())?;
-        let state = lock(&self.journal).state().clone();
-        let is_free = state.drained.is_none() && !self.context.node.sequencer.is_in_turn(&self.context.group);
-        let from = state.current.filter(|current| is_free && *current != checked)?;
-        (orders.prefetch?.release == checked).then_some((from, checked))
+        let orders = self.orders.borrow().clone()?;
+        let is_in_turn = self.context.node.sequencer.is_in_turn(&self.context.group);
+        checked.is_due(lock(&self.journal).state(), &orders, is_in_turn).then_some(checked)
     }
 }
