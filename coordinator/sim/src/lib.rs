@@ -20,6 +20,7 @@ pub mod disk;
 mod faults;
 pub mod groups;
 pub mod growth;
+pub mod in_place;
 pub mod judge;
 pub mod machines;
 pub mod network;

@@ -233,12 +233,18 @@ impl Operator {
             // The repeat may be the first copy that arrives.
             self.caller.unanswered(back).into_iter().for_each(|id| self.resume_requested(&id));
         }
-        if matches!(verb, Verb::Hold(_) | Verb::Release(_) | Verb::Repeat(_) | Verb::Revoke(_) | Verb::Restart { .. })
-            || matches!(
-                verb,
-                Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::ForceIn(_) | Verb::LetGo(_) | Verb::StartTask(_)
-            )
-        {
+        if matches!(
+            verb,
+            Verb::Hold(_)
+                | Verb::Release(_)
+                | Verb::Repeat(_)
+                | Verb::Revoke(_)
+                | Verb::Restart { .. }
+                | Verb::Finalize
+        ) || matches!(
+            verb,
+            Verb::TakeOut { .. } | Verb::BringIn(_) | Verb::ForceIn(_) | Verb::LetGo(_) | Verb::StartTask(_)
+        ) {
             self.caller.issue(verb, &v1::Rollout::default()).await;
             return;
         }

@@ -10,6 +10,8 @@ pub enum Planted {
     UnsyncedMark = 1,
     /// The agent does not sync the start record of a run's command.
     UnsyncedStart,
+    /// The check of a swap still counts after a step has installed another release.
+    SwapCheckKept,
 }
 
 #[cfg(debug_assertions)]

@@ -41,6 +41,10 @@ pub(crate) async fn ask(
             let request = v1::GroupWorkRequest { group: group.name.to_owned(), options };
             RolloutServiceClient::new(channel).reload(request).await.map(|answer| answer.into_inner().revision)
         }
+        Verb::Finalize => {
+            let request = v1::GroupWorkRequest { group: group.name.to_owned(), options };
+            RolloutServiceClient::new(channel).finalize(request).await.map(|answer| answer.into_inner().revision)
+        }
         Verb::Restart { reboots } => {
             let request = v1::RestartRolloutRequest { group: group.name.to_owned(), reboot: reboots, options };
             RolloutServiceClient::new(channel).restart(request).await.map(|answer| answer.into_inner().revision)

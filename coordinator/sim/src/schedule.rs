@@ -57,6 +57,8 @@ pub enum Kind {
     Unattended,
     BadReleases,
     Growth,
+    /// The first group's releases swap their hooks, switch over and are finalized.
+    InPlace,
     /// The patches of the schedule have `--keep-going` or `--until`.
     KeepGoing,
     /// Nightly patches amid ordinary noise, in place of all other kinds.
@@ -281,6 +283,7 @@ pub enum Verb {
     /// Restores the saved snapshot, and lifts the freeze.
     Restore,
     LiftFreeze(FreezeId),
+    Finalize,
     /// Resends an earlier write, counted back from the latest.
     Repeat(usize),
 }

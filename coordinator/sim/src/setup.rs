@@ -13,6 +13,7 @@ use crate::alerts::{self, Alerts, BadReleases};
 use crate::changes::{self, Joiner};
 use crate::groups::{Group, LAST_RELEASE};
 use crate::growth::{self, Growth};
+use crate::in_place;
 use crate::judge::Limits;
 use crate::nights::Nights;
 use crate::node::HookRates;
@@ -64,6 +65,8 @@ pub struct Setup {
     pub has_dependents: bool,
     /// Whether releases install system packages, which may restart or break the other service on the machine.
     pub has_packages: bool,
+    /// Whether the first group swaps hooks, switches over and is finalized.
+    pub keeps_processes: bool,
     /// Whether the members say that a majority of them must stay up.
     pub needs_majority: bool,
     /// The members' sets, roles and domains, if they have any.
@@ -148,6 +151,7 @@ impl Setup {
             kinds.extend((!is_wide && seed % 22 == 18).then_some(Kind::BadReleases));
             kinds.extend(Unattended::draw_kind(seed, size));
             kinds.extend((seed % 7 == 5).then_some(Kind::Growth));
+            kinds.extend(in_place::draw_kind(seed, size));
         }
         let has_bad_releases = kinds.contains(&Kind::BadReleases);
         kinds.extend(has_bad_releases.then_some(Kind::Alerts));
@@ -203,6 +207,7 @@ impl Setup {
             depends_on_neighbours: kinds.contains(&Kind::Neighbours),
             has_dependents,
             has_packages,
+            keeps_processes: kinds.contains(&Kind::InPlace) && !has_bad_releases,
             needs_majority: has(Kind::Majority, seed.is_multiple_of(3)) && nodes >= 3,
             placement: Placement::draw(seed, nodes, &kinds),
             tasks,
@@ -291,6 +296,9 @@ impl Setup {
         events.extend(tasks::draw_events(self, kinds));
         events.extend(alerts::draw_events(self));
         events.extend(growth::draw_events(self));
+        if self.keeps_processes {
+            events.extend(in_place::draw_events(self));
+        }
         // No seed draws this kind. `Hooks` delays the reboots of single nodes.
         if kinds.contains(&Kind::LateReboots) {
             events.extend((0..self.nodes).map(|node| (0, Fault::DelayReboots { node, by_ms: 20_000 })));
@@ -306,6 +314,7 @@ impl Setup {
                         | Kind::Alerts
                         | Kind::BadReleases
                         | Kind::Growth
+                        | Kind::InPlace
                         | Kind::KeepGoing
                 )
                 && !Kind::DISRUPTIONS.contains(kind)
@@ -454,6 +463,7 @@ impl Setup {
             | Kind::Silence
             | Kind::Journals
             | Kind::Growth
+            | Kind::InPlace
             | Kind::KeepGoing
             | Kind::Nights
             | Kind::Drawn => {

@@ -6,6 +6,7 @@ use std::process::Command;
 use rollcall_sim::alerts::{AlertName, Alerts, Outage};
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
 use rollcall_sim::growth::Growth;
+use rollcall_sim::in_place::NEW_HOOKS;
 use rollcall_sim::node::{HookRates, Package, PackageVersions};
 use rollcall_sim::run::{Report, run};
 use rollcall_sim::schedule::{Effect, Event, Fault, Kind, LockRequest, Verb};
@@ -119,6 +120,14 @@ fn current_released_and_restarted_agents_outlast_the_only_peer_in_their_config()
 fn agent_that_was_off_while_all_peers_changed_is_excused_and_gets_an_address() {
     let report = growing_cluster((500, Fault::KillAgent { node: 2, for_ms: 30_000 }));
     assert_counts(&report, [("peers lost", 1), ("agents given an address", 1)]);
+}
+
+#[test]
+fn group_swaps_its_hooks_is_finalized_and_switches_over() {
+    let setup = Setup { peers: 1, tick_ms: 50, groups: 1, plain_nodes: 0, keeps_processes: true, ..Setup::draw(1) };
+    let commands = [(3_000, Verb::Start(NEW_HOOKS)), (8_000, Verb::Finalize)];
+    let report = run_with(setup, &commands.map(|(at_ms, verb)| (at_ms, Fault::Command(0, verb))));
+    assert_counts(&report, [("swaps", 3), ("finalizations", 1), ("switch-overs", 3), ("steps opened", 1 + 3)]);
 }
 
 /// Both groups roll out a rebooting release over the same three machines at once, and each can spare one member.

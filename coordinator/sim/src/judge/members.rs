@@ -6,6 +6,8 @@ use rollcall_steps::Hook;
 
 use super::serving::Verdict;
 use super::{Condition, Culprit, Inner, Judge, NO_GROUP, PatchLevel, Trail, Violation};
+use crate::groups::GROUPS;
+use crate::in_place::differ_only_in_hooks;
 use crate::placement::{Place, Statement};
 
 impl Judge {
@@ -139,6 +141,19 @@ impl Judge {
     /// Records what a member runs when its agent starts. Only the first time counts.
     pub fn joins_with(&self, node: &str, release: &ReleaseIdent) {
         self.lock().versions[self.group].joins_with(node, release);
+    }
+
+    /// Judges a swap of hooks, which installs nothing.
+    pub fn swaps(&self, node: &str, from: &ReleaseIdent, to: &ReleaseIdent) {
+        self.count("swaps");
+        self.note(node, format_args!("swaps from {from} to {to}"));
+        let group = GROUPS[self.group];
+        if !differ_only_in_hooks(group.index_of(from), group.index_of(to)) {
+            self.report(Violation::new("I-68", format_args!("{node} swaps to {to}, and has the packages of {from}")));
+        }
+        let Inner { witnesses, versions, .. } = &mut *self.lock();
+        witnesses[self.group].swapped(node);
+        versions[self.group].swaps(node);
     }
 
     /// Judges the start of a member's process. `step` is its last one.

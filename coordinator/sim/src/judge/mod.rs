@@ -29,6 +29,7 @@ mod soaks;
 mod states;
 mod stranded;
 mod trail;
+mod trail_in_place;
 mod trail_placement;
 mod trail_state;
 mod turns;

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Fence, RolloutId};
 use rollcall_rollout::{
-    ChainedRecord, Event, HistoryRecord, JobKind, LockChange, LockPhase, PauseCause, Phase, RolloutStatus, StepChange,
-    TaskEvent,
+    ChainedRecord, Event, HistoryRecord, JobKind, LockChange, LockPhase, PauseCause, Phase, RolloutKind, RolloutStatus,
+    StepChange, TaskEvent,
 };
 
 use super::Violation;
+use super::trail_in_place::{check_finalization, check_swap, note_free_members};
 use super::trail_placement::PlacementTrail;
 use super::trail_state::{LoggedRollout, LoggedStep, Member};
 use super::witness::Witness;
@@ -154,6 +155,7 @@ impl Trail {
             self.follow_rollouts(&entry, event, found);
             self.follow_steps(&entry, event, witness, found);
         }
+        note_free_members(&mut self.members, &self.rollouts);
         found.extend(record.events.iter().filter_map(|event| self.check_failure_handled(&entry, event)));
         let broken = self.placement.as_mut().and_then(|placement| placement.end_record(record));
         found.extend(broken.map(|(rule, what)| entry.violation(rule, what)));
@@ -266,9 +268,10 @@ impl Trail {
 
     fn follow_rollouts(&mut self, entry: &Entry<'_>, event: &Event, found: &mut Vec<Violation>) {
         match event {
-            Event::RolloutStarted { rollout, target, .. } => {
+            Event::RolloutStarted { rollout, target, kind, .. } => {
+                let finalizes = *kind == RolloutKind::Finalize;
                 let target = Some(target.clone());
-                self.rollouts.insert(*rollout, LoggedRollout { target, ..LoggedRollout::default() });
+                self.rollouts.insert(*rollout, LoggedRollout { target, finalizes, ..LoggedRollout::default() });
             }
             Event::RolloutPaused { rollout, cause, .. } => {
                 self.rollouts.entry(*rollout).or_default().causes.insert(*cause);
@@ -412,6 +415,12 @@ impl Trail {
     ) -> Option<Violation> {
         let fresh = LoggedStep::default();
         let step = self.step(id, node).unwrap_or(&fresh);
+        if (step.phase, phase) == (Phase::Queued, Phase::Succeeded) && witness.has_swapped(node) {
+            return check_swap(node, &self.members[node]).map(|what| entry.violation("R8", what));
+        }
+        if let Some(what) = self.rollouts.get(&id).and_then(|logged| check_finalization(logged, phase, &self.members)) {
+            return Some(entry.violation("I-69", what));
+        }
         if !step.may_become(phase) {
             return Some(entry.violation("R12", format_args!("{id} {node}: {} becomes {phase}", step.phase)));
         }

@@ -168,7 +168,10 @@ impl PlacementTrail {
     }
 
     fn is_restart(&self, rollout: RolloutId) -> bool {
-        matches!(self.kinds.get(&rollout), Some(RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload))
+        matches!(
+            self.kinds.get(&rollout),
+            Some(RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload | RolloutKind::Finalize)
+        )
     }
 
     /// Checks that the first step goes alone, and that no member catches up twice.

@@ -31,6 +31,8 @@ pub(super) struct Member {
     pub has_failed_reboot: bool,
     /// Its `undrain` has failed at some time.
     pub has_failed_undrain: bool,
+    /// A rollout has moved while it was neither held nor drained. Its agent may act on that for some time.
+    pub was_free_to_swap: bool,
     pub highest_fence: Fence,
     /// The cluster time since which it has been present and healthy.
     pub well_since_ms: Option<u64>,
@@ -79,6 +81,7 @@ pub(super) struct LoggedRollout {
     pub causes: BTreeSet<PauseCause>,
     pub is_ended: bool,
     pub goes_back: bool,
+    pub finalizes: bool,
     pub target: Option<ReleaseIdent>,
     pub steps: BTreeMap<String, LoggedStep>,
 }
@@ -93,7 +96,7 @@ impl LoggedRollout {
     pub fn turn_ahead<'a>(&self, node: &str, members: &'a BTreeMap<String, Member>) -> Option<&'a str> {
         let is_tried_again = self.steps.get(node).is_some_and(|step| step.left == Some(Phase::Failed));
         let overtakes = members.get(node).is_none_or(|member| member.may_overtake() || member.release.is_none());
-        if self.goes_back || is_tried_again || overtakes {
+        if self.goes_back || self.finalizes || is_tried_again || overtakes {
             return None;
         }
         let is_ahead = |name: &str, member: &Member| {

@@ -54,6 +54,11 @@ impl Versions {
         self.started.entry(node.to_owned()).or_insert(self.group.index_of(release));
     }
 
+    /// Records a swap of hooks, after which the member has the packages of the first release.
+    pub(super) fn swaps(&mut self, node: &str) {
+        self.started.insert(node.to_owned(), 0);
+    }
+
     /// Follows the rollouts of the group.
     pub(super) fn follow(&mut self, event: &Event, is_from_operator: bool) {
         if event.group().is_none_or(|group| group.as_str() != self.group.name) {
@@ -62,7 +67,11 @@ impl Versions {
         match event {
             Event::RolloutStarted { rollout, target, kind, .. } => {
                 self.targets.insert(*rollout, self.group.index_of(target));
-                if is_from_operator && !matches!(kind, RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload)
+                if is_from_operator
+                    && !matches!(
+                        kind,
+                        RolloutKind::Restart | RolloutKind::Reboot | RolloutKind::Reload | RolloutKind::Finalize
+                    )
                 {
                     self.named.insert(*rollout);
                     self.saved.clear();

@@ -61,6 +61,8 @@ pub struct Witness {
     /// The hook starts that a restarted agent found in its journal.
     marked: BTreeSet<Attempt>,
     installed: BTreeSet<(String, ReleaseIdent)>,
+    /// The nodes that have swapped their hooks.
+    swapped: BTreeSet<String>,
     /// The nodes on which `undrain` has failed. The log may take them for broken whatever their health.
     failed_undrains: BTreeSet<String>,
     /// The hook starts since the last call of `take_fresh`.
@@ -176,6 +178,14 @@ impl Witness {
         if let Some(starts) = self.starts.get_mut(&key) {
             starts.excused += u32::from(may_repeat);
         }
+    }
+
+    pub(super) fn swapped(&mut self, node: &str) {
+        self.swapped.insert(node.to_owned());
+    }
+
+    pub(super) fn has_swapped(&self, node: &str) -> bool {
+        self.swapped.contains(node)
     }
 
     /// Records that `undrain` has not succeeded.

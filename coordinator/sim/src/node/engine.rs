@@ -46,8 +46,14 @@ impl Engine {
         let orders = self.orders.borrow_and_update().clone();
         self.service.report_milestones();
         let Some(step) = self.service.open_step() else {
-            if !self.open_if_ordered(orders.and_then(|orders| orders.step)).await && !self.undrain_if_due().await {
-                self.orders_changed().await;
+            let mut checked_swap = self.service.checked_swap.subscribe();
+            let has_opened = self.open_if_ordered(orders.and_then(|orders| orders.step)).await;
+            if !has_opened && !self.undrain_if_due().await && !self.swap_if_due().await {
+                tokio::select! {
+                    biased;
+                    () = self.orders_changed() => {}
+                    _ = checked_swap.changed() => {}
+                }
             }
             return;
         };

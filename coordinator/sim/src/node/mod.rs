@@ -6,6 +6,7 @@
 mod agent;
 mod engine;
 mod fresh_check;
+mod in_place;
 mod lock;
 mod machine;
 mod model;

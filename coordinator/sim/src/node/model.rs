@@ -7,7 +7,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rollcall_ident::{BootId, Fence, ReleaseIdent, RolloutId, SetNames};
 use rollcall_steps::{Baseline, Event, Health, Hook, Instance, Report, RunToken, ServiceFacts, ServiceState};
 
-use crate::groups::{ANNOUNCED_REBOOT, Group, UNANNOUNCED_REBOOT};
+use crate::groups::{ANNOUNCED_REBOOT, GROUPS, Group, UNANNOUNCED_REBOOT};
 use crate::placement::{Statement, set_name};
 use crate::setup::Setup;
 
@@ -150,6 +150,8 @@ pub struct ServiceModel {
     pub is_primary: bool,
     /// It has stopped with the unit that it depends on, and starts again with it.
     pub awaits_dependency: bool,
+    /// Its releases swap their hooks, switch over and are finalized.
+    pub keeps_process: bool,
     /// What its hooks have really done.
     pub traffic: Traffic,
     /// The longest duration of a journal sync.
@@ -172,6 +174,7 @@ impl ServiceModel {
         let (rates, sync_ms) = (setup.rates, setup.sync_ms.1);
         let first = release.map(|release| group.release(release));
         let if_shared = |release| (setup.groups > 1).then(|| group.release(release));
+        let keeps_process = setup.keeps_processes && group.name == GROUPS[0].name;
         let baseline = Baseline {
             fence: Fence::default(),
             current: first.clone(),
@@ -193,10 +196,15 @@ impl ServiceModel {
             breaks_later: None,
             misses_neighbour: false,
             blocked: None,
-            facts: ServiceFacts { voters: setup.needs_majority.then_some(1), ..ServiceFacts::default() },
+            facts: ServiceFacts {
+                voters: setup.needs_majority.then_some(1),
+                can_finalize: keeps_process,
+                ..ServiceFacts::default()
+            },
             says: Statement::Missing,
             is_primary: false,
             awaits_dependency: false,
+            keeps_process,
             traffic: Traffic::default(),
             sync_ms,
             recent_reports: VecDeque::new(),
@@ -239,7 +247,11 @@ impl ServiceModel {
             Hook::ReadyToUpdate if is_blocked => Exit::Again,
             _ if is_blocked => Exit::Failed,
             _ if self.happens(rates.hang) => Exit::TimedOut,
-            Hook::ReadyToUpdate | Hook::Drain | Hook::Undrain if self.happens(rates.again) => Exit::Again,
+            Hook::ReadyToUpdate | Hook::Drain | Hook::Undrain | Hook::SwitchOver | Hook::Finalize
+                if self.happens(rates.again) =>
+            {
+                Exit::Again
+            }
             Hook::Install if always_reboots || self.happens(rates.reboot) => Exit::Reboot,
             Hook::PreStop | Hook::PostStop => Exit::Ok,
             _ if self.happens(rates.fail) => Exit::Failed,

@@ -146,11 +146,10 @@ impl Engine {
         service.judge.stops(&service.name, service.step().opened.fence);
         let is_running = service.model.borrow().process.is_some();
         let step = service.step();
-        let may_keep = is_running && step.opened.reason == Reason::Reload && step.old_gone.is_none();
-        if may_keep {
-            self.append(Event::ProcessKept).await;
-        }
-        if may_keep || step.is_in_place {
+        if step.keeps_process(is_running, || service.can_switch_over(&step.opened.to)) {
+            if !step.is_in_place {
+                self.append(Event::ProcessKept).await;
+            }
             return self.done(Phase::Stopping, false).await;
         }
         if is_running {
@@ -208,8 +207,12 @@ impl Engine {
 
     async fn start(&mut self, with_init: bool) {
         self.begin(Phase::Starting).await;
-        let to = self.service.step().opened.to;
+        let StepState { opened, is_in_place, .. } = self.service.step();
+        let to = opened.to;
         let running = self.service.model.borrow().process.as_ref().map(|process| process.instance.clone());
+        if is_in_place && opened.reason != Reason::Reload && (opened.reason == Reason::Finalize || running.is_some()) {
+            return self.go_on_in_place().await;
+        }
         if let Some(instance) = running.filter(|instance| instance.release == to) {
             return self.note_instance(instance).await;
         }
@@ -228,7 +231,7 @@ impl Engine {
         self.note_instance(instance).await;
     }
 
-    async fn note_instance(&mut self, instance: rollcall_steps::Instance) {
+    pub(super) async fn note_instance(&mut self, instance: rollcall_steps::Instance) {
         self.append(Event::NewInstance(instance)).await;
         self.service.resend_status();
     }
@@ -280,7 +283,7 @@ impl Engine {
         }
     }
 
-    async fn await_survivor(&mut self, hook: Hook) {
+    pub(super) async fn await_survivor(&mut self, hook: Hook) {
         let Some(mark) = self.service.step().hook.filter(|mark| mark.hook == hook) else { return };
         let left_ms = {
             let model = self.service.model.borrow();

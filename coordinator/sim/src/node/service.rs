@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rollcall_ident::{BootId, Digest, Fence, GroupName, ReleaseIdent};
 use rollcall_steps::{
-    Event, FailureReason, GroupOrders, Health, Hook, Member, Milestone, PrefetchFor, PrefetchOutcome, Report,
-    ServicePlan, ServiceState, ServiceStatus, Setback, StepMilestone, StepOpened, StepState,
+    CheckedSwap, Event, FailureReason, GroupOrders, Health, Hook, Member, Milestone, PrefetchFor, PrefetchOutcome,
+    Report, ServicePlan, ServiceState, ServiceStatus, Setback, StepMilestone, StepOpened, StepState,
 };
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::spawn_local;
@@ -49,6 +49,7 @@ pub(super) struct Service {
     pub exits_before: Cell<u64>,
     /// The grant under which this agent process has last reported a plan.
     pub plan_reported_under: Cell<Option<Fence>>,
+    pub checked_swap: watch::Sender<Option<CheckedSwap>>,
     status_requested: Notify,
     prefetch_requested: Notify,
     /// The status as of the latest sample.
@@ -109,6 +110,7 @@ impl Service {
             turned_back: Cell::new(None),
             exits_before: Cell::new(0),
             plan_reported_under: Cell::new(None),
+            checked_swap: watch::Sender::new(None),
             status_requested: Notify::new(),
             prefetch_requested: Notify::new(),
             writing: Mutex::new(()),
@@ -168,6 +170,9 @@ impl Service {
             });
         }
         self.agent.change(|sequence| sequence.members[self.index].state = self.state.borrow().clone());
+        if self.has_outdated_swap() {
+            self.repeat_prefetch();
+        }
         self.report_milestones();
     }
 
@@ -244,8 +249,9 @@ impl Service {
 
     /// Reports that the release is fetched, with its plan.
     pub fn report_prefetch(&self, release: &ReleaseIdent, waiter: Option<PrefetchFor>) {
+        let swap = self.check_swap(release);
         let outcome = PrefetchOutcome {
-            plan: self.package_plan(release),
+            plan: if swap.is_some() { Default::default() } else { self.package_plan(release) },
             group: self.group.clone(),
             release: release.clone(),
             failure: String::new(),
@@ -257,9 +263,14 @@ impl Service {
             contents: Some(Digest([0xcd; 32])),
             no_way_back: String::new(),
             is_before_approval: waiter.is_some_and(|waiter| waiter.awaits_approval),
-            is_swap: false,
+            is_swap: swap.is_some(),
         };
         self.agent.report(Report::Prefetch(Box::new(outcome)), None);
+        self.set_checked_swap(swap);
+    }
+
+    fn set_checked_swap(&self, swap: Option<CheckedSwap>) {
+        self.checked_swap.send_if_modified(|checked| std::mem::replace(checked, swap.clone()) != swap);
     }
 
     /// Tells the witness that a hook starts. Returns the value to pass when it ends.
@@ -418,6 +429,9 @@ async fn prefetch(service: Rc<Service>) {
     loop {
         let wanted_by = |orders: &GroupOrders| Some((orders.prefetch.clone()?.release, orders.prefetch_for));
         let wanted = orders.borrow_and_update().as_ref().and_then(wanted_by);
+        if wanted != reported {
+            service.set_checked_swap(None);
+        }
         if let Some((release, waiter)) = wanted.filter(|wanted| reported.as_ref() != Some(wanted)) {
             let takes_ms = 50 + service.model.borrow_mut().draw(1_000);
             sleep(Duration::from_millis(takes_ms)).await;
