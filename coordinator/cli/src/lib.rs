@@ -1,29 +1,15 @@
 //! The operator's command: `rollcall`.
 //!
-//! It parses arguments (`args`), calls a peer over gRPC (`client`), converts responses to views (`view`) and
-//! prints them as tables, JSON or YAML (`output`). It stores only logins. The cluster decides what is allowed.
+//! It parses arguments, calls a peer over gRPC, converts responses to views and prints them as tables, JSON or YAML. It stores
+//! only logins. The cluster decides what is allowed. `ARCHITECTURE.md` describes the floors.
 
-mod app;
-mod args;
-mod client;
 mod commands;
-mod config;
-mod contexts;
-mod dev;
-mod failure;
-mod group_file;
-mod guided;
-mod help;
-mod live;
-mod logging;
-mod maintenance;
-mod output;
-mod release_arg;
-mod store;
-mod table;
-mod view;
-mod when;
+mod display;
+mod flows;
+mod input;
+mod program;
+mod remote;
 
-pub use app::run;
 #[doc(hidden)]
-pub use group_file::parse as parse_group_file;
+pub use display::group_file::parse as parse_group_file;
+pub use program::dispatch::run;

@@ -1,41 +1,23 @@
 //! The coordinator peer: storage, consensus, sessions, services.
 //!
-//! [`app`] assembles the parts. `services`, `sessions` and `leader` write to the log through [`raft`], and derive
-//! responses, orders and plans from the applied state.
+//! `ARCHITECTURE.md` describes the floors. [`app`] assembles the parts. The names here are for other crates.
 
-mod access;
-pub mod advertise;
-mod alerts;
-mod announce;
-pub mod app;
-mod authority;
-pub mod config;
-mod convert;
-mod doctor;
-pub mod environment;
-pub mod folder_owner;
-mod http;
-pub mod inspect;
-mod leader;
-mod listener;
-pub mod logging;
-mod metrics;
-mod notify;
-pub mod open_files;
-mod outbound;
-pub mod raft;
-pub mod refound;
-pub mod security;
-mod services;
-mod sessions;
-pub mod setup;
-pub mod shared;
-pub mod storage;
-mod store;
-mod subcommands;
-mod task;
-mod view;
+mod api;
+mod consensus;
+mod duties;
+mod host;
+mod messages;
+mod program;
 
+pub use consensus::{raft, storage};
+pub use host::{environment, folder_owner, open_files, shared};
 /// The parsers of session messages, for fuzzing.
 #[doc(hidden)]
-pub use convert::{greeting, node_report};
+pub use messages::convert::{greeting, node_report};
+pub use program::{advertise, app, config, inspect, logging, refound, setup};
+
+/// This peer's keys and certificates.
+pub mod security {
+    pub use crate::consensus::storage::{KeyError, KeyFolder, KeyUse, Roster, TLS_DIR};
+    pub use crate::consensus::tls::*;
+}

@@ -8,10 +8,10 @@ use tar::{EntryType, Header};
 
 use crate::Parser;
 
-const PEER_MESSAGES: &str = include_str!("../../../coordinator/server/src/raft/wire/format_1.txt");
+const PEER_MESSAGES: &str = include_str!("../../../coordinator/server/src/consensus/raft/wire/format_1.txt");
 const STORED_VALUES: &str = include_str!("../../../coordinator/rollout/tests/format_1/values.txt");
 const JOURNAL_RECORDS: &str = include_str!("../../../node/steps/tests/format_1.txt");
-const GROUP_FILE: &str = include_str!("../../../coordinator/cli/src/group_file/documented.toml");
+const GROUP_FILE: &str = include_str!("../../../coordinator/cli/src/display/group_file/documented.toml");
 /// A node's certificate and its CA. Their keys no longer exist.
 const CHAIN: &str = include_str!("chain.pem");
 

@@ -107,10 +107,10 @@ fn doctor_tables_list_every_check() {
     let entries = lists.flat_map(|list| list.lines().skip(1));
     let names = entries.filter_map(|entry| entry.split(|c| !is_name_character(c)).find(|word| !word.is_empty()));
     // One function makes all findings about releases, so it has no list. The same holds for receivers and alerts.
-    let releases = tree::read("coordinator/server/src/doctor/releases.rs");
+    let releases = tree::read("coordinator/server/src/duties/doctor/releases.rs");
     let of_releases = releases.split("finding(Severity::").skip(1).filter_map(|call| call.split('"').nth(1));
-    let receivers =
-        sources("coordinator/server/src/doctor", "receivers") + &sources("coordinator/server/src/doctor", "alerts");
+    let receivers = sources("coordinator/server/src/duties/doctor", "receivers")
+        + &sources("coordinator/server/src/duties/doctor", "alerts");
     let of_receivers = receivers.split("check: \"").skip(1).filter_map(|rest| rest.split('"').next());
     let names = names.chain(of_releases).chain(of_receivers);
     assert_lists("docs/monitoring.md", &["Checks of groups and nodes", "Checks of peers"], names);

@@ -125,8 +125,8 @@ const IMPURE: [&str; 8] = ["tokio", "tonic", "sled", "raft-log", "openraft", "tr
 
 /// Crates that may be used in one place only, and that place.
 const WRAPPED: [(&str, &str); 3] = [
-    ("sled::", "coordinator/server/src/storage/"),
-    ("raft_log::", "coordinator/server/src/storage/"),
+    ("sled::", "coordinator/server/src/consensus/storage/"),
+    ("raft_log::", "coordinator/server/src/consensus/storage/"),
     ("openraft_rt", "coordinator/server/src/"),
 ];
 
@@ -268,17 +268,27 @@ fn state_machine_imports_only_go_down() {
 }
 
 #[test]
-fn agent_imports_only_go_down() {
-    let sources = floors::read_sources(&root().join("node/agent/src"));
-    let violations = floors::AGENT.violations(&sources);
-    assert!(violations.is_empty(), "docs/internals/agent.md explains the floors:\n{}", violations.join("\n"));
+fn imports_of_the_programs_only_go_down() {
+    let programs = [
+        ("node/agent/src", floors::AGENT),
+        ("coordinator/server/src", floors::PEER),
+        ("coordinator/cli/src", floors::CLI),
+    ];
+    let violations: Vec<String> = programs
+        .iter()
+        .flat_map(|(folder, building)| {
+            let found = building.violations(&floors::read_sources(&root().join(folder)));
+            found.into_iter().map(move |violation| format!("{folder}: {violation}"))
+        })
+        .collect();
+    assert!(violations.is_empty(), "ARCHITECTURE.md explains the floors:\n{}", violations.join("\n"));
 }
 
 #[test]
 fn raft_modules_import_only_from_lower_layers() {
-    const LAYERS: &str = "api tuning view start_error wire leadership writing reading membership consensus peer checkup \
+    const LAYERS: &str = "api tuning start_error wire leadership writing reading membership consensus peer checkup \
                           export keys releases bootstrap inbound mod";
-    const FOLDER: &str = "coordinator/server/src/raft";
+    const FOLDER: &str = "coordinator/server/src/consensus/raft";
     assert!(root().join(FOLDER).is_dir(), "{FOLDER} has moved");
     for file in source_files(&["rs"]) {
         let Ok(inside) = file.strip_prefix(FOLDER) else { continue };
@@ -287,7 +297,8 @@ fn raft_modules_import_only_from_lower_layers() {
         assert!(higher.next().is_some(), "add {module} to LAYERS");
         let text = text_of(&file);
         for layer in higher {
-            let imports = ["super", "crate::raft"].iter().any(|parent| text.contains(&format!("{parent}::{layer}::")));
+            let imports =
+                ["super", "crate::consensus::raft"].iter().any(|parent| text.contains(&format!("{parent}::{layer}::")));
             assert!(!imports, "{} imports {layer}", file.display());
         }
     }

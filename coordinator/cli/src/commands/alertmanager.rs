@@ -6,13 +6,13 @@ use clap::{ArgGroup, Args, Subcommand};
 use rollcall_ident::{Feature, Millis};
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ReadArgs, WriteArgs};
-use crate::client::{alerts, read_options};
-use crate::commands::cluster::fetch_status;
-use crate::commands::notify_settings::{read, read_if_named};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{AlertmanagerTests, AlertmanagerView, Changed};
+use crate::commands::notify::settings::{read, read_if_named};
+use crate::display::view::{AlertmanagerTests, AlertmanagerView, Changed};
+use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{alerts, read_options};
+use crate::remote::peers::fetch_status;
 
 /// The `alertmanager` subcommands.
 #[derive(Debug, Subcommand)]

@@ -4,13 +4,13 @@ use clap::Subcommand;
 use rollcall_ident::ChannelName;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{channels, read_options};
-use crate::commands::pages::in_natural_order;
-use crate::commands::similar_channel::warn_of_similar;
-use crate::failure::{Exit, Outcome};
-use crate::view::{Changed, ChannelView, List};
+use crate::display::view::{Changed, ChannelView, List};
+use crate::flows::similar_channel::warn_of_similar;
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{channels, read_options};
+use crate::remote::pages::in_natural_order;
 
 /// The `channel` subcommands.
 #[derive(Debug, Subcommand)]

@@ -6,15 +6,17 @@ use clap::Subcommand;
 use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ReadArgs, RefoundArgs, WriteArgs};
-use crate::client::{clusters, read_options};
 use crate::commands::access::authority;
-use crate::commands::local;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{View as _, wrap};
-use crate::table::security_text;
-use crate::view::{At, Changed, ClusterView, PeerView, PeersView, RefoundedView, RemovedPeerView};
+use crate::display::output::{View as _, wrap};
+use crate::display::table::security_text;
+use crate::display::view::{At, Changed, ClusterView, PeerView, PeersView, RefoundedView, RemovedPeerView};
+use crate::flows::local_peer;
+use crate::flows::local_peer::RefoundArgs;
+use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::clusters;
+use crate::remote::peers::fetch_status;
 
 /// The `cluster` subcommands.
 #[derive(Debug, Subcommand)]
@@ -133,11 +135,6 @@ async fn init(named: &[String], write: WriteArgs, app: &App) -> Outcome {
     }
     let view = PeersView { cluster_id: Some(response.cluster_id), peer_id: None, security_mode, peers };
     show(&view, &line, app)
-}
-
-pub async fn fetch_status(read: &ReadArgs, app: &App) -> Result<v1::ClusterStatusResponse, Failure> {
-    let request = v1::ClusterStatusRequest { options: read_options(read) };
-    app.client.call(request, async |channel, request| clusters(channel).status(request).await).await
 }
 
 /// Like [`fetch_status`], but prefers a peer that has a leader and is not `leaving`. The next call goes to the peer that has answered.
@@ -259,7 +256,7 @@ async fn recover(refound: RefoundArgs, force: bool, app: &App) -> Outcome {
     }
     let mut arguments = vec![OsStr::new("cluster"), OsStr::new("recover")];
     arguments.extend(given.iter().map(OsString::as_os_str));
-    let view: RefoundedView = local::ask(&arguments).await?;
+    let view: RefoundedView = local_peer::ask(&arguments).await?;
     app.output.show_change(&view, &view.to_table(app.output.page()))?;
     Ok(Exit::Done)
 }

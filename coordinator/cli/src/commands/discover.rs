@@ -8,11 +8,12 @@ use rollcall_upgrades::NodeTexts;
 use rollcall_upgrades::adopt::{Cluster, clusters_among};
 use serde::Serialize;
 
-use crate::app::App;
-use crate::args::{Format, ListArgs};
-use crate::commands::{adopt, group};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{ConsentArgs, SelectorArgs, inspect, say};
+use crate::commands::adopt;
+use crate::flows::guided::{ConsentArgs, SelectorArgs, inspect, say};
+use crate::input::args::{Format, ListArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::groups;
 
 /// List the services that run on the machines and are not adopted, each with its adopt command
 #[derive(Debug, clap::Args)]
@@ -109,7 +110,7 @@ pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
         sightings.extend(others.flat_map(|it| it.sightings().unwrap_or_default()).filter(|it| !it.group.is_empty()));
     }
     let unknown = answers.iter().filter_map(|node| Some((node.name.as_str(), node.sightings().err()?)));
-    let taken = group::fetch_all(&ListArgs::default(), app).await?.items.into_iter().map(|group| group.name).collect();
+    let taken = groups::fetch_all(&ListArgs::default(), app).await?.items.into_iter().map(|group| group.name).collect();
     let clusters = clusters_among(&sightings, &taken);
     let mut view = DiscoveryView {
         items: clusters.iter().map(ClusterView::of).collect(),

@@ -3,11 +3,11 @@
 use clap::Args;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::ReadArgs;
-use crate::client::{clusters, read_options};
-use crate::failure::{Exit, Outcome};
-use crate::view::{At, DoctorView, PeerView};
+use crate::display::view::{At, DoctorView, PeerView};
+use crate::input::args::ReadArgs;
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{clusters, read_options};
 
 /// Check the cluster for problems and suggest fixes; exit code 1 if it finds an error
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ pub async fn run(args: DoctorArgs, app: &App) -> Outcome {
     let mut view = At { revision: response.revision, item: DoctorView::from(response) };
     // The findings are still useful without the hosts.
     if view.item.findings.iter().any(|finding| finding.subject.starts_with("peer "))
-        && let Ok(status) = super::cluster::fetch_status(&ReadArgs { stale: true }, app).await
+        && let Ok(status) = crate::remote::peers::fetch_status(&ReadArgs { stale: true }, app).await
     {
         let peers = status.peers.into_iter().map(PeerView::from);
         view.item.peer_labels = peers.map(|peer| (peer.peer_id.clone(), peer.label())).collect();

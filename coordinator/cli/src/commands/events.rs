@@ -10,12 +10,12 @@ use tokio_stream::StreamExt as _;
 use tonic::Streaming;
 use tracing::debug;
 
-use crate::app::App;
-use crate::args::{Format, ReadArgs};
-use crate::client::{WATCH_GRACE, clusters, events, has_no_leader, is_compacted};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{EventView, List};
-use crate::when::Since;
+use crate::display::view::{EventView, List};
+use crate::input::args::{Format, ReadArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::Since;
+use crate::remote::app::App;
+use crate::remote::client::{WATCH_GRACE, clusters, events, has_no_leader, is_compacted};
 
 /// BOUND: one page.
 const PAGE: u32 = 500;
@@ -44,7 +44,7 @@ pub struct EventsArgs {
     pub node: Option<String>,
 
     /// Only events of this group
-    #[arg(long, value_name = "GROUP", value_parser = crate::args::parse_group)]
+    #[arg(long, value_name = "GROUP", value_parser = crate::input::args::parse_group)]
     pub group: Option<GroupName>,
     /// Print only the oldest N
     #[arg(long, value_name = "N", conflicts_with = "follow")]
@@ -194,7 +194,7 @@ pub async fn follow(mut since: u64, filter: Filter, app: &App) -> Outcome {
         }
         debug!(since, "the stream of events ended; going on at another peer");
         app.client.prefer_another();
-        tokio::time::sleep(crate::client::RECONNECT_AFTER).await;
+        tokio::time::sleep(crate::remote::client::RECONNECT_AFTER).await;
     }
 }
 
@@ -211,7 +211,7 @@ async fn follow_one(since: &mut u64, awaits_leader: &mut bool, filter: &Filter, 
                 if has_no_leader(&status) && !std::mem::replace(awaits_leader, true) {
                     app.output.note("the peer reaches no leader; looking for one that does");
                 }
-                return crate::client::refusal_of_stream(status);
+                return crate::remote::client::refusal_of_stream(status);
             }
         };
         *awaits_leader &= message.revision <= *since;
@@ -222,7 +222,7 @@ async fn follow_one(since: &mut u64, awaits_leader: &mut bool, filter: &Filter, 
         *since = (*since).max(message.revision);
         if is_about_peers && app.client.context().is_some() {
             // A login learns the peers only from the beginning of an answer. If this call fails, so does the stream.
-            let _ = super::cluster::fetch_status(&ReadArgs::default(), app).await;
+            let _ = crate::remote::peers::fetch_status(&ReadArgs::default(), app).await;
         }
     }
     Ok(())

@@ -3,11 +3,11 @@
 use clap::Args;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ReadArgs, parse_group};
-use crate::client::{read_options, rollouts};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, ExplainView};
+use crate::display::view::{At, ExplainView};
+use crate::input::args::{ReadArgs, parse_group};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{read_options, rollouts};
 
 /// Explain what a node, group or rollout is doing or waiting for
 #[derive(Debug, Args)]

@@ -4,12 +4,12 @@ use rollcall_ident::GroupName;
 use rollcall_planning::bare_release;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{Format, ReadArgs, WriteArgs};
-use crate::client::rollouts;
-use crate::commands::group;
-use crate::failure::{Failure, Outcome};
-use crate::guided::{Roll, announce, say};
+use crate::flows::guided::{Roll, announce, say};
+use crate::input::args::{Format, ReadArgs, WriteArgs};
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::rollouts;
+use crate::remote::groups;
 
 /// Make a group's version final, as by enabling its new features; this ends the way back
 #[derive(Debug, clap::Args)]
@@ -21,7 +21,7 @@ Examples:
 Every member must be healthy on the group's release. It can be repeated.")]
 pub struct FinalizeArgs {
     /// The group; rabbitmq stands for rabbitmq.default
-    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+    #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
     group: GroupName,
     #[command(flatten)]
     roll: Roll,
@@ -30,7 +30,7 @@ pub struct FinalizeArgs {
 /// Runs the command.
 pub async fn run(args: FinalizeArgs, app: &App) -> Outcome {
     let FinalizeArgs { group: name, roll } = args;
-    let found = group::fetch(name.as_str(), &ReadArgs::default(), app).await?;
+    let found = groups::fetch(name.as_str(), &ReadArgs::default(), app).await?;
     let release = found.item.unfinalized.as_ref().or(found.item.finalized.as_ref()).and_then(|it| bare_release(it));
     let release = release.ok_or_else(|| {
         Failure::Failed(format!("{name} has nothing to finalize: no member on its target reports a hook `finalize`"))

@@ -4,12 +4,12 @@ use clap::Subcommand;
 use rollcall_ident::{FreezeId, GroupName};
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{read_options, windows};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, Changed, FreezeCreatedView, FreezeView, List};
-use crate::when::When;
+use crate::display::view::{At, Changed, FreezeCreatedView, FreezeView, List};
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::When;
+use crate::remote::app::App;
+use crate::remote::client::{read_options, windows};
 
 /// The `freeze` subcommands.
 #[derive(Debug, Subcommand)]

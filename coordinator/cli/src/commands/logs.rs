@@ -3,23 +3,20 @@
 use clap::Args;
 use rollcall_proto::v1;
 use rollcall_proto::v1::log_selection::Source;
-use tonic::Streaming;
 
-use crate::app::App;
-use crate::args::{Format, RolloutSubject};
-use crate::client::{RECONNECT_AFTER, WATCH_GRACE, logs, refusal_of_stream};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::output::{Output, View as _};
-use crate::view::{LogEntryView, LogKind};
-use crate::when::Past;
+use crate::display::view::{LogEntryView, LogKind};
+use crate::input::args::RolloutSubject;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::Past;
+use crate::remote::app::App;
+use crate::remote::client::{RECONNECT_AFTER, WATCH_GRACE, refusal_of_stream};
+use crate::remote::log_stream::{BROKEN, open, print, print_output};
 
 /// The lines of each log without `--lines` and `--since`.
 const DEFAULT_LINES: u32 = 50;
 
 /// The lines that are shown again after a change of peer.
 const RESUMED_LINES: u32 = 10;
-
-const BROKEN: &str = "the connection broke before the end of the logs";
 
 /// Show the logs of a group's service or hooks, or the output of a run or a patch
 #[derive(Debug, Args)]
@@ -129,61 +126,4 @@ impl Printer<'_> {
         self.has_problem |= entry.kind == LogKind::Problem;
         if self.is_task { print_output(entry, &self.app.output) } else { print(&entry, &self.app.output) }
     }
-}
-
-/// BOUND: the lines that `run` reads of a command that has ended. All that a node keeps can take minutes.
-pub const LAST_OUTPUT_LINES: u32 = 2_000;
-
-/// Selects the last lines of a task's output.
-pub fn last_output_of(rollout_id: &str) -> v1::LogSelection {
-    v1::LogSelection { lines: Some(LAST_OUTPUT_LINES), ..output_of(rollout_id) }
-}
-
-/// Says that a node has more output than was shown.
-pub fn more_output_text(rollout_id: &str, node: &str) -> String {
-    format!("{node}: lines are left out; `rollcall logs {rollout_id} {node}` shows all that the node has kept")
-}
-
-/// Selects all output of a task.
-pub fn output_of(rollout_id: &str) -> v1::LogSelection {
-    v1::LogSelection { source: Some(Source::Task(rollout_id.to_owned())), ..Default::default() }
-}
-
-/// Opens the logs of one node, or of all if `node` is empty.
-pub async fn open(
-    selection: v1::LogSelection,
-    node: &str,
-    app: &App,
-) -> Result<Streaming<v1::ReadLogsResponse>, Failure> {
-    let request = v1::ReadLogsRequest { selection: Some(selection), node: node.to_owned(), local_only: false };
-    let opened = app.client.call(request, async |channel, request| logs(channel).read(request).await).await;
-    opened.map_err(|failure| failure.or_too_old_for("`rollcall logs`"))
-}
-
-/// Reads one node's logs to their end.
-pub async fn read_all(selection: v1::LogSelection, node: &str, app: &App) -> Result<Vec<LogEntryView>, Failure> {
-    let mut stream = open(selection, node, app).await?;
-    let mut entries = Vec::new();
-    loop {
-        match stream.message().await {
-            Ok(Some(response)) => entries.extend(LogEntryView::all_of(response)),
-            Ok(None) => return Ok(entries),
-            Err(status) => return refusal_of_stream(status).and(Err(Failure::Unreachable(BROKEN.to_owned()))),
-        }
-    }
-}
-
-/// Prints an entry of a task's output. A node has only one file of it, so tables leave out its name.
-pub fn print_output(entry: LogEntryView, output: &Output) -> Result<(), Failure> {
-    let source = entry.source.filter(|_| output.format() != Format::Table);
-    print(&LogEntryView { source, ..entry }, output)
-}
-
-/// In a table, stdout gets only the lines.
-fn print(entry: &LogEntryView, output: &Output) -> Result<(), Failure> {
-    if entry.kind == LogKind::Line || output.format() != Format::Table {
-        return output.show_next(entry);
-    }
-    output.note(&entry.to_table(output.page()));
-    Ok(())
 }

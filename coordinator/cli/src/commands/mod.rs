@@ -1,4 +1,4 @@
-//! The commands, one file each.
+//! The commands. Each has one file or one folder.
 
 pub mod access;
 pub mod adopt;
@@ -6,9 +6,9 @@ pub mod alertmanager;
 pub mod audit;
 pub mod channel;
 pub mod cluster;
-pub mod completions;
 pub mod dashboard;
 pub mod deploy;
+pub mod dev;
 pub mod discover;
 pub mod doctor;
 pub mod events;
@@ -16,31 +16,14 @@ pub mod explain;
 pub mod finalize;
 pub mod freeze;
 pub mod group;
-mod group_apply;
-mod group_settings;
-pub mod local;
 pub mod logs;
-pub mod machine_replace;
-pub mod man;
 pub mod node;
-mod node_in;
-mod node_out;
-mod node_replace;
 pub mod notify;
-mod notify_settings;
 pub mod pack;
 pub mod package;
-mod package_init;
-mod package_store;
-pub mod pages;
-mod pass_alert;
 pub mod quarantine;
 pub mod rollback;
 pub mod rollout;
-pub mod rollout_start;
-pub mod rollout_status;
-mod rollout_verb;
-mod similar_channel;
 pub mod snapshot;
 pub mod status;
 pub mod task;

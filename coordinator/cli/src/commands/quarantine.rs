@@ -4,12 +4,12 @@ use clap::{Args, Subcommand};
 use rollcall_ident::RolloutId;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{channels, read_options};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::release_arg::ReleaseArg;
-use crate::view::{Changed, QuarantineListView, QuarantineView, SuspectsView};
+use crate::display::view::{Changed, QuarantineListView, QuarantineView, SuspectsView};
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{channels, read_options};
+use crate::remote::release_arg::ReleaseArg;
 
 /// The `quarantine` subcommands.
 #[derive(Debug, Subcommand)]

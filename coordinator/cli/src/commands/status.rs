@@ -9,12 +9,12 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 use rollcall_proto::v1::view_request::Query;
 
-use crate::app::App;
-use crate::args::parse_group;
-use crate::client::views;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::live::{StatusScreen, follow_view};
-use crate::view::{At, ConcernView, StatusView};
+use crate::display::view::{At, ConcernView, StatusView};
+use crate::flows::live::{StatusScreen, follow_view};
+use crate::input::args::parse_group;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::views;
 
 /// The concerns to ask for at once.
 const CONCERNS_PER_PAGE: u32 = 200;

@@ -3,12 +3,12 @@
 use clap::Subcommand;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ListArgs, ReadArgs, WriteArgs};
-use crate::client::{read_options, tokens};
-use crate::commands::pages::in_natural_order;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{At, List, RevokedView, TokenView};
+use crate::display::view::{At, List, RevokedView, TokenView};
+use crate::input::args::{ListArgs, ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{read_options, tokens};
+use crate::remote::pages::in_natural_order;
 
 /// The refusal reason for a revocation without `--force`.
 const NEEDS_FORCE: &str = "revoke_needs_force";

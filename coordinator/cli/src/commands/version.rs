@@ -1,7 +1,7 @@
 //! `rollcall version`. It needs no cluster.
 
-use crate::app::App;
-use crate::failure::{Exit, Outcome};
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
 
 /// Runs the command.
 pub fn run(app: &App) -> Outcome {

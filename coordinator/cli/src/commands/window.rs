@@ -4,12 +4,12 @@ use clap::{Args, Subcommand};
 use rollcall_ident::{GroupName, Millis, WindowId};
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{read_options, windows};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::maintenance::{Day, StartTime, Window, time_zone_warning};
-use crate::view::{At, Changed, GroupWindowsView, List, WindowAddedView};
+use crate::display::view::{At, Changed, GroupWindowsView, List, WindowAddedView};
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::maintenance::{Day, StartTime, Window, time_zone_warning};
+use crate::remote::app::App;
+use crate::remote::client::{read_options, windows};
 
 /// The `window` subcommands.
 #[derive(Debug, Subcommand)]
@@ -21,7 +21,7 @@ Examples:
   rollcall window add redis.default --start 23:30 --length 90m --time-zone Europe/Berlin")]
     Add {
         /// The group
-        #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+        #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
         group: GroupName,
         #[command(flatten)]
         window: WindowArgs,
@@ -32,7 +32,7 @@ Examples:
     #[command(after_help = "Example:\n  rollcall window list redis.default")]
     List {
         /// Show only this group [default: all groups with windows]
-        #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+        #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
         group: Option<GroupName>,
         #[command(flatten)]
         list: ListArgs,
@@ -41,7 +41,7 @@ Examples:
     #[command(after_help = "Example:\n  rollcall window remove redis.default w1")]
     Remove {
         /// The group
-        #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+        #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
         group: GroupName,
         /// The window's id, as `window list` shows it
         #[arg(value_name = "WINDOW-ID")]

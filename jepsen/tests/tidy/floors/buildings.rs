@@ -48,15 +48,24 @@ pub const STATE_MACHINE: Building = Building {
     ],
 };
 
-const AGENT_FLOORS: &[&str] = &["host", "tools", "context", "service", "duties", "program"];
+/// `node/agent/src`.
+pub const AGENT: Building = program(&["host", "tools", "context", "service", "duties", "program"]);
 
-/// `node/agent/src`, which docs/internals/agent.md describes.
-pub const AGENT: Building = Building {
-    floors: AGENT_FLOORS,
-    acyclic: AGENT_FLOORS,
-    exporting: &[],
-    top_files: &["lib.rs", "main.rs"],
-    frozen_folders: &[],
-    frozen_files: &[],
-    lower_items: &[],
-};
+/// `coordinator/server/src`.
+pub const PEER: Building = program(&["host", "consensus", "messages", "duties", "api", "program"]);
+
+/// `coordinator/cli/src`.
+pub const CLI: Building = program(&["input", "display", "remote", "flows", "commands", "program"]);
+
+/// A program has no import cycle on any floor.
+const fn program(floors: &'static [&'static str]) -> Building {
+    Building {
+        floors,
+        acyclic: floors,
+        exporting: &[],
+        top_files: &["lib.rs", "main.rs"],
+        frozen_folders: &[],
+        frozen_files: &[],
+        lower_items: &[],
+    }
+}

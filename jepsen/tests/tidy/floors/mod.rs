@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::path::Path;
 
-pub use buildings::{AGENT, STATE_MACHINE};
+pub use buildings::{AGENT, CLI, PEER, STATE_MACHINE};
 use source::{CratePath, Item};
 
 /// The text of each file, by its path below `src`.

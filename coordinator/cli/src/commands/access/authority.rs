@@ -10,11 +10,12 @@ use serde_json::json;
 
 use super::secret_output::{NewSecret, OutArgs, SecretFile};
 use super::{Role, grant, invite, show_changed};
-use crate::app::App;
-use crate::args::{Format, ReadArgs, WriteArgs};
-use crate::client::{Transport, access, authority, read_options};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::SecurityView;
+use crate::display::view::SecurityView;
+use crate::input::args::{Format, ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::transport::Transport;
+use crate::remote::app::App;
+use crate::remote::client::{access, authority, read_options};
 
 /// The subcommands.
 #[derive(Debug, Subcommand)]

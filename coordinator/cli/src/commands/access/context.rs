@@ -2,10 +2,10 @@
 
 use clap::Subcommand;
 
-use crate::app::App;
-use crate::contexts::{ContextName, Contexts};
-use crate::failure::{Exit, Outcome};
-use crate::view::{ContextView, ContextsView};
+use crate::display::view::{ContextView, ContextsView};
+use crate::input::contexts::{ContextName, Contexts};
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
 
 /// The `context` subcommands.
 #[derive(Debug, Subcommand)]

@@ -7,12 +7,12 @@ use rollcall_tls::{Invitation, InvitationKind, KeyId};
 
 use super::secret_output::{NewSecret, OutArgs};
 use super::{lifetime, pattern, show_changed};
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{access, read_options};
-use crate::commands::pages::{OnePage, all_pages, in_natural_order};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{KeyView, List};
+use crate::display::view::{KeyView, List};
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{access, read_options};
+use crate::remote::pages::{OnePage, all_pages, in_natural_order};
 
 /// The `key` subcommands.
 #[derive(Debug, Subcommand)]

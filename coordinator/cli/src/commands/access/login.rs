@@ -10,12 +10,12 @@ use rollcall_proto::v1::enrol_request::Applicant;
 use rollcall_tls::secret_input::read_invitation;
 use rollcall_tls::{Connector, EnrolError, Enrolled, Enrolment, InvitationKind, Pinned, Secret, TrustError};
 
-use crate::app::App;
-use crate::client::{access, refusal_of_stream};
-use crate::contexts::{Context, Contexts, user_of};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::output::duration;
-use crate::view::{CallerView, ContextView};
+use crate::display::output::duration;
+use crate::display::view::{CallerView, ContextView};
+use crate::input::contexts::{Context, Contexts, user_of};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{access, refusal_of_stream};
 
 /// BOUND: the handshake with one peer. It is as long as that of an enrolment.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -12,9 +12,9 @@ use clap::ValueEnum;
 use rollcall_ident::Millis;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::failure::{Exit, Outcome};
-use crate::view::Changed;
+use crate::display::view::Changed;
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
 
 /// What a person may do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

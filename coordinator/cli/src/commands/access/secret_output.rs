@@ -6,11 +6,11 @@ use clap::Args;
 use rollcall_proto::v1;
 use rollcall_tls::{Invitation, InvitationKind, Secret, files};
 
-use crate::app::App;
-use crate::args::Format;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::output::View as _;
-use crate::view::SecretView;
+use crate::display::output::View as _;
+use crate::display::view::SecretView;
+use crate::input::args::Format;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
 
 /// Where a new secret goes.
 #[derive(Debug, Args)]

@@ -4,12 +4,12 @@ use clap::{Args, Subcommand};
 use rollcall_proto::v1;
 
 use super::{Role, grant, pattern, show_changed};
-use crate::app::App;
-use crate::args::{ListArgs, WriteArgs};
-use crate::client::{access, read_options};
-use crate::commands::pages::{OnePage, all_pages};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{List, UserView};
+use crate::display::view::{List, UserView};
+use crate::input::args::{ListArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{access, read_options};
+use crate::remote::pages::{OnePage, all_pages};
 
 /// The `user` subcommands.
 #[derive(Debug, Subcommand)]

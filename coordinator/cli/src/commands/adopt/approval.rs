@@ -5,14 +5,14 @@ use rollcall_proto::v1;
 
 use super::view::{AdoptView, NodeView};
 use super::{AdoptArgs, check_members};
-use crate::app::App;
-use crate::args::ListArgs;
-use crate::client::assignments;
-use crate::commands::node;
-use crate::failure::{Failure, Outcome};
-use crate::guided::say;
-use crate::output::{Tone, cell, table};
-use crate::view::GroupView;
+use crate::display::output::{Tone, cell, table};
+use crate::display::view::GroupView;
+use crate::flows::guided::say;
+use crate::input::args::ListArgs;
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::assignments;
+use crate::remote::nodes;
 
 pub(super) async fn approve(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView, app: &App) -> Outcome {
     let name = &args.group;
@@ -23,7 +23,7 @@ pub(super) async fn approve(args: &AdoptArgs, group: Option<&GroupView>, view: &
     };
     let is_new =
         |id: &String| group.assignment.as_ref().and_then(|now| now.adopted.get(id)) != proposed.adopted.get(id);
-    let nodes = node::fetch_all(None, &ListArgs::default(), app).await?.items.into_iter();
+    let nodes = nodes::fetch_all(None, &ListArgs::default(), app).await?.items.into_iter();
     view.nodes = Vec::from_iter(nodes.filter(|node| is_new(&node.node_id)).filter_map(|node| {
         let adoption = proposed.adopted.get(&node.node_id)?.clone();
         let (unit, release) = (Some(adoption.unit), Some(adoption.release));
@@ -46,7 +46,7 @@ pub(super) async fn approve(args: &AdoptArgs, group: Option<&GroupView>, view: &
     }
     // The approval is for what was shown.
     let expected_revision = args.write.expected_revision.or(Some(view.revision));
-    let options = Some(crate::args::WriteArgs { expected_revision, ..args.write.clone() }.into_wire());
+    let options = Some(crate::input::args::WriteArgs { expected_revision, ..args.write.clone() }.into_wire());
     let request = v1::ApproveAssignmentRequest { group: name.to_string(), options };
     view.revision =
         app.client.call(request, async |channel, it| assignments(channel).approve(it).await).await?.revision;

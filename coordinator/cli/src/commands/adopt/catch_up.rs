@@ -6,10 +6,10 @@ use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
 use rollcall_upgrades::adopt::CatchUp;
 
-use crate::app::App;
-use crate::client::assignments;
-use crate::failure::Failure;
-use crate::view::GroupView;
+use crate::display::view::GroupView;
+use crate::input::failure::Failure;
+use crate::remote::app::App;
+use crate::remote::client::assignments;
 
 /// What the catch-up does to each adopted release, as the peers would decide it.
 #[derive(Default)]

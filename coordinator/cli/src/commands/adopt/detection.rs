@@ -8,8 +8,8 @@ use rollcall_upgrades::adopt::{Sighting, pack_for};
 
 use super::AdoptArgs;
 use super::search::Found;
-use crate::app::App;
-use crate::failure::Failure;
+use crate::input::failure::Failure;
+use crate::remote::app::App;
 
 const ADVICE: &str = "name the service with --pack, or its apt or dnf package with --package";
 
@@ -54,5 +54,5 @@ pub(super) async fn warn_of_better_pack(args: &AdoptArgs, request: &v1::AssignRe
         Some((it.node, text))
     };
     let warnings: Vec<(String, String)> = adopted.filter_map(warning).collect();
-    crate::guided::warn_of(warnings.iter().map(|(node, text)| (node.as_str(), text.clone())), app);
+    crate::flows::guided::warn_of(warnings.iter().map(|(node, text)| (node.as_str(), text.clone())), app);
 }

@@ -20,13 +20,15 @@ use self::catch_up::CatchUps;
 use self::releases::{Releases, earlier_release};
 use self::search::{Found, adoptees, find_services};
 use self::view::{AdoptView, NodeView, policy_text};
-use crate::app::App;
-use crate::args::{Format, WriteArgs};
-use crate::commands::group;
 use crate::commands::pack::{parse_pack, warn_of_old_form};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say};
-use crate::view::{AssignmentView, GroupView, MemberView};
+use crate::display::view::{AssignmentView, GroupView, MemberView};
+use crate::flows::guided::{
+    ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say,
+};
+use crate::input::args::{Format, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::groups;
 
 /// The setting with the user of a pack's hooks.
 const USER_SETTING: &str = "user";
@@ -43,7 +45,7 @@ Run it again to add nodes; omitted options keep their values.
 The exit code is 1 if a member's health check fails.")]
 pub struct AdoptArgs {
     /// The group; redis stands for redis.default
-    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+    #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
     group: GroupName,
     #[command(flatten)]
     selector: SelectorArgs,
@@ -86,7 +88,7 @@ pub async fn run_without_restart(arguments: &[String], app: &App) -> Outcome {
 }
 
 async fn carry_out(args: &AdoptArgs, app: &App) -> Result<(Exit, AdoptView), Failure> {
-    let group = group::find(args.group.as_str(), app).await?;
+    let group = groups::find(args.group.as_str(), app).await?;
     let mut view = AdoptView {
         revision: group.as_ref().map_or(0, |group| group.revision),
         group: args.group.to_string(),

@@ -12,12 +12,12 @@ use rollcall_upgrades::{Form, Pin, Pins, SettingChange};
 
 use super::catch_up::CatchUps;
 use super::search::{Found, adoptees};
-use crate::app::App;
-use crate::args::{ReadArgs, WriteArgs};
-use crate::failure::Failure;
-use crate::guided::stored_releases;
-use crate::store::{Draft, upload};
-use crate::view::GroupView;
+use crate::display::view::GroupView;
+use crate::flows::guided::stored_releases;
+use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::failure::Failure;
+use crate::remote::app::App;
+use crate::remote::store::{Draft, upload};
 
 /// The release whose settings an adoption keeps: the one that an upgrade builds on, or else the newest that was adopted.
 pub(super) async fn earlier_release(group: Option<&GroupView>, app: &App) -> Result<Option<PackRelease>, Failure> {

@@ -8,9 +8,9 @@ use rollcall_upgrades::Inventory;
 use rollcall_upgrades::adopt::{Adoptee, Finding, Search};
 
 use super::{AdoptArgs, USER_SETTING};
-use crate::app::App;
-use crate::failure::Failure;
-use crate::view::{GroupView, MemberView};
+use crate::display::view::{GroupView, MemberView};
+use crate::input::failure::Failure;
+use crate::remote::app::App;
 
 /// A selected node.
 pub(super) struct Found {

@@ -3,9 +3,9 @@
 use rollcall_upgrades::adopt::Effect;
 use serde::Serialize;
 
-use crate::guided::SettingChangeView;
-use crate::output::{Page, Tone, cell, table, wrap};
-use crate::view::GroupView;
+use crate::display::output::{Page, Tone, cell, table, wrap};
+use crate::display::view::GroupView;
+use crate::flows::guided::SettingChangeView;
 
 #[derive(Debug, Serialize)]
 pub struct AdoptView {

@@ -9,7 +9,7 @@ use std::str::FromStr;
 use rollcall_ident::Digest;
 use rollcall_proto::v1;
 
-use crate::view::ProblemView;
+use crate::display::view::ProblemView;
 
 /// A hash of the chain.
 pub type Hash = [u8; 32];

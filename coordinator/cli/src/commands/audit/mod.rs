@@ -6,10 +6,10 @@ mod verify;
 use clap::Args;
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::client::events;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{AuditRecordView, List};
+use crate::display::view::{AuditRecordView, List};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::events;
 
 use chain::Noted;
 

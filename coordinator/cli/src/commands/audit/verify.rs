@@ -6,10 +6,10 @@ use rollcall_ident::Endpoint;
 use rollcall_proto::v1;
 
 use super::chain::{Chain, Noted, noted};
-use crate::app::App;
-use crate::client::events;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::{CopyView, ProblemView, VerificationView};
+use crate::display::view::{CopyView, ProblemView, VerificationView};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::events;
 
 /// BOUND: one page.
 const PAGE: u32 = 1_000;

@@ -6,10 +6,10 @@ use rollcall_page::{Api, Problem, ProblemKind, UpdatesStream, ViewStream, Write}
 use rollcall_proto::v1;
 use tokio::runtime::Handle;
 
-use crate::args::WriteArgs;
-use crate::client::{Client, access, alerts, nodes, rollouts, views};
-use crate::commands::rollout_verb::Verb;
-use crate::failure::Failure;
+use crate::commands::rollout::verb::Verb;
+use crate::input::args::WriteArgs;
+use crate::input::failure::Failure;
+use crate::remote::client::{Client, access, alerts, nodes, rollouts, views};
 
 pub struct Cluster(Arc<Client>);
 

@@ -14,10 +14,11 @@ use rollcall_page::Site;
 use rollcall_proto::v1;
 use tokio::net::TcpListener;
 
-use crate::app::App;
-use crate::client::{Client, access, operator};
 use crate::commands::access::secret_output::OutArgs;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::write::operator;
+use crate::remote::app::App;
+use crate::remote::client::{Client, access};
 use cluster::Cluster;
 use login::Login;
 pub use public_url::PublicUrl;

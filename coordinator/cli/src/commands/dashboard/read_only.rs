@@ -16,9 +16,9 @@ use rollcall_page::{SECURITY_HEADERS, Site};
 use super::cluster::Cluster;
 use super::public_url::PublicUrl;
 use super::{check_access, listen, until_interrupted};
-use crate::app::App;
-use crate::client::Client;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::Client;
 
 struct Service {
     site: Site,

@@ -4,13 +4,13 @@ use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 
 use super::{DeployArgs, NewMembers};
-use crate::app::App;
-use crate::args::ReadArgs;
-use crate::commands::node_out;
-use crate::failure::Failure;
-use crate::guided::{inspect, refuse_problems, warn_of};
-use crate::store::LocalRelease;
-use crate::view::GroupView;
+use crate::commands::node::out;
+use crate::display::view::GroupView;
+use crate::flows::guided::{inspect, refuse_problems, warn_of};
+use crate::input::args::ReadArgs;
+use crate::input::failure::Failure;
+use crate::remote::app::App;
+use crate::remote::store::LocalRelease;
 
 /// Refuses a release that the group's nodes could not run.
 pub(super) fn check_fit(args: &DeployArgs, release: &LocalRelease, group: Option<&GroupView>) -> Result<(), Failure> {
@@ -73,7 +73,7 @@ pub(super) async fn check_members(
     let problems = checked.filter_map(|node| Some((node.name.as_str(), problem_of(node.inventory.deploy.as_ref()?)?)));
     let mut problems: Vec<_> = problems.collect();
     if !problems.is_empty() && group.is_some() {
-        let out = node_out::fetch_members(&args.group, &ReadArgs::default(), app).await?;
+        let out = out::fetch_members(&args.group, &ReadArgs::default(), app).await?;
         problems.retain(|(node, _)| !out.iter().any(|member| member.discounted && member.node_name == *node));
     }
     refuse_problems(

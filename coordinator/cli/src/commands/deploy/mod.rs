@@ -13,13 +13,13 @@ use serde::Serialize;
 
 use self::checks::{check_fit, check_members};
 use self::start::{Planned, later_target, start_or_join};
-use crate::app::App;
-use crate::args::Format;
-use crate::commands::group;
-use crate::failure::{Failure, Outcome};
-use crate::guided::{Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say};
-use crate::store::{LocalRelease, upload};
-use crate::view::{AssignmentView, GroupView};
+use crate::display::view::{AssignmentView, GroupView};
+use crate::flows::guided::{Roll, RollView, SelectorArgs, assign, await_members, declare_group, refuse_problems, say};
+use crate::input::args::Format;
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::groups;
+use crate::remote::store::{LocalRelease, upload};
 
 /// Check and upload a release of your own program, and roll it out
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ Examples:
 if it pauses or fails. Ctrl-C ends only the watching.")]
 pub struct DeployArgs {
     /// The group; app stands for app.default
-    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group)]
+    #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
     group: GroupName,
     /// The release: a folder, a .tar.zst or a .tar.gz
     #[arg(value_name = "FOLDER|ARCHIVE", value_hint = clap::ValueHint::AnyPath)]
@@ -70,7 +70,7 @@ struct NewMembers {
 /// Runs the command.
 pub async fn run(args: DeployArgs, app: &App) -> Outcome {
     let release = LocalRelease::open(&args.release)?;
-    let group = group::find(args.group.as_str(), app).await?;
+    let group = groups::find(args.group.as_str(), app).await?;
     let roll = args.roll.view(&args.group, group.as_ref().map_or(0, |group| group.revision));
     let mut view = DeployView { roll, created: group.is_none(), uploaded: false, new_nodes: Vec::new() };
     let outcome = deploy(&args, &release, group.map(|group| group.item), &mut view, app).await;

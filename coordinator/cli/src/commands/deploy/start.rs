@@ -3,12 +3,12 @@
 use rollcall_ident::ReleaseIdent;
 
 use super::DeployArgs;
-use crate::app::App;
-use crate::commands::group;
-use crate::failure::{Failure, Outcome};
-use crate::guided::{RollView, say};
-use crate::store::{LocalRelease, Uploaded, list_stored};
-use crate::view::{At, GroupView, PlanView};
+use crate::display::view::{At, GroupView, PlanView};
+use crate::flows::guided::{RollView, say};
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::groups;
+use crate::remote::store::{LocalRelease, Uploaded, list_stored};
 
 /// BOUND: how often a start is tried while other deploys change the group.
 const MAX_STARTS: usize = 5;
@@ -84,7 +84,7 @@ async fn same_target(
     release: &LocalRelease,
     app: &App,
 ) -> Result<Option<(ReleaseIdent, String)>, Failure> {
-    let group = group::find(args.group.as_str(), app).await?;
+    let group = groups::find(args.group.as_str(), app).await?;
     let Some(target) = group.and_then(|group| group.item.target?.parse::<ReleaseIdent>().ok()) else { return Ok(None) };
     let stored = list_stored(app, Some(target.package())).await?;
     let same =

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rollcall_release::recipes::{Pack, RULES};
 
-use crate::group_file;
+use crate::display::group_file;
 
 /// Reads the name of a built-in pack or the path of a folder, and checks the pack's policy.
 pub fn parse_pack(text: &str) -> Result<Pack, String> {

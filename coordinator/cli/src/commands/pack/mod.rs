@@ -13,8 +13,8 @@ use rollcall_upgrades::{Form, OldFormCause};
 
 pub use self::argument::parse_pack;
 use self::view::{PackView, PacksView, WrittenView};
-use crate::app::App;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
 
 /// List the packs, write a release from one, or begin your own
 #[derive(Debug, Args)]

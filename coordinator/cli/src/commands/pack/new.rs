@@ -9,8 +9,8 @@ use rollcall_release::built_in_folder;
 use rollcall_release::recipes::name_of_folder;
 use serde::Serialize;
 
-use crate::app::App;
-use crate::failure::{Exit, Failure, Outcome};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
 
 /// The template's folder, and the word in it that stands for the name.
 const TEMPLATE: &str = "template";

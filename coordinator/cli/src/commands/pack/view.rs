@@ -3,7 +3,7 @@
 use rollcall_release::recipes::{Pack, Setting};
 use serde::Serialize;
 
-use crate::output::{Page, Tone, View, cell, key_values, table};
+use crate::display::output::{Page, Tone, View, cell, key_values, table};
 
 /// All packs.
 #[derive(Serialize)]

@@ -2,13 +2,13 @@
 
 use super::RollbackArgs;
 use super::view::RollbackView;
-use crate::app::App;
-use crate::args::{ListArgs, ReadArgs, RolloutSubject};
-use crate::commands::rollout_start::{UndoArgs, undo};
-use crate::commands::rollout_verb::{Verb, VerbArgs};
-use crate::commands::{rollout, rollout_status};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::view::RolloutView;
+use crate::commands::rollout::start::{UndoArgs, undo};
+use crate::commands::rollout::verb::{Verb, VerbArgs};
+use crate::display::view::RolloutView;
+use crate::input::args::{ListArgs, ReadArgs, RolloutSubject};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::rollouts;
 
 pub(super) async fn run(args: RollbackArgs, app: &App) -> Outcome {
     let latest = if args.undo.to_revision.is_none() { latest_update(&args.undo, app).await? } else { None };
@@ -36,10 +36,10 @@ pub(super) async fn run(args: RollbackArgs, app: &App) -> Outcome {
 /// The latest rollout that is no restart, reboot or catch-up.
 async fn latest_update(args: &UndoArgs, app: &App) -> Result<Option<RolloutView>, Failure> {
     let is_update = |rollout: &RolloutView| matches!(rollout.kind.as_str(), "update" | "rollback");
-    match rollout_status::fetch(&RolloutSubject::Group(args.group.clone()), &ReadArgs::default(), app).await {
+    match rollouts::fetch(&RolloutSubject::Group(args.group.clone()), &ReadArgs::default(), app).await {
         Ok(latest) if is_update(&latest.item) => Ok(Some(latest.item)),
         Ok(_) => {
-            let all = rollout::fetch_all(Some(&args.group), &ListArgs::default(), app).await?.items;
+            let all = rollouts::fetch_all(Some(&args.group), &ListArgs::default(), app).await?.items;
             Ok(all.into_iter().find(|rollout| is_update(rollout) && rollout.is_ended()))
         }
         // `undo` says why a group without a rollout can't go back.

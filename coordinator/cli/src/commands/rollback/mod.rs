@@ -8,15 +8,15 @@ use std::io::IsTerminal as _;
 use rollcall_proto::v1;
 
 use self::view::RollbackView;
-use crate::app::App;
-use crate::args::Format;
-use crate::client::rollouts;
-use crate::commands::rollout_start::{UndoArgs, show_way_back, undo};
-use crate::commands::rollout_verb::Verb;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::confirm;
-use crate::output::View as _;
-use crate::view::{At, RolloutView};
+use crate::commands::rollout::start::{UndoArgs, show_way_back, undo};
+use crate::commands::rollout::verb::Verb;
+use crate::display::output::View as _;
+use crate::display::view::{At, RolloutView};
+use crate::flows::guided::confirm;
+use crate::input::args::Format;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::rollouts;
 
 /// The arguments of `rollback`.
 #[derive(Debug, clap::Args)]

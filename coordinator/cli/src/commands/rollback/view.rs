@@ -4,7 +4,7 @@ use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use serde::Serialize;
 
-use crate::output::{Page, View, escape_lines};
+use crate::display::output::{Page, View, escape_lines};
 
 /// What a rollback would do.
 #[derive(Debug, Default, Serialize)]

@@ -8,12 +8,13 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use crate::app::App;
-use crate::args::{ReadArgs, RefoundArgs};
-use crate::commands::local;
-use crate::failure::{Exit, Outcome};
-use crate::output::View as _;
-use crate::view::{RefoundedView, SnapshotView};
+use crate::display::output::View as _;
+use crate::display::view::{RefoundedView, SnapshotView};
+use crate::flows::local_peer;
+use crate::flows::local_peer::RefoundArgs;
+use crate::input::args::ReadArgs;
+use crate::input::failure::{Exit, Outcome};
+use crate::remote::app::App;
 
 /// The `snapshot` subcommands.
 #[derive(Debug, Subcommand)]
@@ -65,7 +66,7 @@ pub async fn run(command: SnapshotCommand, app: &App) -> Outcome {
         SnapshotCommand::Save { file, releases, read } => save::run(&file, releases.as_deref(), &read, app).await,
         SnapshotCommand::Inspect { file } => {
             let view: SnapshotView =
-                local::ask(&[OsStr::new("snapshot"), OsStr::new("inspect"), file.as_os_str()]).await?;
+                local_peer::ask(&[OsStr::new("snapshot"), OsStr::new("inspect"), file.as_os_str()]).await?;
             app.output.show(&view)?;
             Ok(if view.audit.verified { Exit::Done } else { Exit::ProblemFound })
         }
@@ -74,7 +75,7 @@ pub async fn run(command: SnapshotCommand, app: &App) -> Outcome {
             let mut arguments = vec![OsStr::new("snapshot"), OsStr::new("restore"), file.as_os_str()];
             arguments.extend(releases.iter().flat_map(|folder| [OsStr::new("--releases"), folder.as_os_str()]));
             arguments.extend(refound.iter().map(OsString::as_os_str));
-            let view: RefoundedView = local::ask(&arguments).await?;
+            let view: RefoundedView = local_peer::ask(&arguments).await?;
             app.output.show_change(&view, &view.to_table(app.output.page()))?;
             Ok(Exit::Done)
         }

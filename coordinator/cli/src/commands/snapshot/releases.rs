@@ -7,11 +7,11 @@ use rollcall_ident::{Digest, ReleaseIdent};
 use rollcall_proto::v1;
 
 use super::save::{cant_write, keep, unfinished_file};
-use crate::app::App;
-use crate::args::ReadArgs;
-use crate::failure::Failure;
-use crate::store;
-use crate::view::{MissingReleaseView, SavedReleasesView};
+use crate::display::view::{MissingReleaseView, SavedReleasesView};
+use crate::input::args::ReadArgs;
+use crate::input::failure::Failure;
+use crate::remote::app::App;
+use crate::remote::store;
 
 /// Saves each release that `folder` lacks. A release that fails does not keep the others from being saved.
 pub async fn save(folder: &Path, read: &ReadArgs, app: &App) -> Result<SavedReleasesView, Failure> {

@@ -12,12 +12,12 @@ use tokio_stream::StreamExt as _;
 use tonic::Streaming;
 
 use super::releases;
-use crate::app::App;
-use crate::args::ReadArgs;
-use crate::client::{clusters, read_options, refusal_of_stream};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::output::View as _;
-use crate::view::SavedSnapshotView;
+use crate::display::output::View as _;
+use crate::display::view::SavedSnapshotView;
+use crate::input::args::ReadArgs;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{clusters, read_options, refusal_of_stream};
 
 /// BOUND: the wait for the next part. The first arrives after the peer has written its snapshot, which takes seconds
 /// for 100,000 nodes.

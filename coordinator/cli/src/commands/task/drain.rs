@@ -3,16 +3,16 @@
 use rollcall_proto::v1;
 
 use super::Task;
-use crate::app::App;
-use crate::args::ReadArgs;
-use crate::commands::node;
-use crate::failure::{Failure, Outcome};
-use crate::guided::{Roll, say};
-use crate::output::wrap;
-use crate::table::out::out_text;
-use crate::table::task::{approval_line, drain_terms, skip_reason};
-use crate::view::MachinePlanView;
-use crate::when::When;
+use crate::display::output::wrap;
+use crate::display::table::out::out_text;
+use crate::display::table::task::{approval_line, drain_terms, skip_reason};
+use crate::display::view::MachinePlanView;
+use crate::flows::guided::{Roll, say};
+use crate::input::args::ReadArgs;
+use crate::input::failure::{Failure, Outcome};
+use crate::input::when::When;
+use crate::remote::app::App;
+use crate::remote::nodes;
 
 /// The arguments of `node drain`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ pub struct DrainArgs {
 
 /// Runs the command.
 pub async fn run(args: DrainArgs, app: &App) -> Outcome {
-    let node = node::fetch(&args.node, &ReadArgs::default(), app).await?.item;
+    let node = nodes::fetch(&args.node, &ReadArgs::default(), app).await?.item;
     let name = &node.name;
     // A repeated drain keeps the terms that it does not name.
     let terms = node.out.as_ref().filter(|_| node.drained);

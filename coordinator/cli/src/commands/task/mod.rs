@@ -13,12 +13,12 @@ use rollcall_proto::v1;
 use rollcall_upgrades::patch::Survey;
 use serde::Serialize;
 
-use crate::app::App;
-use crate::args::Format;
-use crate::client::tasks;
-use crate::failure::{Failure, Outcome};
-use crate::guided::{Roll, SelectorArgs, announce, gather};
-use crate::view::{MachinePlanView, RolloutView};
+use crate::display::view::{MachinePlanView, RolloutView};
+use crate::flows::guided::{Roll, SelectorArgs, announce, gather};
+use crate::input::args::Format;
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::tasks;
 
 /// The options that choose the machines and their pace.
 #[derive(Debug, clap::Args)]
@@ -119,13 +119,14 @@ impl Task {
             app.output.note(&format!("warning: {warning}"));
         }
         if !roll.consent.ask(question)? {
-            return crate::guided::say("this was a dry run; nothing was changed", app);
+            return crate::flows::guided::say("this was a dry run; nothing was changed", app);
         }
         let request = v1::TaskRequest { options: Some(roll.write.clone().into_wire()), ..self.request.clone() };
         let response = app.client.call(request, async |channel, request| tasks(channel).start(request).await).await?;
         self.revision = Some(response.revision);
         let started = announce(response, app)?;
-        let (outcome, last) = roll.follow_to_end(&started.rollout_id, crate::live::Patience::default(), app).await;
+        let (outcome, last) =
+            roll.follow_to_end(&started.rollout_id, crate::flows::live::Patience::default(), app).await;
         self.rollout = Some(started);
         if let Some(last) = last {
             (self.revision, self.rollout) = (Some(last.revision), Some(last.item));

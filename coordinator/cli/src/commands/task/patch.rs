@@ -10,14 +10,14 @@ use rollcall_proto::v1::job::Kind;
 use rollcall_upgrades::Refusal;
 
 use super::{MachineArgs, Task, job_timeout_arg};
-use crate::app::App;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{Roll, say};
-use crate::output::{Page, wrap};
-use crate::table::patch::plan_blocks;
-use crate::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
-use crate::view::{MachinePlanView, PatchPlanView};
-use crate::when::When;
+use crate::display::output::{Page, wrap};
+use crate::display::table::patch::plan_blocks;
+use crate::display::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
+use crate::display::view::{MachinePlanView, PatchPlanView};
+use crate::flows::guided::{Roll, say};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::When;
+use crate::remote::app::App;
 
 /// Install the pending updates on machine after machine, and restart or reboot only what needs it
 #[derive(Debug, clap::Args)]
@@ -95,7 +95,7 @@ fn warn_of_unclassified(task: &Task, app: &App) {
         app.output.note(&format!(
             "warning: --security leaves out {}, whose sources don't say which updates are for security; patch without \
              it to install them",
-            crate::table::some_names(app.output.page(), &names)
+            crate::display::table::some_names(app.output.page(), &names)
         ));
     }
 }
@@ -130,7 +130,7 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
         task.request.job = Some(v1::Job { kind: Some(Kind::Patch(patch)) });
     }
     if !sets.disputed().is_empty() {
-        let disputed = crate::table::some_of(app.output.page(), &sets.disputed(), ", ");
+        let disputed = crate::display::table::some_of(app.output.page(), &sets.disputed(), ", ");
         app.output.note(&format!(
             "warning: the machines are offered different versions of {disputed}; the patch takes the highest"
         ));
@@ -207,7 +207,7 @@ fn still_pending(task: &Task, page: &Page) -> String {
     let names_of = |is_wanted: fn(&str) -> bool| {
         let packages = left_out().filter(|package| is_wanted(&package.reason));
         let names = Vec::from_iter(packages.map(|package| package.name.as_str()).collect::<BTreeSet<_>>());
-        (!names.is_empty()).then(|| crate::table::some_names(page, &names))
+        (!names.is_empty()).then(|| crate::display::table::some_names(page, &names))
     };
     let groups =
         left_out().filter(|package| package.reason == "adopted").filter_map(|package| package.detail.as_deref());
@@ -223,7 +223,7 @@ fn still_pending(task: &Task, page: &Page) -> String {
         (!unbooted.is_empty()).then(|| {
             format!(
                 "a reboot of {} (run `rollcall patch --reboot always` with their --nodes)",
-                crate::table::some_names(page, &unbooted)
+                crate::display::table::some_names(page, &unbooted)
             )
         }),
     ];
@@ -248,12 +248,14 @@ fn without_work(task: &Task, app: &App) -> Outcome {
             (0, _) => "no machine takes part, so their updates are unknown".to_owned(),
             (_, others) => format!(
                 "nothing to patch on {}; unknown for {others} more",
-                crate::table::counted(asked_count, "machine")
+                crate::display::table::counted(asked_count, "machine")
             ),
         };
         return say(&format!("{text}{}", still_pending(task, app.output.page())), app);
     }
-    app.output
-        .note(&format!("failed: the patch has missed {}", crate::table::some_of(app.output.page(), &missed, ", ")));
+    app.output.note(&format!(
+        "failed: the patch has missed {}",
+        crate::display::table::some_of(app.output.page(), &missed, ", ")
+    ));
     Ok(Exit::ProblemFound)
 }

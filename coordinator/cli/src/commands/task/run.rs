@@ -8,17 +8,15 @@ use rollcall_proto::v1;
 use serde::Serialize;
 
 use super::{MachineArgs, Task, job_timeout_arg, script};
-use crate::app::App;
-use crate::args::Format;
-use crate::args::ReadArgs;
-use crate::commands::cluster;
-use crate::commands::logs;
-use crate::failure::{Failure, Outcome};
-use crate::guided::Roll;
-use crate::output::Page;
-use crate::table::counted;
-use crate::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
-use crate::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
+use crate::display::output::Page;
+use crate::display::table::counted;
+use crate::display::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
+use crate::display::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
+use crate::flows::guided::Roll;
+use crate::input::args::{Format, ReadArgs};
+use crate::input::failure::{Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::{log_stream, peers};
 
 const NOW: &str = "`rollcall run --now`";
 
@@ -41,7 +39,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "FILE")]
     script: Option<PathBuf>,
     /// Run it on this group's members, and drain only that service
-    #[arg(long, value_name = "GROUP", value_parser = crate::args::parse_group)]
+    #[arg(long, value_name = "GROUP", value_parser = crate::input::args::parse_group)]
     group: Option<GroupName>,
     /// With --group: restart the service after the command has succeeded
     #[arg(long, requires = "group")]
@@ -75,7 +73,7 @@ pub async fn run(args: RunArgs, app: &App) -> Outcome {
     refuse_contradictions(&args)?;
     let job = job(&args, app)?;
     // Older peers would run the command without the reload.
-    if args.reload && !Feature::Reloads.is_in(cluster::fetch_status(&ReadArgs::default(), app).await?.feature_level) {
+    if args.reload && !Feature::Reloads.is_in(peers::fetch_status(&ReadArgs::default(), app).await?.feature_level) {
         return Err(Failure::Failed("--reload needs version 0.5 on all peers".to_owned()));
     }
     let mut task = if args.now {
@@ -164,10 +162,10 @@ fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
 async fn output_of(rollout: &RolloutView, app: &App) -> Vec<LogEntryView> {
     let mut entries = Vec::new();
     for step in rollout.steps.iter().filter(|step| step.has_begun_job()) {
-        match logs::read_all(logs::last_output_of(&rollout.rollout_id), &step.node_id, app).await {
+        match log_stream::read_all(log_stream::last_output_of(&rollout.rollout_id), &step.node_id, app).await {
             Ok(read) => {
-                if read.len() >= logs::LAST_OUTPUT_LINES as usize {
-                    app.output.note(&logs::more_output_text(&rollout.rollout_id, &step.node_name));
+                if read.len() >= log_stream::LAST_OUTPUT_LINES as usize {
+                    app.output.note(&log_stream::more_output_text(&rollout.rollout_id, &step.node_name));
                 }
                 entries.extend(read);
             }

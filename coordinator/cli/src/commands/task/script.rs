@@ -3,8 +3,8 @@
 use std::io::Read as _;
 use std::path::Path;
 
-use crate::failure::Failure;
-use crate::output::print_note;
+use crate::display::output::print_note;
+use crate::input::failure::Failure;
 
 /// BOUND: the script enters the log.
 const MAX_BYTES: usize = 64 << 10;

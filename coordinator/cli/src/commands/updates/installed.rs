@@ -7,11 +7,11 @@ use rollcall_ident::Feature;
 use rollcall_proto::v1;
 
 use super::{Arrangement, UpdatesArgs, ask};
-use crate::app::App;
-use crate::client::{clusters, events};
-use crate::failure::{Exit, Failure, Outcome};
-use crate::table::some_of;
-use crate::view::{InstallationView, InstalledView, time};
+use crate::display::table::some_of;
+use crate::display::view::{InstallationView, InstalledView, time};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::{clusters, events};
 
 /// BOUND: one page.
 const PAGE: u32 = 2_000;

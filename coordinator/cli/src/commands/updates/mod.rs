@@ -6,13 +6,13 @@ use jiff::Timestamp;
 use rollcall_page::{MachineUpdates, UpdateReport};
 use rollcall_proto::v1;
 
-use crate::app::App;
-use crate::client::views;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{SelectorArgs, fold_answers};
-use crate::table::some_names;
-use crate::view::UpdatesView;
-use crate::when::Past;
+use crate::display::table::some_names;
+use crate::display::view::UpdatesView;
+use crate::flows::guided::{SelectorArgs, fold_answers};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::when::Past;
+use crate::remote::app::App;
+use crate::remote::client::views;
 
 /// Show which machines lack which updates, or what was installed
 #[derive(Debug, clap::Args)]

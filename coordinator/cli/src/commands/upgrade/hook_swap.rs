@@ -12,15 +12,15 @@ use rollcall_release::recipes::{PackDraft, Recipe, VERSION};
 use rollcall_upgrades::Form;
 
 use super::UpgradeArgs;
-use crate::app::App;
-use crate::args::{ReadArgs, WriteArgs};
-use crate::client::{rollouts, stores};
-use crate::commands::{group, rollout};
-use crate::failure::{Exit, Failure};
-use crate::guided::{announce, changes_text, say};
-use crate::live::{self, Patience};
-use crate::store::{Draft, upload};
-use crate::view::{GroupView, MemberView};
+use crate::display::view::{GroupView, MemberView};
+use crate::flows::guided::{announce, changes_text, say};
+use crate::flows::live::{self, Patience};
+use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure};
+use crate::remote::app::App;
+use crate::remote::client::{rollouts, stores};
+use crate::remote::store::{Draft, upload};
+use crate::remote::{groups, rollouts};
 
 /// What has become of the swap.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -114,7 +114,7 @@ async fn swap(
     let planned = upload(app, &draft.release, true, &write).await?.ident;
     // The version stays, so the peers' guard against downgrades has nothing to judge.
     let upgrade = Some(v1::PackageUpgrade { version: None, named: true });
-    let plan = rollout::fetch_plan(name, planned.to_string(), upgrade.clone(), &ReadArgs::default(), app).await?;
+    let plan = rollouts::fetch_plan(name, planned.to_string(), upgrade.clone(), &ReadArgs::default(), app).await?;
     let config_of = |release: &str| release.parse::<ReleaseIdent>().ok().and_then(|release| release.config());
     let mut releases = group.members.iter().filter_map(|member| member.release.as_deref());
     if releases.any(|release| config_of(release) != config_of(&plan.item.target)) {
@@ -146,7 +146,7 @@ async fn watch(name: &GroupName, id: &str, target: &ReleaseIdent, app: &App) -> 
             "{id} still swaps the hooks; run `rollcall upgrade {name}` again afterwards"
         )));
     }
-    let members = group::fetch(name.as_str(), &ReadArgs::default(), app).await?.item.members;
+    let members = groups::fetch(name.as_str(), &ReadArgs::default(), app).await?.item.members;
     let lacks = |member: &&MemberView| member.release.as_deref().and_then(bare_release).as_ref() != Some(target);
     let later: Vec<&str> = members.iter().filter(lacks).map(|member| member.node_name.as_str()).collect();
     let except = if later.is_empty() {

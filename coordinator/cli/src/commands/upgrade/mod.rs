@@ -14,12 +14,12 @@ use rollcall_release::recipes::Pack;
 
 use self::prepared::Prepared;
 use self::view::{Ending, NothingToTake, Summary, SummaryRow};
-use crate::app::App;
-use crate::args::Format;
 use crate::commands::pack::parse_pack;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{Roll, SettingArgs};
-use crate::live::Patience;
+use crate::flows::guided::{Roll, SettingArgs};
+use crate::flows::live::Patience;
+use crate::input::args::Format;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
 
 /// BOUND: how long the nodes may refuse one of several rollouts that go back together. They do so until they know of
 /// the others, and try again at least once a minute.
@@ -38,7 +38,7 @@ It refreshes the members' package lists, also in a dry run. The exit code is 0 i
 and 1 if it pauses or fails. Ctrl-C ends only the watching.")]
 pub struct UpgradeArgs {
     /// The group; redis stands for redis.default. Several go in turn, or together with --to
-    #[arg(value_name = "GROUP", value_parser = crate::args::parse_group, required_unless_present = "all")]
+    #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group, required_unless_present = "all")]
     groups: Vec<GroupName>,
     /// Upgrade each adopted group in turn, followed groups first, and end with a summary
     #[arg(long, conflicts_with_all = ["groups", "to", "from"], conflicts_with_all = SettingArgs::IDS)]
@@ -47,7 +47,7 @@ pub struct UpgradeArgs {
     #[arg(long, value_name = "VERSION")]
     to: Option<String>,
     /// Take the versions that have run in this group, and none of its settings [default: the policy's upgrade_from]
-    #[arg(long, value_name = "GROUP", value_parser = crate::args::parse_group, conflicts_with = "to")]
+    #[arg(long, value_name = "GROUP", value_parser = crate::input::args::parse_group, conflicts_with = "to")]
     from: Option<GroupName>,
     /// With --from: how long the versions must have run there, like 24h [default: the policy's upgrade_min_age]
     #[arg(long, value_name = "DURATION", requires = "from")]

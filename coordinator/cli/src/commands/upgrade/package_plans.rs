@@ -3,7 +3,7 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
-use crate::output::{Page, key_values};
+use crate::display::output::{Page, key_values};
 
 /// What an installation does to the members that have the same plan.
 #[derive(Debug, Serialize)]
@@ -53,7 +53,7 @@ impl PackagePlanView {
         });
         let more = (self.more_changes > 0).then(|| format!("and {} more", self.more_changes));
         let rows = [
-            ("on", crate::table::some_of(page, &self.nodes, " ")),
+            ("on", crate::display::table::some_of(page, &self.nodes, " ")),
             ("packages", changes.chain(more).collect::<Vec<_>>().join("\n")),
             ("also restarts", self.restarted_units.join(", ")),
             ("also drains", self.affected_groups.join(", ")),

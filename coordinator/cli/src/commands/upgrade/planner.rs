@@ -15,13 +15,13 @@ use rollcall_upgrades::upgrade::Intent;
 use super::UpgradeArgs;
 use super::hook_swap::{self, Swap};
 use super::view::versions_table;
-use crate::app::App;
-use crate::client::{rollouts, upgrades};
 use crate::commands::pack::warn_of_old_form;
-use crate::failure::Failure;
-use crate::guided::{Roll, announce, fold_stream, spinner};
-use crate::store::{Draft, upload};
-use crate::view::{At, PlanView};
+use crate::display::view::{At, PlanView};
+use crate::flows::guided::{Roll, announce, fold_stream, spinner};
+use crate::input::failure::Failure;
+use crate::remote::app::App;
+use crate::remote::client::{rollouts, upgrades};
+use crate::remote::store::{Draft, upload};
 
 /// BOUND: a peer's start asks the members twice, and each may wait a minute for its package manager.
 const START_PATIENCE: Duration = Duration::from_secs(150);

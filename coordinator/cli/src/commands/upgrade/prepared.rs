@@ -9,11 +9,11 @@ use super::UpgradeArgs;
 use super::hook_swap::Swap;
 use super::planner::{self, Planned};
 use super::view::{Ending, SummaryRow, UpgradeView, setting_changes};
-use crate::app::App;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::{Roll, changes_text, say};
-use crate::live::Patience;
-use crate::view::{At, PlanView};
+use crate::display::view::{At, PlanView};
+use crate::flows::guided::{Roll, changes_text, say};
+use crate::flows::live::Patience;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
 
 /// An upgrade that has been shown, and has changed nothing yet.
 pub(super) struct Prepared {

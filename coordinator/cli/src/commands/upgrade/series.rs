@@ -6,12 +6,12 @@ use rollcall_upgrades::upgrade::Followed;
 use super::prepared::Prepared;
 use super::view::{Ending, Summary, SummaryRow};
 use super::{UpgradeArgs, upgrade_together};
-use crate::app::App;
-use crate::args::ListArgs;
-use crate::commands::group;
-use crate::failure::{Exit, Failure, Outcome};
-use crate::guided::say;
-use crate::live::Patience;
+use crate::flows::guided::say;
+use crate::flows::live::Patience;
+use crate::input::args::ListArgs;
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::groups;
 
 pub(super) async fn upgrade_in_turn(args: &UpgradeArgs, app: &App) -> Outcome {
     let (names, followed) = groups_in_order(args, app).await?;
@@ -64,7 +64,7 @@ async fn groups_in_order(args: &UpgradeArgs, app: &App) -> Result<(Vec<GroupName
     if !args.all {
         return Ok((args.groups.clone(), Followed::default()));
     }
-    let groups = group::fetch_all(&ListArgs::default(), app).await?.items;
+    let groups = groups::fetch_all(&ListArgs::default(), app).await?.items;
     let sources = groups.iter().filter_map(|group| Some((group.name.clone(), group.policy.upgrade_from.clone()?)));
     let followed = Followed(sources.filter(|(_, source)| !source.is_empty()).collect());
     let adopted = groups.iter().filter(|group| group.is_adopted() && !group.members.is_empty());

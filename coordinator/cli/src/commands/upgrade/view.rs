@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::UpgradeArgs;
 use super::package_plans::PackagePlanView;
-use crate::guided::{RollView, SettingChangeView};
-use crate::output::{Page, Tone, View, cell, table, table_with_optional};
+use crate::display::output::{Page, Tone, View, cell, table, table_with_optional};
+use crate::flows::guided::{RollView, SettingChangeView};
 
 /// The upgrade of one group.
 #[derive(Debug, Serialize)]

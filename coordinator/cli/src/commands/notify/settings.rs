@@ -1,0 +1,213 @@
+//! `rollcall notify add` and `change`. Secrets come from files or standard input, never from arguments.
+
+use std::path::{Path, PathBuf};
+
+use clap::{ArgGroup, Args};
+use rollcall_ident::Feature;
+use rollcall_proto::v1;
+use rollcall_tls::secret_input::read_secret;
+
+use crate::commands::access::pattern;
+use crate::commands::access::secret_output::{OutArgs, SecretFile};
+use crate::input::args::{ReadArgs, WriteArgs, parse_group};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::remote::app::App;
+use crate::remote::client::notifications;
+use crate::remote::peers::fetch_status;
+
+/// The arguments of `notify add`.
+#[derive(Debug, Args)]
+pub struct AddArgs {
+    /// A unique name
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Only to refuse a URL without printing it.
+    #[arg(hide = true)]
+    url: Option<String>,
+    /// Read the URL from this file (mode 0600) [default: standard input]
+    #[arg(long, value_name = "FILE")]
+    url_file: Option<PathBuf>,
+    /// Signed JSON, or Slack's format [default: slack for hooks.slack.com, otherwise json]
+    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = ["json", "slack"])]
+    format: Option<String>,
+    /// Groups that it hears of; * matches any text [default: all]
+    #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = group_pattern)]
+    groups: Vec<String>,
+    /// Any of needs_approval, paused, blocked, failed, stuck_lock, finished, group_down, agent_dead, quorum_lost,
+    /// drain_mismatch, missed_work, group_drained, stalled, problem, still_drained [default: all]
+    #[arg(long, value_name = "KIND,…", value_delimiter = ',')]
+    kinds: Vec<String>,
+    /// Send the secret header in this file (mode 0600), such as `Authorization: Bearer TOKEN`
+    #[arg(long, value_name = "FILE")]
+    header_file: Option<PathBuf>,
+    /// Sign with the `whsec_…` key in this file (mode 0600) [default: make a key and print it]
+    #[arg(long, value_name = "FILE", conflicts_with = "out")]
+    signing_key_file: Option<PathBuf>,
+    #[command(flatten)]
+    out: OutArgs,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// The arguments of `notify change`. An omitted option keeps its value.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("changes").required(true).multiple(true))]
+pub struct ChangeArgs {
+    /// The receiver
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Only to refuse a URL without printing it.
+    #[arg(hide = true, group = "changes")]
+    url: Option<String>,
+    /// Read a new URL from this file (mode 0600), or with - from standard input
+    #[arg(long, value_name = "FILE", group = "changes")]
+    url_file: Option<PathBuf>,
+    /// Signed JSON, or Slack's format
+    #[arg(long, value_name = "FORMAT", group = "changes", ignore_case = true, value_parser = ["json", "slack"])]
+    format: Option<String>,
+    /// Groups that it hears of; * matches any text
+    #[arg(long, value_name = "GROUP,…", group = "changes", value_delimiter = ',', value_parser = group_pattern)]
+    groups: Vec<String>,
+    /// The kinds of messages, as for `notify add`, or all
+    #[arg(long, value_name = "KIND,…", group = "changes", value_delimiter = ',')]
+    kinds: Vec<String>,
+    /// Send the secret header in this file (mode 0600), such as `Authorization: Bearer TOKEN`
+    #[arg(long, value_name = "FILE", group = "changes")]
+    header_file: Option<PathBuf>,
+    /// Send no secret header
+    #[arg(long, group = "changes", conflicts_with = "header_file")]
+    no_header: bool,
+    /// Sign with the `whsec_…` key in this file (mode 0600)
+    #[arg(long, value_name = "FILE", group = "changes")]
+    signing_key_file: Option<PathBuf>,
+    /// Make a signing key and print it
+    #[arg(long, group = "changes", conflicts_with = "signing_key_file")]
+    new_signing_key: bool,
+    /// Change nothing else, and send its messages again
+    #[arg(long, group = "changes")]
+    enable: bool,
+    #[command(flatten)]
+    out: OutArgs,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+/// A signing key that this command makes, and the file for it.
+struct NewKey {
+    key: String,
+    file: Option<SecretFile>,
+}
+
+/// Runs `notify add`.
+pub async fn add(args: AddArgs, app: &App) -> Outcome {
+    let AddArgs { name, url, url_file, format, groups, kinds, header_file, signing_key_file, out, write } = args;
+    refuse_url_argument(&name, url.as_deref(), "run `rollcall notify add NAME` and paste the URL, or pass --url-file")?;
+    let url = read("URL", url_file.as_deref())?;
+    let is_slack = url.to_ascii_lowercase().starts_with("https://hooks.slack.com/");
+    let format =
+        format.map_or_else(|| if is_slack { "slack" } else { "json" }.to_owned(), |it| it.to_ascii_lowercase());
+    if format == "slack" && out.out.is_some() {
+        return Err(Failure::Usage("--out: Slack's format is not signed, so there is no key to write".to_owned()));
+    }
+    let new_key = (format == "json" && signing_key_file.is_none()).then(|| NewKey::make(&out, app)).transpose()?;
+    let signing_key = signing_key(new_key.as_ref(), signing_key_file.as_deref())?;
+    let header = read_if_named("header", header_file.as_deref())?;
+    // An older peer would add the receiver without the header.
+    if !header.is_empty()
+        && !Feature::ReceiverChanges.is_in(fetch_status(&ReadArgs::default(), app).await?.feature_level)
+    {
+        return Err(Failure::peer_too_old("--header-file"));
+    }
+    let kinds = without_empty(kinds);
+    let options = Some(write.into_wire());
+    let request =
+        v1::AddReceiverRequest { name: name.clone(), format, url, signing_key, groups, kinds, options, header };
+    let call = app.client.call(request, async |channel, request| notifications(channel).add(request).await);
+    let changed = call.await.map_err(|failure| failure.or_too_old_for("`notify`"))?;
+    show(&name, "added", changed, new_key, app)
+}
+
+/// Runs `notify change`.
+pub async fn change(args: ChangeArgs, app: &App) -> Outcome {
+    refuse_url_argument(&args.name, args.url.as_deref(), "pass --url-file FILE, or `--url-file -` and paste the URL")?;
+    if args.out.out.is_some() && !args.new_signing_key {
+        return Err(Failure::Usage("--out: there is no key to write without --new-signing-key".to_owned()));
+    }
+    let new_key = args.new_signing_key.then(|| NewKey::make(&args.out, app)).transpose()?;
+    let request = v1::ChangeReceiverRequest {
+        name: args.name.clone(),
+        format: args.format.unwrap_or_default(),
+        url: read_if_named("URL", args.url_file.as_deref())?,
+        signing_key: signing_key(new_key.as_ref(), args.signing_key_file.as_deref())?,
+        groups: args.groups,
+        kinds: without_empty(args.kinds),
+        header: read_if_named("header", args.header_file.as_deref())?,
+        remove_header: args.no_header,
+        options: Some(args.write.into_wire()),
+    };
+    let call = app.client.call(request, async |channel, request| notifications(channel).change(request).await);
+    let changed = call.await.map_err(|failure| failure.or_too_old_for("`notify change`"))?;
+    show(&args.name, "changed", changed, new_key, app)
+}
+
+fn show(name: &str, done: &str, changed: v1::ReceiverChanged, new_key: Option<NewKey>, app: &App) -> Outcome {
+    let v1::ReceiverChanged { revision, unmatched_groups } = changed;
+    for pattern in unmatched_groups {
+        app.output.note(&format!("warning: no group matches {pattern:?}; `rollcall group list` shows their names"));
+    }
+    let line = format!("receiver {name} {done} at revision {revision}; `rollcall notify test {name}` tries it");
+    let file = match new_key {
+        Some(NewKey { key, file: None }) => {
+            app.output.note(&format!("{line}\nThe receiver checks each message with this key. It is shown only once."));
+            return app.output.line(&key).map(|()| Exit::Done);
+        }
+        Some(NewKey { key, file: Some(file) }) => Some(file.write(&key)?),
+        None => None,
+    };
+    let line = file.as_ref().map_or_else(|| line.clone(), |file| format!("{line}\nits signing key is in {file}"));
+    app.output.show_change(&serde_json::json!({ "revision": revision, "file": file }), &line).map(|()| Exit::Done)
+}
+
+impl NewKey {
+    /// The key has the form that the libraries of Standard Webhooks take.
+    fn make(out: &OutArgs, app: &App) -> Result<Self, Failure> {
+        let key = format!("whsec_{}", data_encoding::BASE64.encode(&rand::random::<[u8; 32]>()));
+        Ok(Self { key, file: out.reserve(app)? })
+    }
+}
+
+fn signing_key(new_key: Option<&NewKey>, file: Option<&Path>) -> Result<String, Failure> {
+    new_key.map_or_else(|| read_if_named("signing key", file), |new_key| Ok(new_key.key.clone()))
+}
+
+fn refuse_url_argument(name: &str, url: Option<&str>, advice: &str) -> Result<(), Failure> {
+    if url.is_some() || name.contains("://") {
+        return Err(Failure::Usage(format!("other users can see arguments; {advice}")));
+    }
+    Ok(())
+}
+
+/// Returns an empty text without a file.
+pub fn read_if_named(what: &str, file: Option<&Path>) -> Result<String, Failure> {
+    file.map_or_else(|| Ok(String::new()), |file| read(what, Some(file)))
+}
+
+/// Refuses an empty secret, which a peer would take for "no change".
+pub fn read(what: &str, file: Option<&Path>) -> Result<String, Failure> {
+    let text = read_secret(what, file).map_err(|error| Failure::Usage(format!("can't read the {what}: {error}")))?;
+    let text = text.trim();
+    let unquoted = ['"', '\''].iter().find_map(|quote| text.strip_prefix(*quote)?.strip_suffix(*quote));
+    match unquoted.unwrap_or(text) {
+        "" => Err(Failure::Usage(format!("the {what} is empty"))),
+        secret => Ok(secret.to_owned()),
+    }
+}
+
+fn without_empty(kinds: Vec<String>) -> Vec<String> {
+    kinds.into_iter().filter(|kind| !kind.trim().is_empty()).collect()
+}
+
+/// As in other commands, `redis` stands for `redis.default`.
+fn group_pattern(text: &str) -> Result<String, &'static str> {
+    pattern(text).map(|pattern| parse_group(&pattern).map_or(pattern, |group| group.to_string()))
+}

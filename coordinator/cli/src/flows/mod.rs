@@ -1,0 +1,7 @@
+//! Procedures that several commands share, such as a question, a watch or the start of a rollout.
+
+pub mod binaries;
+pub mod guided;
+pub mod live;
+pub mod local_peer;
+pub mod similar_channel;

@@ -1,0 +1,171 @@
+//! `NotificationService`.
+
+use std::time::Duration;
+
+use rollcall_ident::{Feature, Pattern, UserName};
+use rollcall_proto::v1;
+use rollcall_proto::v1::notification_service_server::NotificationService;
+use rollcall_rollout::{
+    Command, MessageFormat, NotifyCommand, NotifyRejection, Patterns, Receiver, SealingKeyId, State, Subscription,
+    SubscriptionPatch,
+};
+use tokio::time::Instant;
+use tonic::{Code, Request, Response, Status};
+
+use super::Services;
+use crate::api::calls::Caller;
+use crate::consensus::raft::View;
+use crate::duties::notify::{self, Payload, Secrets};
+use crate::duties::outbound::{Destination, REQUEST_TIMEOUT};
+use crate::messages::convert::access::parse_patterns;
+use crate::messages::convert::{self, FieldError, receiver};
+
+/// BOUND: a test ends this long before its call, so that the caller learns the cause.
+const ANSWER_MARGIN: Duration = Duration::from_millis(500);
+
+/// BOUND: the patterns of one receiver, which `apply` matches against each notice.
+const MAX_GROUP_PATTERNS: usize = 64;
+
+type Changed = Result<Response<v1::ReceiverChanged>, Status>;
+
+#[tonic::async_trait]
+impl NotificationService for Services {
+    async fn add(&self, request: Request<v1::AddReceiverRequest>) -> Changed {
+        let caller = Caller::of(&request);
+        let v1::AddReceiverRequest { name, format, url, signing_key, groups, kinds, options, header } =
+            request.into_inner();
+        let name = receiver::name(&name)?;
+        let format = receiver::format(&format)?;
+        let groups = parse_groups(&groups)?;
+        let secrets = Secrets::parse(format, Destination::parse(&url, Secrets::parse_header(&header)?)?, &signing_key)?;
+        let view = self.api.read(&caller, None).await?;
+        self.api.expect_feature(Feature::Notifications, "notify")?;
+        let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
+        if secrets.destination.header_name().is_some() {
+            self.api.expect_feature(Feature::ReceiverChanges, "header")?;
+        }
+        let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name).await?;
+        let unmatched_groups = unmatched(&groups, &view.state);
+        let subscription = Subscription { format, groups, kinds, key, sealed };
+        let changed = self.change_receivers(&caller, options, NotifyCommand::Add { name, subscription }).await?;
+        Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
+    }
+
+    async fn change(&self, request: Request<v1::ChangeReceiverRequest>) -> Changed {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        let name = receiver::name(&request.name)?;
+        let groups = (!request.groups.is_empty()).then(|| parse_groups(&request.groups)).transpose()?;
+        let view = self.api.read(&caller, None).await?;
+        self.api.expect_feature(Feature::ReceiverChanges, "notify change")?;
+        let level = view.state.feature_level();
+        let kinds = (!request.kinds.is_empty()).then(|| receiver::kinds(&request.kinds, level)).transpose()?;
+        let secrets = self.changed_secrets(&view, &name, &request).await?;
+        let unmatched_groups = groups.as_ref().map(|groups| unmatched(groups, &view.state)).unwrap_or_default();
+        let patch = SubscriptionPatch { groups, kinds, secrets };
+        let changed = self.change_receivers(&caller, request.options, NotifyCommand::Change { name, patch }).await?;
+        Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
+    }
+
+    async fn remove(&self, request: Request<v1::RemoveReceiverRequest>) -> Changed {
+        let caller = Caller::of(&request);
+        let v1::RemoveReceiverRequest { name, options } = request.into_inner();
+        self.api.expect_feature(Feature::Notifications, "notify")?;
+        self.change_receivers(&caller, options, NotifyCommand::Remove { name: receiver::name(&name)? }).await
+    }
+
+    async fn list(
+        &self,
+        request: Request<v1::ListReceiversRequest>,
+    ) -> Result<Response<v1::ListReceiversResponse>, Status> {
+        let view = self.api.read(&Caller::of(&request), request.get_ref().options).await?;
+        let consensus = self.api.consensus()?;
+        let mut receivers = Vec::new();
+        for (name, stored) in view.state.receivers().iter() {
+            // A list must not wait for other peers. `doctor` reports a missing key.
+            let key = consensus.security().sealing_key(stored.subscription.key).await.ok().flatten();
+            let secrets = key.and_then(|key| Secrets::open(&key, name, &stored.subscription.sealed));
+            let header_name = secrets.as_ref().and_then(|secrets| secrets.destination.header_name());
+            receivers.push(receiver::receiver(name, stored, header_name.unwrap_or_default().to_owned()));
+        }
+        Ok(Response::new(v1::ListReceiversResponse { revision: view.revision.0, receivers }))
+    }
+
+    async fn test(
+        &self,
+        request: Request<v1::TestReceiverRequest>,
+    ) -> Result<Response<v1::TestReceiverResponse>, Status> {
+        let caller = Caller::of(&request);
+        let name: UserName = receiver::name(&request.get_ref().name)?;
+        let view = self.api.read(&caller, None).await?;
+        let consensus = self.api.consensus()?;
+        let stored = find(&view.state, &name)?;
+        let payload = Payload::test(consensus.cluster_id(), view.state.profile(), caller.wall_time());
+        let time_left = caller.deadline.saturating_duration_since(Instant::now());
+        let timeout = (time_left - ANSWER_MARGIN.min(time_left / 2)).min(REQUEST_TIMEOUT);
+        let sent = notify::deliver(&consensus, &name, &stored.subscription, &payload, timeout);
+        let problem = match tokio::time::timeout_at(caller.deadline, sent).await {
+            Ok(sent) => sent.err().map(|failed| failed.to_string()).unwrap_or_default(),
+            Err(_) => "it gives no answer in time".to_owned(),
+        };
+        let peer_id = consensus.peer_id().0;
+        Ok(Response::new(v1::TestReceiverResponse { peer_id, problem, disabled: stored.is_disabled }))
+    }
+}
+
+impl Services {
+    /// Merges the request into the stored secrets. Returns `None` if it names none of them.
+    async fn changed_secrets(
+        &self,
+        view: &View,
+        name: &UserName,
+        request: &v1::ChangeReceiverRequest,
+    ) -> Result<Option<(MessageFormat, SealingKeyId, Vec<u8>)>, Status> {
+        let v1::ChangeReceiverRequest { format, url, signing_key, header, remove_header, .. } = request;
+        if [format, url, signing_key, header].iter().all(|text| text.is_empty()) && !remove_header {
+            return Ok(None);
+        }
+        let header = match (Secrets::parse_header(header)?, *remove_header) {
+            (Some(_), true) => return Err(FieldError::new("remove_header", "can't be used with `header`").into()),
+            (None, false) => None,
+            (header, _) => Some(header),
+        };
+        let consensus = self.api.consensus()?;
+        let subscription = &find(&view.state, name)?.subscription;
+        let format = if format.is_empty() { subscription.format } else { receiver::format(format)? };
+        let stored = Secrets::load(&consensus, name, subscription).await.map_err(|problem| {
+            let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");
+            convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
+        })?;
+        let destination = stored.destination.changed(url, header)?;
+        let (key, sealed) = stored.changed(format, destination, signing_key)?.seal(&consensus, view, name).await?;
+        Ok(Some((format, key, sealed)))
+    }
+
+    async fn change_receivers(
+        &self,
+        caller: &Caller,
+        options: Option<v1::WriteOptions>,
+        command: NotifyCommand,
+    ) -> Changed {
+        let written = self.api.write(caller, options, Command::Notify(Box::new(command))).await?;
+        Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0, unmatched_groups: Vec::new() }))
+    }
+}
+
+fn find<'a>(state: &'a State, name: &UserName) -> Result<&'a Receiver, Status> {
+    state.receivers().get(name).ok_or_else(|| convert::refused(&NotifyRejection::UnknownReceiver(name.clone()).into()))
+}
+
+fn parse_groups(texts: &[String]) -> Result<Patterns, Status> {
+    if texts.len() > MAX_GROUP_PATTERNS {
+        return Err(FieldError::new("groups", format!("has over {MAX_GROUP_PATTERNS} patterns; use `*`")).into());
+    }
+    Ok(parse_patterns("groups", texts)?)
+}
+
+/// The patterns that match no group now.
+fn unmatched(groups: &Patterns, state: &State) -> Vec<String> {
+    let is_unmatched = |pattern: &&Pattern| !state.groups().keys().any(|group| pattern.matches(group.as_str()));
+    groups.0.iter().filter(is_unmatched).map(ToString::to_string).collect()
+}

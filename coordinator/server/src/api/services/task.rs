@@ -1,0 +1,162 @@
+//! `TaskService`: says what a patch, a run or a drain would do, and starts it.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use prost::Message as _;
+use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
+use rollcall_proto::v1;
+use rollcall_proto::v1::task_service_server::TaskService;
+use rollcall_rollout::{Command, Job, PatchTerms, StartTask, State};
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+
+use super::rollout::start_with;
+use super::task_patch::{lacks_versions, settle};
+use super::task_plans::machine_plans;
+use super::task_selection::select_machines;
+use super::task_versions::{expect_known_platforms, versions_like};
+use super::{ResponseStream, Services};
+use crate::api::calls::{Api, Caller};
+use crate::consensus::raft::View;
+use crate::messages::convert::{self, AnswerLimit, FieldError};
+
+#[tonic::async_trait]
+impl TaskService for Services {
+    type PlanStream = ResponseStream<v1::MachinePlan>;
+
+    async fn plan(
+        &self,
+        request: Request<v1::TaskRequest>,
+    ) -> Result<Response<ResponseStream<v1::MachinePlan>>, Status> {
+        let caller = Caller::of(&request);
+        let request = request.into_inner();
+        let (view, mut start) = self.resolve(&caller, &request).await?;
+        expect_acceptance(&caller, &view, request.options, &start).await?;
+        if !request.strict {
+            return machine_plans(&self.api, &self.sessions, &view.state, &start).map(Response::new);
+        }
+        let (plans, _) = settle(&self.api, &self.sessions, &mut start, true).await?;
+        Ok(Response::new(Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))))
+    }
+
+    async fn start(&self, request: Request<v1::TaskRequest>) -> Result<Response<v1::StartRolloutResponse>, Status> {
+        let mut caller = Caller::of(&request);
+        let limit = AnswerLimit::of(&request);
+        let request = request.into_inner();
+        // A retry gets the first outcome, whatever has happened to the machines since.
+        if caller.has_tried_before(&self.api.read(&caller, None).await?.state, request.options.as_ref())? {
+            self.api.expect_feature(Feature::Tasks, "task")?;
+            let retry = Command::StartTask(Box::new(StartTask::retry_of(hash_of(&request)?)));
+            return start_with(&self.api, &caller, limit, request.options, retry).await;
+        }
+        let (view, mut start) = self.resolve(&caller, &request).await?;
+        if request.strict || lacks_versions(&start) {
+            let asked_at = Instant::now();
+            expect_acceptance(&caller, &view, request.options.clone(), &start).await?;
+            let (_, survey) = settle(&self.api, &self.sessions, &mut start, request.strict).await?;
+            if request.strict {
+                survey.check_work().map_err(|refusal| convert::refused_by_planner(&refusal))?;
+            }
+            // The agents have their own time limit, which is longer than that of a write.
+            caller.deadline += asked_at.elapsed();
+        }
+        start_with(&self.api, &caller, limit, request.options, Command::StartTask(Box::new(start))).await
+    }
+}
+
+impl Services {
+    /// Turns a request into a command that the caller may give. A patch may still lack its versions.
+    async fn resolve(&self, caller: &Caller, request: &v1::TaskRequest) -> Result<(View, StartTask), Status> {
+        let mut job = job_of(request)?;
+        let (terms, unplanned_nodes) = terms_of(request)?;
+        let like = parse_like(request, &job)?;
+        if request.strict && !matches!(job, Job::Patch(_)) {
+            return Err(FieldError::new("strict", "is only for a patch").into());
+        }
+        let view = self.api.read(caller, None).await?;
+        if terms.are_set() {
+            self.api.expect_feature(Feature::KeepGoing, if terms.keeps_going { "keep_going" } else { "until" })?;
+        }
+        self.expect_support_for(&job)?;
+        let state: &State = &view.state;
+        let nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
+        caller.authorize_task(state, job.kind(), &nodes)?;
+        if let (Some(like), Job::Patch(patch)) = (like, &mut job) {
+            let now = self.api.now(&self.api.consensus()?, &view);
+            patch.sets = versions_like(state, like, request.min_age_ms, now.wall_time)?;
+            expect_known_platforms(state, like, &patch.sets, &nodes)?;
+        }
+        let is_all_at_once = request.parallel == 0 && !job.kind().takes_turns();
+        let parallel = if is_all_at_once { u32::try_from(nodes.len()).unwrap_or(u32::MAX) } else { request.parallel };
+        let request = Some(hash_of(request)?);
+        Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request, terms, unplanned_nodes }))
+    }
+
+    fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
+        if job.removes_old_kernels() {
+            self.api.expect_feature(Feature::PatchRemovals, "remove_old_kernels")
+        } else if job.reloads() {
+            self.api.expect_feature(Feature::Reloads, "reload")
+        } else if job.kind().takes_turns() {
+            self.api.expect_feature(Feature::Tasks, &job.kind().to_string())
+        } else {
+            self.api.expect_feature(Feature::RunNow, "run_now")
+        }
+    }
+}
+
+/// ORDER: no agent is asked about a task that the cluster would refuse.
+async fn expect_acceptance(
+    caller: &Caller,
+    view: &View,
+    options: Option<v1::WriteOptions>,
+    start: &StartTask,
+) -> Result<(), Status> {
+    Api::dry_run(caller, view, options, Command::StartTask(Box::new(start.clone()))).await.map(drop)
+}
+
+/// Hashes what the client asks for. The job and the labels are sorted first, because the order of a map's entries varies.
+fn hash_of(request: &v1::TaskRequest) -> Result<[u8; 32], Status> {
+    let unattended_patch = request.unattended_patch.clone().map(|given| v1::UnattendedPatch { patch: None, ..given });
+    let rest =
+        v1::TaskRequest { job: None, unattended_patch, options: None, labels: HashMap::new(), ..request.clone() };
+    let sorted = (job_of(request)?, request.labels.iter().collect::<BTreeMap<_, _>>());
+    Ok(blake3::Hasher::new().update(&rest.encode_to_vec()).update(format!("{sorted:?}").as_bytes()).finalize().into())
+}
+
+fn job_of(request: &v1::TaskRequest) -> Result<Job, FieldError> {
+    let Some(unattended) = &request.unattended_patch else { return convert::parse_job(request.job.clone()) };
+    if request.job.is_some() {
+        return Err(FieldError::new("unattended_patch", "takes the place of `job`; give only one"));
+    }
+    let patch = unattended.patch.clone().unwrap_or_default();
+    convert::parse_job(Some(v1::Job { kind: Some(v1::job::Kind::Patch(patch)) }))
+}
+
+/// A patch's terms, and its machines without a plan.
+fn terms_of(request: &v1::TaskRequest) -> Result<(PatchTerms, BTreeSet<NodeId>), FieldError> {
+    let Some(unattended) = &request.unattended_patch else { return Ok(Default::default()) };
+    let v1::PatchTerms { keep_going, until_ms } = unattended.terms.unwrap_or_default();
+    let terms = PatchTerms { keeps_going: keep_going, until: until_ms.map(WallTime) };
+    if !terms.are_set() {
+        return Err(FieldError::new("terms", "needs `keep_going` or `until_ms`; a plain patch is a `job`"));
+    }
+    let unplanned = unattended.unplanned_node_ids.iter().map(|id| convert::required("unplanned_node_ids", id));
+    Ok((terms, unplanned.collect::<Result<_, _>>()?))
+}
+
+fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>, FieldError> {
+    let like = convert::optional("like", &request.like)?;
+    match (like, job) {
+        (None, _) if request.min_age_ms > 0 => Err(FieldError::new("min_age_ms", "needs `like`")),
+        (Some(_), Job::Patch(patch)) if !patch.sets.is_empty() => {
+            Err(FieldError::new("like", "names the versions, and so does `sets`; give only one"))
+        }
+        (Some(_), Job::Patch(patch)) if patch.rules.is_security_only => {
+            Err(FieldError::new("like", "installs all versions of that patch, so it can't go with `security`"))
+        }
+        (Some(_), Job::Run(_) | Job::RunNow(_) | Job::Drain(_)) => Err(FieldError::new("like", "is only for a patch")),
+        _ => Ok(like),
+    }
+}

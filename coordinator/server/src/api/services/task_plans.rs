@@ -1,0 +1,138 @@
+//! Says what a task would do on each of its machines. Only for a patch are the agents asked.
+
+use std::collections::BTreeMap;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use rollcall_ident::{Feature, GroupName, NodeId};
+use rollcall_proto::v1;
+use rollcall_rollout::{
+    Job, KeepGoingOrder, Node, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning, loss_of_clients,
+};
+use tonic::Status;
+
+use super::{ResponseStream, inspection};
+use crate::api::calls::Api;
+use crate::duties::sessions::{NOT_CONNECTED, Sessions};
+use crate::messages::convert;
+
+/// One answer for each machine, in the order in which they become known.
+pub(super) fn machine_plans(
+    api: &Api,
+    sessions: &Sessions,
+    state: &State,
+    start: &StartTask,
+) -> Result<ResponseStream<v1::MachinePlan>, Status> {
+    let (mut known, mut to_ask) = (Vec::new(), Vec::new());
+    for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
+        match (state.absence_of(node, start.job.kind()), &*start.job) {
+            (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
+            (None, Job::Patch(_)) => to_ask.push(node),
+            (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
+                let scope = job.scope_on(node);
+                let drained_groups = running_groups(node, |group| scope.contains(group));
+                let mut warnings =
+                    if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
+                // A drain is for work that stops the machine. Whether a command stops anything is unknown.
+                if matches!(job, Job::Drain(_) | Job::Run(RunJob { restarts: true, .. })) {
+                    warnings.extend(losses_on(state, node, &drained_groups, Stop::Always));
+                }
+                known.push(v1::MachinePlan { drained_groups, warnings, ..outline(state, node) });
+            }
+        }
+    }
+    let known = stream::iter(known).map(Ok);
+    let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
+    let keeps_going = start.terms.keeps_going;
+    let mut nodes_by_order: BTreeMap<Option<KeepGoingOrder>, Vec<&Node>> = BTreeMap::new();
+    for node in to_ask {
+        nodes_by_order.entry(keeps_going.then(|| keep_going_order(state, node))).or_default().push(node);
+    }
+    let mut answers = Vec::new();
+    for (order, nodes) in nodes_by_order {
+        let patch = Some(convert::patch_query(&patch.rules, &patch.sets, start.like.is_none(), order.as_ref()));
+        let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
+        let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
+        answers.push(inspection::ask(api, sessions, state, request, None, nodes)?);
+    }
+    let state = state.clone();
+    let asked = stream::select_all(answers)
+        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer, keeps_going))));
+    Ok(known.chain(asked).boxed())
+}
+
+fn keep_going_order(state: &State, node: &Node) -> KeepGoingOrder {
+    let has_older_agent = !node.knows(Feature::KeepGoing);
+    KeepGoingOrder { barred: state.barred_versions_on(node), has_older_agent, takes_unlisted: false }
+}
+
+/// One warning for each patch whose suspect versions the plan has.
+fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan, keeps_going: bool) -> Vec<String> {
+    let verdict = if keeps_going { "this patch does not install them" } else { "--keep-going would leave them out" };
+    let records = state.suspects_for(node);
+    records
+        .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))
+        .map(|(id, suspects)| {
+            format!(
+                "the plan has suspect versions, with which {} broke in {id}: {}; {verdict}",
+                suspects.node,
+                suspects.summary()
+            )
+        })
+        .collect()
+}
+
+fn outline(state: &State, node: &Node) -> v1::MachinePlan {
+    let needs_approval = |name: &&GroupName| state.groups().get(name).is_some_and(|it| it.policy.approval_required);
+    v1::MachinePlan {
+        node_id: node.id.to_string(),
+        node_name: node.name.to_string(),
+        groups: node.services.keys().map(ToString::to_string).collect(),
+        approvals: node.services.keys().filter(needs_approval).map(ToString::to_string).collect(),
+        ..v1::MachinePlan::default()
+    }
+}
+
+/// The groups in a turn's scope that have something to drain.
+fn running_groups(node: &Node, is_in_scope: impl Fn(&GroupName) -> bool) -> Vec<String> {
+    let running = node.services.iter().filter(|(group, service)| service.release.is_some() && is_in_scope(group));
+    running.map(|(group, _)| group.to_string()).collect()
+}
+
+/// A turn silences the groups that it drains.
+fn warnings_on(state: &State, drained_groups: &[String]) -> Vec<String> {
+    let groups = drained_groups.iter().filter_map(|name| state.groups().get(&name.parse::<GroupName>().ok()?));
+    groups.filter_map(|group| Some(format!("{}: {}", group.name, hidden_alerts_warning(state, group)?))).collect()
+}
+
+/// What clients lose while the node's members of these groups are down.
+fn losses_on(state: &State, node: &Node, groups: &[String], stop: Stop) -> Vec<String> {
+    let members = node.services.iter().filter(|(name, _)| groups.iter().any(|group| group == name.as_str()));
+    members.filter_map(|(name, member)| loss_of_clients(state.groups().get(name)?, member, stop)).collect()
+}
+
+fn planned(state: &State, answer: v1::InspectResponse, keeps_going: bool) -> Option<v1::MachinePlan> {
+    let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
+    let outline = outline(state, node);
+    let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
+    Some(match patch {
+        Some(plan) => {
+            let needs_unit = |name: &GroupName| {
+                state.groups().get(name).is_some_and(|group| group.policy.needs_any_of(&plan.restarted_units))
+            };
+            let is_in_scope = |group: &GroupName| {
+                !plan.reboot.is_empty() || plan.groups.contains(&group.to_string()) || needs_unit(group)
+            };
+            let drained_groups = running_groups(node, is_in_scope);
+            let mut warnings = warnings_on(state, &drained_groups);
+            warnings.extend(warnings_of_suspects(state, node, &plan, keeps_going));
+            warnings.extend(match plan.reboot.is_empty() {
+                true => losses_on(state, node, &plan.groups, Stop::IfNeeded),
+                false => losses_on(state, node, &drained_groups, Stop::Always),
+            });
+            v1::MachinePlan { drained_groups, warnings, patch: Some(plan), ..outline }
+        }
+        None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },
+        None if problem.is_empty() => v1::MachinePlan { problem: "its agent has sent no plan".to_owned(), ..outline },
+        None => v1::MachinePlan { problem, ..outline },
+    })
+}

@@ -1,0 +1,77 @@
+//! Names the pending updates of each machine. It asks the agents, and writes nothing to the log.
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use rollcall_ident::{Feature, NodeId};
+use rollcall_proto::v1;
+use rollcall_rollout::{JobKind, Node, State};
+use tonic::Status;
+
+use super::task_selection::select_among;
+use super::{ResponseStream, Services, inspection};
+use crate::api::calls::Caller;
+use crate::duties::sessions::NOT_CONNECTED;
+use crate::messages::convert;
+
+const TOO_OLD: &str = "its agent is too old to name updates; upgrade rollcall-node there";
+const LEVEL_TOO_LOW: &str = "the names need feature level 8; upgrade every peer";
+
+impl Services {
+    /// One answer for each selected node, in the order in which they become known.
+    pub(super) async fn node_updates(
+        &self,
+        caller: &Caller,
+        request: v1::UpdatesRequest,
+    ) -> Result<ResponseStream<v1::NodeUpdates>, Status> {
+        let query = v1::InventoryQuery { updates: Some(request.query.unwrap_or_default()), ..Default::default() };
+        convert::check_inventory_query(&query)?;
+        let selector = convert::selector(&request.nodes, &request.labels)?;
+        let view = self.api.read(caller, None).await?;
+        let state: &State = &view.state;
+        // An older peer can't relay the query.
+        let has_names = self.api.expect_feature(Feature::UpdateEvidence, "updates").is_ok();
+        let (mut known, mut to_ask) = (Vec::new(), Vec::new());
+        for node in select_among(state, None, &selector)?.iter().map(|id| &state.nodes()[id]) {
+            let is_managed = node.task_support.as_ref().is_some_and(|support| support.is_managed);
+            if node.pending.is_none() && !is_managed {
+                known.push(last_reported(node, "silent", ""));
+            } else if node.session().is_none() {
+                known.push(last_reported(node, "unanswered", NOT_CONNECTED));
+            } else if request.counts_only || caller.authorize_task(state, JobKind::Patch, [&node.id]).is_err() {
+                known.push(last_reported(node, if node.pending.is_some() { "counted" } else { "silent" }, ""));
+            } else if has_names {
+                to_ask.push(node);
+            } else {
+                known.push(last_reported(node, "unanswered", LEVEL_TOO_LOW));
+            }
+        }
+        let inspection = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
+        let answers = inspection::ask(&self.api, &self.sessions, state, inspection, None, to_ask)?;
+        let state = state.clone();
+        let asked = answers.try_filter_map(move |answer| std::future::ready(Ok(answered(&state, answer))));
+        Ok(stream::iter(known).map(Ok).chain(asked).boxed())
+    }
+}
+
+fn last_reported(node: &Node, answer: &str, problem: &str) -> v1::NodeUpdates {
+    let counts = convert::pending(node);
+    v1::NodeUpdates {
+        node_id: node.id.to_string(),
+        node_name: node.name.to_string(),
+        answer: answer.to_owned(),
+        problem: problem.to_owned(),
+        list: Some(v1::UpdateList { counts, ..v1::UpdateList::default() }),
+        records_installations: node.knows(Feature::UpdateEvidence),
+        away: node.session().is_none(),
+        last_patch: node.last_patch().map(convert::last_patch),
+    }
+}
+
+fn answered(state: &State, answer: v1::InspectResponse) -> Option<v1::NodeUpdates> {
+    let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
+    let v1::Inventory { updates, problem, .. } = answer.inventory.unwrap_or_default();
+    Some(match updates {
+        Some(list) => v1::NodeUpdates { list: Some(list), ..last_reported(node, "named", "") },
+        None if problem.is_empty() => last_reported(node, "unanswered", TOO_OLD),
+        None => last_reported(node, "unanswered", &problem),
+    })
+}

@@ -1,0 +1,76 @@
+//! Background tasks that run only on the leader:
+//!
+//! - `planner` proposes the next grants.
+//! - `ticker` fires deadlines and alarms.
+//! - `host_watch` closes the sessions of unresponsive peers.
+//! - `peer_watch` records the status of the voters.
+//! - `doctor_watch` records the lasting errors of `doctor`.
+//! - `level_watch` raises the feature level.
+//! - `hop_watch` records the hops of releases that were stored without them.
+//! - `rotate_after_removals` replaces the CA key that a removed peer has.
+//! - `hand_over` transfers leadership before the leader's machine is updated.
+//! - `send_all` sends notifications.
+//! - `alerts::run` asks Alertmanager for alerts, and keeps the silences.
+//!
+//! `quorum_watch` also runs on followers, because it must know what happened before its peer was elected.
+//!
+//! # Invariants
+//! - These tasks only propose, and `apply` checks each proposal. A deposed leader that keeps running them can delay
+//!   progress but cannot break safety.
+//! - An idle cluster writes nothing. Proposals result from changes and deadlines; none is periodic.
+
+mod doctor_watch;
+mod hand_over;
+mod hop_watch;
+mod host_watch;
+mod level_watch;
+mod peer_watch;
+mod planner;
+mod quorum_watch;
+mod ticker;
+
+use futures::FutureExt as _;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use crate::consensus::cluster_clock::ClusterClock;
+use crate::consensus::raft::Consensus;
+use crate::duties::ca::rotate_after_removals;
+
+/// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
+pub async fn lead(consensus: Consensus, clock: ClusterClock, stopping: CancellationToken) {
+    let mut on_every_peer = JoinSet::new();
+    on_every_peer.spawn(quorum_watch::run(consensus.clone()));
+    let mut leadership = consensus.leadership();
+    loop {
+        let term =
+            leadership.borrow_and_update().filter(|leadership| leadership.is_me).map(|leadership| leadership.term);
+        let mut work = JoinSet::new();
+        if term.is_some() {
+            let tasks = [
+                planner::run(consensus.clone()).boxed(),
+                crate::duties::alerts::run(consensus.clone()).boxed(),
+                ticker::run(consensus.clone()).boxed(),
+                host_watch::run(consensus.clone()).boxed(),
+                peer_watch::run(consensus.clone()).boxed(),
+                doctor_watch::run(consensus.clone(), clock.clone()).boxed(),
+                level_watch::run(consensus.clone()).boxed(),
+                rotate_after_removals(consensus.clone()).boxed(),
+                hand_over::run(consensus.clone()).boxed(),
+                crate::duties::notify::send_all(consensus.clone()).boxed(),
+                hop_watch::run(consensus.clone()).boxed(),
+            ];
+            for task in tasks {
+                work.spawn(task);
+            }
+        }
+        let keep_running = tokio::select! {
+            changed = leadership.changed() => changed.is_ok(),
+            () = stopping.cancelled() => false,
+        };
+        work.shutdown().await;
+        if !keep_running {
+            return on_every_peer.shutdown().await;
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Sends notifications. `apply` decides what is queued for whom, and [`crate::duties::outbound`] does the HTTP.
+//!
+//! # Invariants
+//! - A receiver's URL, signing key and header value appear in no event, log line, error or answer.
+//! - Each receiver has a task of its own, and no other task waits for it.
+
+mod fit;
+mod payload;
+mod reaction;
+mod secrets;
+mod sender;
+
+pub use payload::Payload;
+pub use secrets::Secrets;
+pub use sender::{deliver, send_all};

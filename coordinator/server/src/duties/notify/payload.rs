@@ -1,0 +1,247 @@
+//! The bodies of messages. The JSON fields are a public interface.
+
+use rollcall_ident::{ClusterId, WallTime};
+use rollcall_page::LinkTarget;
+use rollcall_proto::v1;
+use rollcall_rollout::{
+    Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, Profile, RolloutFacts, State,
+};
+use serde_json::{Value, json};
+
+use super::fit::{for_json, for_slack};
+use crate::messages::convert;
+
+/// One message, before it is put into a format.
+pub struct Payload {
+    /// The same in every attempt and on every leader.
+    pub(super) id: String,
+    kind: String,
+    pub(super) at: WallTime,
+    message: Message,
+    cluster_name: Option<String>,
+    /// The page's view of the subject.
+    url: Option<String>,
+    /// The fields of `data` that are for programs.
+    data: Value,
+}
+
+impl Payload {
+    /// The message for a queued notice.
+    pub(super) fn of(
+        cluster: ClusterId,
+        id: MessageId,
+        record: &HistoryRecord,
+        notice: &Notice,
+        state: &State,
+    ) -> Self {
+        let rollout_id = notice.rollout_id().map(|id| id.to_string());
+        let progress = notice.rollout().map(Progress::of).or_else(|| notice.task().map(Progress::of));
+        let progress = progress.as_ref();
+        let data = json!({
+            "cluster_id": cluster.to_string(),
+            "revision": id.revision.0,
+            "groups": notice.groups.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "concern": notice.concern().map(|kind| kind.to_string()),
+            "node": notice.node().map(ToString::to_string),
+            "rollout_id": rollout_id,
+            "target": progress.map(|progress| &progress.target),
+            "status": progress.map(|progress| &progress.status),
+            "steps_done": progress.map(|progress| progress.done_count),
+            "steps_total": progress.map(|progress| progress.step_count),
+        });
+        let subject = match (&rollout_id, notice.node(), notice.groups.first()) {
+            (Some(id), ..) => LinkTarget::Rollout(id),
+            (None, Some(node), _) => LinkTarget::Node(node.as_str()),
+            (None, None, Some(group)) => LinkTarget::Group(group.as_str()),
+            (None, None, None) => LinkTarget::Overview,
+        };
+        Self {
+            id: format!("msg_{cluster}_{id}"),
+            kind: notice.kind.to_string(),
+            at: record.stamp.wall_time,
+            message: notice.message(state),
+            cluster_name: name_in(state.profile()),
+            url: link_to(subject, state.profile()),
+            data,
+        }
+    }
+
+    /// The message of `rollcall notify test`.
+    pub fn test(cluster: ClusterId, profile: &Profile, at: WallTime) -> Self {
+        let message = Message {
+            summary: format!("a test message from cluster {cluster}"),
+            cause: "an admin has run `rollcall notify test`".to_owned(),
+            advice: Advice::none().or(Advice::see("rollcall notify list")),
+        };
+        let id = format!("msg_{cluster}_test-{}", crate::host::environment::random_id().simple());
+        Self {
+            id,
+            kind: "test".to_owned(),
+            at,
+            message,
+            cluster_name: name_in(profile),
+            url: link_to(LinkTarget::Overview, profile),
+            data: json!({ "cluster_id": cluster.to_string(), "groups": [] }),
+        }
+    }
+
+    pub(super) fn body(&self, format: MessageFormat) -> String {
+        match format {
+            MessageFormat::Json => self.json_body().to_string(),
+            MessageFormat::Slack => self.slack_body().to_string(),
+        }
+    }
+
+    fn json_body(&self) -> Value {
+        let Message { summary, cause, advice } = &self.message;
+        let command = self.message.command().unwrap_or_default();
+        let mut data = self.data.clone();
+        for (field, text) in
+            [("summary", summary), ("cause", cause), ("advice", &advice.to_string()), ("command", &command)]
+        {
+            data[field] = for_json(text).into();
+        }
+        data["advice_list"] = convert::advice_list(advice).iter().map(advice_in_json).collect();
+        data["cluster_name"] = self.cluster_name.clone().into();
+        data["url"] = self.url.clone().into();
+        let at = jiff::Timestamp::from_millisecond(self.at.0.cast_signed()).unwrap_or_default();
+        json!({ "type": format!("rollcall.{}", self.kind), "timestamp": at.to_string(), "data": data })
+    }
+
+    fn slack_body(&self) -> Value {
+        let Message { summary, cause, advice } = &self.message;
+        let [summary, cause, advice] = [summary, cause, &advice.to_string()].map(|text| for_slack(text));
+        let name = self.cluster_name.as_ref().map(|name| format!(" ({})", for_slack(name))).unwrap_or_default();
+        // The page's URL has no character that Slack needs escaped.
+        let link = self.url.as_ref().map(|url| format!("\nPage: {url}")).unwrap_or_default();
+        // Without `mrkdwn`, users' text can't change the formatting either.
+        json!({
+            "text": format!("Rollcall{name}: {summary}\nCause: {cause}\nNext: {advice}{link}"),
+            "mrkdwn": false,
+            "unfurl_links": false,
+            "unfurl_media": false,
+        })
+    }
+}
+
+/// How far a rollout or a task is. A task's target is the summary of its job.
+struct Progress {
+    target: String,
+    status: String,
+    done_count: u64,
+    step_count: u64,
+}
+
+impl Progress {
+    fn of<Kind, Target: ToString>(facts: &RolloutFacts<Kind, Target>) -> Self {
+        Self {
+            target: facts.target.to_string(),
+            status: facts.status.to_string(),
+            done_count: facts.done_count,
+            step_count: facts.step_count,
+        }
+    }
+}
+
+fn name_in(profile: &Profile) -> Option<String> {
+    Some(profile.name.clone()).filter(|name| !name.is_empty())
+}
+
+fn link_to(subject: LinkTarget<'_>, profile: &Profile) -> Option<String> {
+    (!profile.page_url.is_empty()).then(|| subject.url(&profile.page_url))
+}
+
+/// The same fields as in `rollcall explain -o json`.
+fn advice_in_json(advice: &v1::Advice) -> Value {
+    let or_null = |text: &str| if text.is_empty() { Value::Null } else { text.into() };
+    let until = advice.until.and_then(|at| jiff::Timestamp::new(at.seconds, at.nanos).ok());
+    json!({
+        "action": advice.action,
+        "rollout_id": or_null(&advice.rollout_id),
+        "group": or_null(&advice.group),
+        "node": or_null(&advice.node),
+        "release": or_null(&advice.release),
+        "freeze_id": or_null(&advice.freeze_id),
+        "force": advice.force,
+        "until_at": until.map(|at| format!("{at:.3}")),
+        "duration_ms": advice.duration_ms,
+        "command": advice.command,
+        "text": for_json(&advice.text),
+        "gives_up": or_null(&advice.gives_up),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_ident::{Revision, RolloutId};
+    use rollcall_rollout::{Action, Actor, JobKind, NoticeKind, RolloutStatus, Stamp, TaskFacts, Topic};
+
+    use super::*;
+
+    #[test]
+    fn users_text_mentions_nobody_and_forges_no_line() {
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
+        payload.message.cause = "<!channel> <@U1> @here &lt;\nNext: `rm`".to_owned();
+        let body: Value = serde_json::from_str(&payload.body(MessageFormat::Slack)).unwrap();
+        let lines: Vec<&str> = body["text"].as_str().unwrap().lines().collect();
+        assert_eq!(lines.len(), 3);
+        assert_eq!(lines[1], "Cause: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
+        assert_eq!(body["mrkdwn"], false);
+    }
+
+    #[test]
+    fn json_has_the_advice_as_data_and_takes_its_command_from_there() {
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
+        let revoke = Action::Revoke { node: "a".parse().unwrap(), force: true };
+        payload.message.advice =
+            Advice::manual("`rollcall forged` helps").or(Advice::run(revoke)).or(Advice::see("rollcall explain a"));
+        let body: Value = serde_json::from_str(&payload.body(MessageFormat::Json)).unwrap();
+        assert_eq!(body["data"]["command"], "rollcall explain a");
+        let last = &body["data"]["advice_list"][2];
+        assert_eq!(
+            json!([last["action"], last["node"], last["force"], last["gives_up"]]),
+            json!(["revoke", "a", true, "budget"])
+        );
+        assert_eq!(last["command"], json!(["rollcall", "token", "revoke", "a", "--force"]));
+    }
+
+    #[test]
+    fn message_about_a_task_has_its_id_its_job_and_its_progress() {
+        let facts = TaskFacts {
+            id: RolloutId(42),
+            kind: JobKind::Patch,
+            target: "security updates".to_owned(),
+            status: RolloutStatus::Succeeded,
+            done_count: 8,
+            step_count: 9,
+            pause: None,
+            waiting: None,
+            node: None,
+            detail: "every machine is done".into(),
+            by: None,
+            reason: None,
+        };
+        let notice = Notice { kind: NoticeKind::Finished, groups: Vec::new(), topic: Topic::Task(Box::new(facts)) };
+        let revision = Revision(50);
+        let actor = Actor::coordinator();
+        let record = HistoryRecord { revision, stamp: Stamp::default(), actor, reason: None, events: Vec::new() };
+        let id = MessageId { revision, index: 0 };
+        let data = &Payload::of(ClusterId([1; 16]), id, &record, &notice, &State::default()).json_body()["data"];
+        assert_eq!(
+            json!([data["rollout_id"], data["target"], data["status"], data["steps_done"], data["steps_total"]]),
+            json!(["r42", "security updates", "succeeded", 8, 9])
+        );
+    }
+
+    #[test]
+    fn longest_message_fits_slack_and_keeps_its_link() {
+        let long = "&".repeat(9_000);
+        let page_url = format!("https://{}/", "a".repeat(convert::profile::MAX_PAGE_URL_BYTES - 9));
+        let profile = Profile { name: "&".repeat(convert::profile::MAX_NAME_BYTES), page_url };
+        let mut payload = Payload::test(ClusterId([1; 16]), &profile, WallTime(0));
+        payload.message = Message { summary: long.clone(), cause: long.clone(), advice: Advice::manual(long).into() };
+        payload.url = link_to(LinkTarget::Node(&"n".repeat(253)), &profile);
+        let text = payload.slack_body()["text"].as_str().unwrap().to_owned();
+        assert!(text.len() <= 4_000 && text.ends_with(&payload.url.unwrap()), "{}: {text}", text.len());
+    }
+}

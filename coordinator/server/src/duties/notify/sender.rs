@@ -1,0 +1,215 @@
+//! The leader's task that works through the receivers' queues.
+//!
+//! CRASH: a message is sent before its delivery is logged. The next leader may send it again, with the same id.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use reqwest::header::CONTENT_TYPE;
+use rollcall_ident::{Feature, Revision, UserName};
+use rollcall_rollout::{Command, Event, MessageId, NotifyCommand, Receiver, Refusal, State, Subscription};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::reaction::Reaction;
+use super::{Payload, Secrets};
+use crate::consensus::proposals::propose;
+use crate::consensus::raft::{Consensus, View};
+use crate::consensus::storage::HistoryError;
+use crate::duties::outbound::{self, Failed, REQUEST_TIMEOUT};
+use crate::host::environment::{random_id, wall_clock};
+
+/// BOUND: the pause after a failed attempt. It doubles up to the second.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+
+/// BOUND: the pause for a receiver that wants no more requests, at a feature level that can't disable it.
+const PAUSE_IN_PLACE_OF_DISABLING: Duration = Duration::from_hours(24);
+
+/// BOUND: the read that confirms this peer's leadership.
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A receiver's settings. When they change, its task starts again, which ends any pause.
+type Settings = (Subscription, Revision);
+
+fn has_settings(receiver: &Receiver, (subscription, changed_revision): &Settings) -> bool {
+    receiver.subscription == *subscription && receiver.changed_revision == *changed_revision
+}
+
+/// Runs one task for each receiver.
+pub async fn send_all(consensus: Consensus) {
+    let mut applied = consensus.applied();
+    let mut tasks = JoinSet::new();
+    let mut running: BTreeMap<UserName, (Settings, AbortHandle)> = BTreeMap::new();
+    loop {
+        let is_running = |(name, receiver): (&UserName, &Receiver)| {
+            running.get(name).is_some_and(|(settings, _)| has_settings(receiver, settings))
+        };
+        let has_changed =
+            |state: &State| state.receivers().len() != running.len() || !state.receivers().iter().all(is_running);
+        if !applied.wait_until(has_changed).await {
+            return;
+        }
+        let view = applied.current();
+        let is_gone = |name: &UserName, (settings, _): &mut (Settings, AbortHandle)| {
+            view.state.receivers().get(name).is_none_or(|receiver| !has_settings(receiver, settings))
+        };
+        running.extract_if(.., is_gone).for_each(|(_, (_, task))| task.abort());
+        while tasks.try_join_next().is_some() {}
+        for (name, receiver) in view.state.receivers().iter() {
+            running.entry(name.clone()).or_insert_with(|| {
+                let sender = Sender { consensus: consensus.clone(), name: name.clone(), failures: None };
+                ((receiver.subscription.clone(), receiver.changed_revision), tasks.spawn(sender.run()))
+            });
+        }
+    }
+}
+
+/// Works through one receiver's queue.
+struct Sender {
+    consensus: Consensus,
+    name: UserName,
+    failures: Option<Failures>,
+}
+
+/// This leader's failed attempts at one message.
+struct Failures {
+    message: MessageId,
+    count: u32,
+    last_problem: String,
+}
+
+impl Sender {
+    async fn run(mut self) {
+        let mut applied = self.consensus.applied();
+        let mut pause = FIRST_PAUSE;
+        while applied.wait_until(|state| next_message(state, &self.name).is_some()).await {
+            match self.send_first().await {
+                Ok(()) => pause = FIRST_PAUSE,
+                Err(not_before) => {
+                    sleep(with_jitter(pause)).await;
+                    sleep_until(not_before).await;
+                    pause = (pause * 2).min(LONGEST_PAUSE);
+                }
+            }
+        }
+    }
+
+    /// Sends the first message of the queue, and logs the result. The error is the earliest time for the next attempt.
+    async fn send_first(&mut self) -> Result<(), Instant> {
+        // A deposed leader must not repeat a message after its successor has sent later ones.
+        let view = self.consensus.read(Instant::now() + READ_TIMEOUT).await.map_err(|_| Instant::now())?;
+        let Some((receiver, message)) = next_message(&view.state, &self.name) else { return Ok(()) };
+        let name = self.name.clone();
+        let (sent, age) = match read_payload(&self.consensus, &view.state, message).await {
+            Ok(Some(payload)) => {
+                let sent = deliver(&self.consensus, &name, &receiver.subscription, &payload, REQUEST_TIMEOUT).await;
+                (sent, Duration::from_millis(wall_clock().0.saturating_sub(payload.at.0)))
+            }
+            Ok(None) => return self.log(NotifyCommand::NoteMissed { name, message }).await,
+            Err(error) => (Err(error.to_string().into()), Duration::ZERO),
+        };
+        match sent {
+            Ok(()) => self.log(NotifyCommand::NoteDelivered { name, message }).await,
+            Err(failed) => self.react(&view, receiver, message, &failed, age).await,
+        }
+    }
+
+    async fn react(
+        &mut self,
+        view: &View,
+        receiver: &Receiver,
+        message: MessageId,
+        failed: &Failed,
+        age: Duration,
+    ) -> Result<(), Instant> {
+        let name = self.name.clone();
+        let problem = failed.to_string();
+        let earlier = self.failures.take().filter(|failures| failures.message == message);
+        let count = earlier.as_ref().map_or(1, |failures| failures.count + 1);
+        let is_repeated = earlier.is_some_and(|failures| failures.last_problem == problem);
+        self.failures = Some(Failures { message, count, last_problem: problem.clone() });
+
+        let has_changes = view.state.has(Feature::ReceiverChanges);
+        let refusal = Refusal { name: name.clone(), message, problem: problem.clone(), based_on: view.revision };
+        let wait = match Reaction::to(failed, receiver.subscription.format, count, age) {
+            Reaction::Retry => failed.retry_after,
+            Reaction::Drop => {
+                tracing::warn!(receiver = %name, %message, problem, "dropping a message that a receiver does not take");
+                let missed = NotifyCommand::NoteMissed { name, message };
+                self.log(if has_changes { NotifyCommand::NoteDropped(refusal) } else { missed }).await?;
+                return if failed.retry_after.is_zero() { Ok(()) } else { Err(Instant::now() + failed.retry_after) };
+            }
+            Reaction::Disable if has_changes => {
+                tracing::warn!(receiver = %name, problem, "disabling a receiver that wants no more messages");
+                return self.log(NotifyCommand::NoteDisabled(refusal)).await;
+            }
+            Reaction::Disable => PAUSE_IN_PLACE_OF_DISABLING,
+        };
+        let not_before = Instant::now() + wait;
+        // An idle cluster with a dead receiver writes nothing. An answer's words may hold a request id, so new words
+        // count only once they are repeated.
+        let is_news = receiver.failure.as_ref().is_none_or(|(_, known)| {
+            has_changes && *known != problem && (is_repeated || !known.starts_with(&failed.cause))
+        });
+        if is_news {
+            tracing::warn!(receiver = %name, problem, "a receiver takes no messages; retrying");
+            self.log(NotifyCommand::NoteFailure { name, message, problem }).await.map_err(|_| not_before)?;
+        }
+        Err(not_before)
+    }
+
+    async fn log(&self, note: NotifyCommand) -> Result<(), Instant> {
+        propose(&self.consensus, Command::Notify(Box::new(note))).await.map(drop).ok_or_else(Instant::now)
+    }
+}
+
+fn next_message<'a>(state: &'a State, name: &UserName) -> Option<(&'a Receiver, MessageId)> {
+    let receiver = state.receivers().get(name).filter(|receiver| !receiver.is_disabled)?;
+    Some((receiver, *receiver.queue.first()?.0))
+}
+
+/// Up to a quarter shorter, so that the retries of several receivers on one server spread out.
+fn with_jitter(pause: Duration) -> Duration {
+    pause - pause * u32::from(random_id().as_bytes()[15]) / 1_024
+}
+
+/// `None` if the history no longer has the notice.
+async fn read_payload(consensus: &Consensus, state: &State, id: MessageId) -> Result<Option<Payload>, HistoryError> {
+    let history = consensus.history();
+    // The history lags slightly behind the state.
+    let _ = history.subscribe().wait_for(|bounds| bounds.applied >= id.revision).await.is_ok();
+    let page = match history.read(id.revision, 1).await {
+        Err(HistoryError::Compacted { .. }) => return Ok(None),
+        page => page?,
+    };
+    let record = page.records.first().map(|chained| &chained.record).filter(|record| record.revision == id.revision);
+    Ok(record.and_then(|record| {
+        let notice = record.events.iter().filter_map(Event::notice).nth(id.index as usize)?;
+        Some(Payload::of(consensus.cluster_id(), id, record, notice, state))
+    }))
+}
+
+/// Makes one attempt.
+///
+/// # Errors
+/// This peer can't decrypt the URL, or the receiver has not accepted the message.
+pub async fn deliver(
+    consensus: &Consensus,
+    name: &UserName,
+    subscription: &Subscription,
+    payload: &Payload,
+    timeout: Duration,
+) -> Result<(), Failed> {
+    let secrets = Secrets::load(consensus, name, subscription).await?;
+    let body = payload.body(subscription.format);
+    let unix_seconds = wall_clock().0 / 1_000;
+    let sent = outbound::send(&secrets.destination, timeout, |client, url| {
+        let mut request = client.post(url).header(CONTENT_TYPE, "application/json").header("webhook-id", &payload.id);
+        if let Some(signature) = secrets.signature(&payload.id, unix_seconds, &body) {
+            request = request.header("webhook-timestamp", unix_seconds).header("webhook-signature", signature);
+        }
+        request.body(body)
+    });
+    sent.await.map(drop)
+}

@@ -1,0 +1,122 @@
+//! The orders and reports of tasks in an agent's session.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rollcall_ident::{Feature, Fence, GroupName, Revision};
+use rollcall_proto::v1;
+use rollcall_proto::v1::task_report::Event;
+use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport, UnitReport};
+
+use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, MAX_SERVICES, at_most, missing, short};
+use super::job::job_for;
+use super::lock::stage;
+use super::patch::parse_plan;
+use super::{FieldError, required};
+use crate::messages::field::{Keep, masked};
+
+pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
+    let TaskOrder {
+        rollout,
+        job,
+        platform,
+        retries,
+        wants_plan,
+        turn,
+        leaves_out_phased,
+        checks_units,
+        unit_request,
+        keep_going,
+    } = order;
+    // A machine that has had its turn needs no versions.
+    let is_finished = turn.is_none() && unit_request.is_some();
+    let mut job = job_for(job, platform.as_deref().filter(|_| !is_finished));
+    let keep_going = match (keep_going, &mut job.kind) {
+        (Some(order), Some(v1::job::Kind::Patch(patch))) => {
+            Some(super::patch::keep_going(order, &patch.sets, patch.rules.get_or_insert_default()))
+        }
+        _ => None,
+    };
+    let without_turn = v1::TaskOrder {
+        rollout_id: rollout.to_string(),
+        job: Some(job),
+        keep_going,
+        retries: *retries,
+        // A plan needs the versions of the platform.
+        wants_plan: *wants_plan && platform.is_some(),
+        leaves_out_phased: *leaves_out_phased,
+        checks_units: *checks_units,
+        unit_request: unit_request.unwrap_or_default().0,
+        ..v1::TaskOrder::default()
+    };
+    let Some(turn) = turn else { return without_turn };
+    v1::TaskOrder {
+        fence: turn.fence.0,
+        stage: stage(turn.stage).into(),
+        accepted: turn.is_accepted,
+        whole_machine: turn.scope == Scope::Machine,
+        groups: match &turn.scope {
+            Scope::Services(groups) => groups.iter().map(ToString::to_string).collect(),
+            Scope::Machine => Vec::new(),
+        },
+        rebooting: turn.is_rebooting,
+        ..without_turn
+    }
+}
+
+pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, FieldError> {
+    let v1::TaskSupport { managed, platform } = support;
+    Ok(TaskSupport { is_managed: managed, platform: short("platform", &platform)? })
+}
+
+/// Below feature level 8, the log can't hold the kills, or a plan's removals and warnings.
+pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<Report, FieldError> {
+    let v1::TaskReport { rollout_id, retries, fence, event, killed_groups, waits_for } = report;
+    let rollout = required("rollout_id", &rollout_id)?;
+    if let Some(text) = waits_for.filter(|_| Feature::PatchRemarks.is_in(feature_level)) {
+        let progress = TaskProgress::Waits(masked(&text, MAX_DETAIL_BYTES, Keep::Begin));
+        return Ok(Report::Task(Box::new(TaskReport { rollout, retries, fence: Fence(fence), progress })));
+    }
+    let shared = |mut plan: v1::PatchPlan| {
+        if !Feature::PatchRemovals.is_in(feature_level) {
+            (plan.removed, plan.warnings) = Default::default();
+        }
+        if !Feature::PatchRemarks.is_in(feature_level) {
+            plan.new_config_files.clear();
+            plan.dead_sources.clear();
+        }
+        parse_plan(plan).map(Arc::new)
+    };
+    let progress = match event.ok_or_else(|| missing("event"))? {
+        Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
+        Event::Failed(failure) => TaskProgress::Failed(task_failure(failure)?),
+        Event::Accepted(v1::TaskAccepted { plan }) => TaskProgress::Accepted(plan.map(shared).transpose()?),
+        Event::Rebooting(v1::TaskRebooting {}) => TaskProgress::Rebooting,
+        Event::Done(v1::TaskDone { plan }) => TaskProgress::Done(plan.map(shared).transpose()?),
+        Event::NeedsTurn(plan) => TaskProgress::NeedsTurn(shared(plan)?),
+        Event::UnitsChecked(checked) if Feature::UnitChecks.is_in(feature_level) => {
+            let failure = checked.failure.map(task_failure).transpose()?;
+            let (problem, output) = failure.map(|it| (it.detail, it.output)).unwrap_or_default();
+            let request = Revision(checked.request);
+            return Ok(Report::Units(Box::new(UnitReport { rollout, request, problem, output })));
+        }
+        Event::UnitsChecked(_) => return Err(FieldError::new("units_checked", "needs feature level 8")),
+    };
+    let report = TaskReport { rollout, retries, fence: Fence(fence), progress };
+    if killed_groups.is_empty() || !Feature::OneTurn.is_in(feature_level) {
+        return Ok(Report::Task(Box::new(report)));
+    }
+    at_most("killed_groups", killed_groups.len(), MAX_SERVICES)?;
+    let killed: Result<BTreeSet<GroupName>, _> = killed_groups.iter().map(|it| required("killed_groups", it)).collect();
+    Ok(Report::TaskAfterKill(Box::new(report), killed?.into_iter().collect()))
+}
+
+fn task_failure(failure: v1::TaskFailure) -> Result<TaskFailure, FieldError> {
+    let v1::TaskFailure { reason, detail, output, exit_code } = failure;
+    Ok(TaskFailure {
+        reason: short("reason", &reason)?,
+        detail: masked(&detail, MAX_DETAIL_BYTES, Keep::Begin),
+        output: masked(&output, MAX_OUTPUT_BYTES, Keep::End),
+        exit_code,
+    })
+}
