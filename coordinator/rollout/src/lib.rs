@@ -88,11 +88,11 @@ pub use model::policy::{
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::state::{
-    AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack, Group,
-    GroupPatch, Health, HealthOverride, Hold, Instance, Lock, LockChange, LockClaim, LockPhase, LockProgress, Node,
-    Out, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase, Prefetch, Presence, Quarantine, Rank,
+    AfterTurnBack, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack,
+    Group, GroupPatch, Health, HealthOverride, Hold, Instance, Lock, LockChange, LockClaim, LockPhase, LockProgress,
+    Node, Out, PauseCause, PausedBy, Peer, PeerFacts, PeerStanding, Phase, Prefetch, Presence, Quarantine, Rank,
     RebootAnswer, Rollout, RolloutKind, RolloutStatus, Service, ServiceFacts, Session, SkipCause, Source, State, Step,
-    StepFailure, StepTimings, Tally, Token, Turn, Way,
+    StepFailure, StepTimings, Tally, Token, Way,
 };
 pub use model::state::{DrainProblem, Obstacle, OfGroup, RolloutOf};
 pub use model::state::{

@@ -59,8 +59,8 @@ pub use report::{
 };
 pub use report_queue::ReportQueue;
 pub use sequence::{
-    Drains, LockAnswer, LockClaim, LockOrder, LockPhase, LockProgress, LostDrain, MachineOrders, Member, Sequence,
-    ServiceOrder, Stage, Turn, TurnState,
+    Drains, LockAnswer, LockCall, LockCallState, LockClaim, LockOrder, LockPhase, LockProgress, LostDrain,
+    MachineOrders, Member, Sequence, ServiceOrder, Stage,
 };
 pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};

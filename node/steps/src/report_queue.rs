@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use rollcall_ident::GroupName;
 
-use crate::{Health, LockClaim, LockProgress, Milestone, Report, ReportReply, ServiceStatus, Stage, TurnState};
+use crate::{Health, LockCallState, LockClaim, LockProgress, Milestone, Report, ReportReply, ServiceStatus, Stage};
 
 /// The refusal of a report whose session the log has already closed or replaced.
 const STALE_SESSION: &str = "stale_session";
@@ -116,8 +116,9 @@ fn asks_for_b(report: &Report) -> bool {
         Report::Machine(machine) => {
             let draining = || machine.services.iter().filter(|progress| progress.stage == Stage::Drain);
             let has_drained = draining().next().is_some() && draining().all(|progress| progress.is_done);
-            let asks =
-                |claim: &LockClaim| claim.progress == LockProgress::Drained && claim.turn.state == TurnState::Asking;
+            let asks = |claim: &LockClaim| {
+                claim.progress == LockProgress::Drained && claim.call.state == LockCallState::Asking
+            };
             has_drained || machine.claim.as_ref().is_some_and(asks)
         }
         Report::Status(_)

@@ -66,7 +66,7 @@ pub(crate) fn machine_report(number: u64, report: MachineReport) -> v1::MachineR
         pending_reboot: report.pending_reboot.0,
         agent_level: FEATURE_LEVEL,
         unrecorded_drain: report.unrecorded_drain.0,
-        skip_drain: report.claim.as_ref().is_some_and(|claim| claim.turn.skips_drain),
+        skip_drain: report.claim.as_ref().is_some_and(|claim| claim.call.skips_drain),
     };
     v1::MachineReport { lock: report.claim.map(claim), sequence: report.has_sequence.then_some(sequence) }
 }
@@ -85,7 +85,7 @@ fn service_progress(progress: ServiceProgress) -> v1::ServiceProgress {
     }
 }
 
-fn claim(LockClaim { turn, progress }: LockClaim) -> v1::LockClaim {
+fn claim(LockClaim { call, progress }: LockClaim) -> v1::LockClaim {
     let progress = match progress {
         LockProgress::Requested => v1::LockProgress::Requested,
         LockProgress::Prepared => v1::LockProgress::Prepared,
@@ -93,9 +93,9 @@ fn claim(LockClaim { turn, progress }: LockClaim) -> v1::LockClaim {
         LockProgress::Ended => v1::LockProgress::Ended,
     };
     v1::LockClaim {
-        id: turn.id,
-        purpose: mask_secrets(&turn.purpose),
+        id: call.id,
+        purpose: mask_secrets(&call.purpose),
         progress: progress.into(),
-        detail: mask_secrets(&turn.detail),
+        detail: mask_secrets(&call.detail),
     }
 }

@@ -8,7 +8,7 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::disruption::Stage;
 use crate::model::history::Event;
 use crate::model::state::{
-    AlarmKey, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus, Turn,
+    AfterTurnBack, AlarmKey, HealthOverride, Hold, Node, PauseCause, PausedBy, Phase, Rollout, RolloutStatus,
 };
 
 impl Transition<'_> {
@@ -120,7 +120,7 @@ impl Transition<'_> {
                 self.add_pause_cause(rollout, PauseCause::Operator);
             }
             Phase::Draining if !is_away && !is_outdated => {
-                self.turn(rollout, id, Turn::Fail { reason: REVOKED.to_owned(), detail });
+                self.turn(rollout, id, AfterTurnBack::Fail { reason: REVOKED.to_owned(), detail });
                 self.add_pause_cause(rollout, PauseCause::Operator);
             }
             _ => {

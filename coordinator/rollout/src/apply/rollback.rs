@@ -8,8 +8,8 @@ use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::policy::FailureAction;
 use crate::model::state::{
-    DeadlineKey, GoingBack, NEIGHBOUR_WAS_UNHEALTHY, PauseCause, Phase, Rollout, RolloutStatus, SkipCause, Step,
-    StepFailure, StepSet, Turn, Way,
+    AfterTurnBack, DeadlineKey, GoingBack, NEIGHBOUR_WAS_UNHEALTHY, PauseCause, Phase, Rollout, RolloutStatus,
+    SkipCause, Step, StepFailure, StepSet, Way,
 };
 use crate::rules::waiting::bad_members;
 
@@ -106,7 +106,7 @@ impl Transition<'_> {
         let is_verified = step.is_soaked && step.awaited_neighbour().is_none();
         match step.phase {
             Phase::Stopping | Phase::Installing | Phase::Rebooting => {
-                self.turn(id, node, Turn::Fail { reason, detail })
+                self.turn(id, node, AfterTurnBack::Fail { reason, detail })
             }
             // INVARIANT I-07: a node that is away keeps its token. The step ends when the node returns.
             Phase::Verifying if !self.is_connected(node) => {}

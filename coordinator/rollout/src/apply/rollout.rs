@@ -8,8 +8,8 @@ use crate::model::answer::{Cause, NameList, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::state::{
-    AlarmKey, Batch, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, Service, SkipCause,
-    Source, State, Step, StepIndex, Turn, member_count,
+    AfterTurnBack, AlarmKey, Batch, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus,
+    Service, SkipCause, Source, State, Step, StepIndex, member_count,
 };
 use crate::rules::downgrade::{self, Choice};
 use crate::rules::follow::channel_head;
@@ -364,7 +364,7 @@ impl Transition<'_> {
     pub(super) fn turn_back_if_uncommitted(&mut self, id: RolloutId, node: NodeId) {
         match self.step(id, node).phase {
             Phase::Granted | Phase::Preparing => self.enter(id, node, Phase::Queued),
-            Phase::Draining => self.turn(id, node, Turn::GiveBack),
+            Phase::Draining => self.turn(id, node, AfterTurnBack::GiveBack),
             Phase::Stopping | Phase::Installing | Phase::Rebooting | Phase::Starting | Phase::Verifying => {}
             Phase::Queued | Phase::Succeeded | Phase::Failed | Phase::Skipped => {}
         }

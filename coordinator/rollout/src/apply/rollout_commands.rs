@@ -12,8 +12,8 @@ use crate::model::history::Event;
 use crate::model::log::RolloutVerb;
 use crate::model::policy::Mode;
 use crate::model::state::{
-    AlarmKey, DeadlineKey, EndRequest, Node, OfGroup, PauseCause, PausedBy, Phase, Rollout, RolloutOf, RolloutStatus,
-    SkipCause, Step, Turn,
+    AfterTurnBack, AlarmKey, DeadlineKey, EndRequest, Node, OfGroup, PauseCause, PausedBy, Phase, Rollout, RolloutOf,
+    RolloutStatus, SkipCause, Step,
 };
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::bad_members;
@@ -408,9 +408,11 @@ impl Transition<'_> {
                 return Err(Rejection::AlreadySo(Cause::StepEnded { node: name, phase }.into()));
             }
             Phase::Draining if !is_away => match step.turn {
-                Some(Turn::Skip) => return Err(Rejection::AlreadySo(Cause::BeingSkipped { node: name }.into())),
-                Some(Turn::Fail { .. }) => return Err(Rejection::StepNotSkippable { node: name, phase }),
-                Some(Turn::GiveBack) | None => self.turn(id, node, Turn::Skip),
+                Some(AfterTurnBack::Skip) => {
+                    return Err(Rejection::AlreadySo(Cause::BeingSkipped { node: name }.into()));
+                }
+                Some(AfterTurnBack::Fail { .. }) => return Err(Rejection::StepNotSkippable { node: name, phase }),
+                Some(AfterTurnBack::GiveBack) | None => self.turn(id, node, AfterTurnBack::Skip),
             },
             phase if phase.is_past_b() && !is_away => return Err(Rejection::StepNotSkippable { node: name, phase }),
             _ => self.skip_step(id, node, SkipCause::Operator),

@@ -11,7 +11,7 @@ use crate::model::history::Event;
 use crate::model::log::Stamp;
 use crate::model::policy::{FailureAction, Policy};
 use crate::model::state::{
-    DeadlineKey, Instance, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Rollout, Step, StepFailure, Turn, Way,
+    AfterTurnBack, DeadlineKey, Instance, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Rollout, Step, StepFailure, Way,
 };
 use crate::rules::candidate::Candidate;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
@@ -70,7 +70,7 @@ impl Transition<'_> {
             let had_batch_slot = leaves_batch && step.batch.take().is_some();
             // An agent that must turn back at the next phase boundary may first report the phase that it completed.
             let is_on_its_way = matches!(phase, Phase::Installing | Phase::Rebooting);
-            step.turn = step.turn.take().filter(|turn| is_on_its_way && matches!(turn, Turn::Fail { .. }));
+            step.turn = step.turn.take().filter(|turn| is_on_its_way && matches!(turn, AfterTurnBack::Fail { .. }));
             step.rank = None;
             step.is_disturbed |= phase == Phase::Stopping;
             let grant = step.history.iter().rev().find(|(phase, ..)| *phase == Phase::Granted);
@@ -156,13 +156,17 @@ impl Transition<'_> {
     }
 
     /// Orders a step to turn back. The agent undoes its work and reports that.
-    pub(super) fn turn(&mut self, id: RolloutId, node: NodeId, mut turn: Turn) {
-        if let Turn::Fail { detail, .. } = &mut turn {
+    pub(super) fn turn(&mut self, id: RolloutId, node: NodeId, mut turn: AfterTurnBack) {
+        if let AfterTurnBack::Fail { detail, .. } = &mut turn {
             *detail = self.stored(detail.clone());
         }
         let step = self.step_mut(id, node);
         // A skip or a failure overrides a give-back. Nothing else replaces an earlier turn.
-        if step.turn.as_ref().is_some_and(|earlier| *earlier != Turn::GiveBack || turn == Turn::GiveBack) {
+        if step
+            .turn
+            .as_ref()
+            .is_some_and(|earlier| *earlier != AfterTurnBack::GiveBack || turn == AfterTurnBack::GiveBack)
+        {
             return;
         }
         step.turn = Some(turn.clone());

@@ -9,7 +9,7 @@ use super::Transition;
 use super::turn::CommitPoint;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::log::{NodeReport, Report, StepEvent, StepReport};
-use crate::model::state::{FetchFacts, Phase, ServiceFacts, SkipCause, StepFailure, Turn};
+use crate::model::state::{AfterTurnBack, FetchFacts, Phase, ServiceFacts, SkipCause, StepFailure};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::level::feature_of_report;
 
@@ -106,7 +106,7 @@ impl Transition<'_> {
         id: RolloutId,
         node: NodeId,
         phase: Phase,
-        turn: Option<Turn>,
+        turn: Option<AfterTurnBack>,
         event: &StepEvent,
     ) -> Result<(), Rejection> {
         let refused = || {
@@ -208,11 +208,11 @@ impl Transition<'_> {
         }
     }
 
-    fn note_turned_back(&mut self, id: RolloutId, node: NodeId, turn: Option<Turn>) -> Option<()> {
+    fn note_turned_back(&mut self, id: RolloutId, node: NodeId, turn: Option<AfterTurnBack>) -> Option<()> {
         match turn? {
-            Turn::GiveBack => self.enter(id, node, Phase::Queued),
-            Turn::Skip => self.skip_step(id, node, SkipCause::Operator),
-            Turn::Fail { reason, detail } => self.fail_step_for(id, node, &reason, detail),
+            AfterTurnBack::GiveBack => self.enter(id, node, Phase::Queued),
+            AfterTurnBack::Skip => self.skip_step(id, node, SkipCause::Operator),
+            AfterTurnBack::Fail { reason, detail } => self.fail_step_for(id, node, &reason, detail),
         }
         Some(())
     }

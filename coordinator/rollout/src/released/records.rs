@@ -19,9 +19,9 @@ use crate::model::log::{Actor, Stamp};
 use crate::model::map::Map;
 use crate::model::policy::{Closed, Freeze, UpdateCondition, Window};
 use crate::model::state::{
-    Agenda, AlarmKey, Batch, DeadlineKey, EndedBy, GoingBack, Health, HealthOverride, Hold, Instance, PauseCause,
-    PausedBy, Peer, Phase, Prefetch, Presence, Rank, RolloutKind, RolloutStatus, SkipCause, Source, StepFailure,
-    StepTimings, Tally, Token, Turn, Way,
+    AfterTurnBack, Agenda, AlarmKey, Batch, DeadlineKey, EndedBy, GoingBack, Health, HealthOverride, Hold, Instance,
+    PauseCause, PausedBy, Peer, Phase, Prefetch, Presence, Rank, RolloutKind, RolloutStatus, SkipCause, Source,
+    StepFailure, StepTimings, Tally, Token, Way,
 };
 
 /// The first section of the state in a snapshot.
@@ -287,7 +287,7 @@ released! {
         is_disturbed: bool,
         batch: Option<u32>,
         skipped: Option<SkipCause>,
-        turn: Option<Turn>,
+        turn: Option<AfterTurnBack>,
         instance: Option<Instance>,
         healthy_since: Option<Stamp>,
         is_soaked: bool,

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use rollcall_ident::Millis;
-use rollcall_rollout::{Phase, RolloutStatus, State, Turn};
+use rollcall_rollout::{AfterTurnBack, Phase, RolloutStatus, State};
 use strum::IntoEnumIterator as _;
 
 use crate::script;
@@ -155,7 +155,7 @@ fn in_phase(phase: Phase) -> World {
 }
 
 /// The phase of the first step to release 2, and whether it was turned back.
-fn standing(world: &World) -> (Phase, Option<Turn>) {
+fn standing(world: &World) -> (Phase, Option<AfterTurnBack>) {
     let target = support::release("2");
     let rollout = world.state.rollouts().values().rev().find(|rollout| rollout.target == target).unwrap();
     let step = rollout.steps.values().next().unwrap();

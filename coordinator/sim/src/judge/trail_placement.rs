@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{ReleaseIdent, RolloutId, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Event, HistoryRecord, Phase, RolloutKind, RolloutStatus, SkipCause, State, Turn, plan};
+use rollcall_rollout::{
+    AfterTurnBack, Event, HistoryRecord, Phase, RolloutKind, RolloutStatus, SkipCause, State, plan,
+};
 
 use super::forecast::Forecast;
 use super::logged_places::LoggedPlaces;
@@ -116,7 +118,7 @@ impl PlacementTrail {
             Event::StepEntered { rollout, name, phase: Phase::Draining | Phase::Stopping, .. } => {
                 self.check_primary(revision, name.as_str(), (*rollout, rollouts.get(rollout)?), members)
             }
-            Event::StepTurned { name, turn: Turn::GiveBack, .. } => {
+            Event::StepTurned { name, turn: AfterTurnBack::GiveBack, .. } => {
                 self.count_turn_back(revision, name.as_str(), members);
                 None
             }

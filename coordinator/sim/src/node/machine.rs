@@ -7,7 +7,7 @@ use std::rc::Rc;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rollcall_ident::{BootId, Fence};
-use rollcall_steps::{Instance, Turn};
+use rollcall_steps::{Instance, LockCall};
 use tokio::sync::Notify;
 
 use super::packages::Packages;
@@ -62,7 +62,7 @@ pub struct Machine {
     /// Wakes the agent for a new caller.
     pub has_caller: Rc<Notify>,
     /// The agent's record of its lock, with the boot in which it was written.
-    pub lock_record: Option<(Turn, BootId)>,
+    pub lock_record: Option<(LockCall, BootId)>,
     /// The grant of the running command, and when it ends.
     pub command: Option<(Fence, u64)>,
     boot: u16,

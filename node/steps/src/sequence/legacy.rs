@@ -24,7 +24,7 @@ impl Sequence {
             return (has_rebooted && !member.is_healthy()).then(|| order(member.state.fence, Stage::Verify));
         };
         let stage = match lock.phase {
-            LockPhase::Held(stage) if stage == Stage::Verify || self.live_turn().is_some() => stage,
+            LockPhase::Held(stage) if stage == Stage::Verify || self.live_call().is_some() => stage,
             _ => Stage::Undrain,
         };
         let skips_hook = lock.is_overdue || stage == Stage::Act;

@@ -13,14 +13,14 @@
 mod check;
 mod drains;
 mod legacy;
+mod lock_call;
 mod orders;
-mod turn;
 
 pub use check::Drains;
 pub use drains::LostDrain;
+pub use lock_call::{LockAnswer, LockCall, LockCallState, LockClaim, LockProgress};
 pub use orders::{LockOrder, LockPhase, MachineOrders, ServiceOrder, Stage};
 use rollcall_ident::{BootId, Fence, GroupName, RolloutId};
-pub use turn::{LockAnswer, LockClaim, LockProgress, Turn, TurnState};
 
 use crate::{
     Direction, Fences, Go, GroupOrders, Health, Hook, MachineReport, Milestone, OrderedStep, Phase, Reason,
@@ -37,7 +37,7 @@ pub struct Sequence {
     /// The services, in the order of the config.
     pub members: Vec<Member>,
     /// The caller of `rollcall-node lock` that the agent serves.
-    pub turn: Option<Turn>,
+    pub lock_call: Option<LockCall>,
     /// The node's patches, runs and drains.
     pub tasks: Tasks,
 }
@@ -163,7 +163,7 @@ impl Sequence {
     /// A node without orders.
     #[must_use]
     pub fn new(boot_id: BootId) -> Self {
-        Self { boot_id, machine: None, members: Vec::new(), turn: None, tasks: Tasks::default() }
+        Self { boot_id, machine: None, members: Vec::new(), lock_call: None, tasks: Tasks::default() }
     }
 
     /// The orders that the step machine of service `index` follows now.
@@ -256,9 +256,9 @@ impl Sequence {
     #[must_use]
     pub fn is_in_turn(&self, group: &GroupName) -> bool {
         // A restarted agent knows of the command before it has orders.
-        let has_run = |turn: &Turn| !matches!(turn.state, TurnState::Asking | TurnState::Withdrawn);
+        let has_run = |call: &LockCall| !matches!(call.state, LockCallState::Asking | LockCallState::Withdrawn);
         self.held_lock().is_some()
-            || self.turn.as_ref().is_some_and(has_run)
+            || self.lock_call.as_ref().is_some_and(has_run)
             || self.members.iter().any(|member| member.group == *group && self.is_busy(member))
     }
 
@@ -296,7 +296,7 @@ impl Sequence {
     fn cluster_order_of(&self, member: &Member) -> Option<ServiceOrder> {
         let order = *self.machine.as_ref()?.services.as_ref()?.get(&member.group)?;
         // Until the cluster hears that the caller has left, it still orders the hooks.
-        let is_unwanted = self.held_lock().is_some() && self.live_turn().is_none_or(|turn| turn.skips_drain);
+        let is_unwanted = self.held_lock().is_some() && self.live_call().is_none_or(|turn| turn.skips_drain);
         let is_pending = order.stage <= Stage::Drain && !order.skips_hook && is_unwanted;
         Some(ServiceOrder { skips_hook: order.skips_hook || is_pending, ..order })
     }

@@ -2,9 +2,9 @@
 
 use rollcall_ident::{BootId, Fence};
 use rollcall_steps::{
-    Action, Baseline, Event, Facts, Failure, FailureReason, GroupOrders, Health, LockAnswer, LockOrder, LockPhase,
-    LockProgress, MachineOrders, Member, Outcome, Sequence, ServiceOrder, ServiceState, Stage, Turn, TurnState, decide,
-    wanted,
+    Action, Baseline, Event, Facts, Failure, FailureReason, GroupOrders, Health, LockAnswer, LockCall, LockCallState,
+    LockOrder, LockPhase, LockProgress, MachineOrders, Member, Outcome, Sequence, ServiceOrder, ServiceState, Stage,
+    decide, wanted,
 };
 
 const BOOT: BootId = BootId([1; 16]);
@@ -44,22 +44,22 @@ impl Node {
     }
 
     fn begin_turn(&mut self, id: u64) {
-        self.sequence.turn = Some(Turn {
+        self.sequence.lock_call = Some(LockCall {
             id,
             purpose: String::new(),
             skips_drain: false,
-            state: TurnState::Asking,
+            state: LockCallState::Asking,
             detail: String::new(),
         });
     }
 
-    fn set_turn(&mut self, state: TurnState) {
-        self.sequence.turn.as_mut().unwrap().state = state;
+    fn set_turn(&mut self, state: LockCallState) {
+        self.sequence.lock_call.as_mut().unwrap().state = state;
     }
 
     /// Orders the turn to `stage`, under a fence that equals its id. Returns the hooks that then run.
     fn order(&mut self, stage: Stage) -> Vec<String> {
-        let id = self.sequence.turn.as_ref().unwrap().id;
+        let id = self.sequence.lock_call.as_ref().unwrap().id;
         let (fence, phase, waiting_on) = (Fence(id), LockPhase::Held(stage), String::new());
         let lock = LockOrder {
             id,
@@ -137,7 +137,7 @@ impl Node {
         for stage in [Stage::Ready, Stage::Drain, Stage::Act] {
             self.order(stage);
         }
-        self.set_turn(TurnState::Ended);
+        self.set_turn(LockCallState::Ended);
     }
 }
 
@@ -151,7 +151,7 @@ fn services_drain_in_order_and_undrain_in_reverse_at_levels_5_and_6() {
         assert_eq!((node.progress(), node.sequence.answer()), (Some(LockProgress::Drained), None));
         assert!(node.order(Stage::Act).is_empty());
         assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
-        node.set_turn(TurnState::Ended);
+        node.set_turn(LockCallState::Ended);
         assert!(node.order(Stage::Verify).is_empty());
         assert_eq!(node.progress().is_none(), has_level_6, "level 5 releases the lock with the claim");
         assert_eq!(node.order(Stage::Undrain), ["db.main undrain", "web.main undrain"]);
@@ -216,7 +216,7 @@ fn failed_drain_refuses_the_command_and_level_5_keeps_the_claim_until_the_undrai
     node.order(Stage::Ready);
     assert_eq!(node.order(Stage::Drain), ["web.main draining"]);
     assert!(matches!(node.sequence.answer(), Some(LockAnswer::Refused(why)) if why.ends_with("no replica")));
-    node.set_turn(TurnState::Withdrawn);
+    node.set_turn(LockCallState::Withdrawn);
     assert_eq!(node.progress(), Some(LockProgress::Requested));
     assert_eq!(node.run(), ["web.main undrain"]);
     assert_eq!(node.progress(), None);
@@ -259,7 +259,7 @@ fn drain_and_pending_reboot_survive_the_compaction_of_the_journal() {
 #[test]
 fn below_level_6_a_reboot_drains_the_others_until_they_are_healthy_again() {
     let mut node = Node::new(false);
-    (node.sequence.turn, node.sequence.machine) = (None, Some(MachineOrders::default()));
+    (node.sequence.lock_call, node.sequence.machine) = (None, Some(MachineOrders::default()));
     (node.sequence.members[WEB].needs_machine, node.sequence.members[WEB].state.fence) = (true, Fence(5));
     assert_eq!(node.sequence.drained_for_reboot(), None);
     assert!(node.run().contains(&"db.main draining".to_owned()));

@@ -43,7 +43,7 @@ use rollcall_ident::{Fence, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::{Reason, Rejection};
 use crate::model::disruption::{Stage, Work};
-use crate::model::state::{LockPhase, Phase, StepFailure, Turn};
+use crate::model::state::{AfterTurnBack, LockPhase, Phase, StepFailure};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::gate::Point;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
@@ -125,7 +125,7 @@ impl Transition<'_> {
             (Owner::Rollout(id), Outcome::Failed(Failure { reason, detail, output })) => {
                 match self.step(id, node).phase {
                     // The step fails once its agent has undrained the service.
-                    Phase::Draining => self.turn(id, node, Turn::Fail { reason, detail }),
+                    Phase::Draining => self.turn(id, node, AfterTurnBack::Fail { reason, detail }),
                     phase => self.fail_step(id, node, StepFailure { phase, reason, detail, output }),
                 }
             }

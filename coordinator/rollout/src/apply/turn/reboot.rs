@@ -7,7 +7,7 @@ use crate::apply::Transition;
 use crate::model::answer::Cause;
 use crate::model::disruption::{Scope, Stage};
 use crate::model::history::Event;
-use crate::model::state::{Phase, RebootAnswer, Rollout, Turn};
+use crate::model::state::{AfterTurnBack, Phase, RebootAnswer, Rollout};
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::Point;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
@@ -155,7 +155,7 @@ impl Transition<'_> {
             self.reset_deadlines(id, node, Phase::Installing, Phase::Installing);
             self.touch_node(node);
         }
-        self.emit(Event::StepTurned { rollout: id, group, node, name, turn: Turn::GiveBack });
+        self.emit(Event::StepTurned { rollout: id, group, node, name, turn: AfterTurnBack::GiveBack });
     }
 
     /// Queues a step again after its reboot was refused and the earlier release was restarted. Returns whether it did.

@@ -14,7 +14,7 @@ use rollcall_ident::{
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
-use crate::model::state::{Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Turn, Way};
+use crate::model::state::{AfterTurnBack, Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Way};
 use crate::rules::candidate::Candidate;
 use crate::rules::gate::admit_swap;
 use crate::rules::hooks::{lacks_hooks, release_with_hooks};
@@ -285,7 +285,7 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         digest: digest_of(state, rollout, step),
         config: config_of(state, &rollout.group, rollout.target_of(step)),
         go,
-        cut_drain: matches!(step.turn, Some(Turn::Fail { .. })),
+        cut_drain: matches!(step.turn, Some(AfterTurnBack::Fail { .. })),
         phase: step.phase,
         max_reboots,
         reboots: step.reboots,

@@ -63,8 +63,8 @@ pub(crate) use resoak::{Resoak, Resoaks};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
+pub use step::{AfterTurnBack, RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Way};
 pub(crate) use step::{NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, Replaced, last_line_of};
-pub use step::{RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Turn, Way};
 pub(crate) use step_set::{StepIndex, StepSet};
 pub use tally::Tally;
 

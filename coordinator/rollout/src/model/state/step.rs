@@ -49,7 +49,7 @@ pub struct Step {
     /// Why it was skipped.
     pub skipped: Option<SkipCause>,
     /// Set while the agent is ordered to turn back: to undo its work and report that.
-    pub turn: Option<Turn>,
+    pub turn: Option<AfterTurnBack>,
     /// An operator ordered this and later attempts to skip `ready-to-update` and `drain`.
     pub skips_hooks: bool,
     /// The last line of a hook that asked to be called again.
@@ -227,7 +227,7 @@ pub enum SkipCause {
 /// The phase that a step enters after it has turned back.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
-pub enum Turn {
+pub enum AfterTurnBack {
     /// Back to queued.
     GiveBack,
     /// To skipped.

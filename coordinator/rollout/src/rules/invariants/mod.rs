@@ -29,7 +29,8 @@ use tasks::check_tasks;
 
 use crate::model::disruption::{Soak, Stage, Work};
 use crate::model::state::{
-    AlarmKey, DeadlineKey, Group, Health, Phase, QueuePlace, Rank, Rollout, RolloutStatus, State, StepSet, Tally, Turn,
+    AfterTurnBack, AlarmKey, DeadlineKey, Group, Health, Phase, QueuePlace, Rank, Rollout, RolloutStatus, State,
+    StepSet, Tally,
 };
 use crate::rules::candidate::Candidate;
 use crate::rules::fetched::copy_of;
@@ -171,7 +172,7 @@ fn check_rollouts(state: &State, found: &mut Findings) {
             });
             let is_turned_where_it_can = match step.turn {
                 None => true,
-                Some(Turn::Fail { .. }) => step.phase >= Phase::Draining && step.phase <= Phase::Rebooting,
+                Some(AfterTurnBack::Fail { .. }) => step.phase >= Phase::Draining && step.phase <= Phase::Rebooting,
                 Some(_) => step.phase == Phase::Draining,
             };
             found.require("I-08", is_turned_where_it_can, || format!("{id} {} turns while {}", step.node, step.phase));

@@ -7,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::GroupName;
-use rollcall_steps::{Drain, Reason, RunToken, Turn, TurnState};
+use rollcall_steps::{Drain, LockCall, LockCallState, Reason, RunToken};
 use serde::{Deserialize, Serialize};
 use tokio::net::{UnixListener, UnixStream};
 
@@ -29,9 +29,9 @@ pub(super) struct Record {
 
 impl Record {
     /// The turn of a caller that is not connected.
-    pub fn turn(&self) -> Turn {
-        let state = if self.started_in.is_some() { TurnState::Running } else { TurnState::Withdrawn };
-        Turn { id: self.id, purpose: self.purpose.clone(), skips_drain: false, state, detail: String::new() }
+    pub fn call(&self) -> LockCall {
+        let state = if self.started_in.is_some() { LockCallState::Running } else { LockCallState::Withdrawn };
+        LockCall { id: self.id, purpose: self.purpose.clone(), skips_drain: false, state, detail: String::new() }
     }
 }
 

@@ -54,7 +54,7 @@ impl LockServer {
             record.drained.clear();
             folder.store_record(record)?;
         }
-        node.sequencer.change(|sequence| sequence.turn = interrupted.as_ref().map(Record::turn));
+        node.sequencer.change(|sequence| sequence.lock_call = interrupted.as_ref().map(Record::call));
         Ok(Self { node, folder, turn: Mutex::default(), interrupted })
     }
 

@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::time::Duration;
 
-use rollcall_steps::{LockAnswer, LockPhase, Sequence, Turn, TurnState};
+use rollcall_steps::{LockAnswer, LockCall, LockCallState, LockPhase, Sequence};
 use tokio::sync::MutexGuard;
 use tokio::time::timeout;
 
@@ -75,8 +75,8 @@ impl LockServer {
     /// Claims the lock, and lets the command start if the answer allows it.
     async fn acquire(&self, caller: &mut Caller, record: &mut Record, skips_drain: bool) -> Result<(), String> {
         self.folder.store_record(record).map_err(|error| error.to_string())?;
-        let turn = Turn { state: TurnState::Asking, skips_drain, ..record.turn() };
-        self.node.sequencer.change(|sequence| sequence.turn = Some(turn));
+        let call = LockCall { state: LockCallState::Asking, skips_drain, ..record.call() };
+        self.node.sequencer.change(|sequence| sequence.lock_call = Some(call));
         let answer = self.node.sequencer.until(|sequence| {
             let lock = sequence.own_lock();
             let facts = lock.into_iter().flat_map(|it| {
@@ -100,8 +100,8 @@ impl LockServer {
         let started = Record { started_in: Some(self.node.boot_id.to_string()), ..record.clone() };
         self.folder.store_record(&started).map_err(|error| error.to_string())?;
         *record = started;
-        self.change_turn(|turn| {
-            (turn.state, turn.detail) = (TurnState::Running, processes::describe(caller.pid.as_slice()))
+        self.change_call(|turn| {
+            (turn.state, turn.detail) = (LockCallState::Running, processes::describe(caller.pid.as_slice()))
         });
         tracing::info!(purpose = record.purpose, %fence, "a command runs under the lock");
         caller.output.tell([Notice::Run { fence: fence.0 }]);
@@ -120,14 +120,14 @@ impl LockServer {
                 }
             }
         }
-        let state = if has_run { TurnState::Ended } else { TurnState::Withdrawn };
-        self.change_turn(|turn| (turn.state, turn.detail) = (state, String::new()));
+        let state = if has_run { LockCallState::Ended } else { LockCallState::Withdrawn };
+        self.change_call(|turn| (turn.state, turn.detail) = (state, String::new()));
         let end_turn = async {
             sequencer.until(|sequence| (sequence.machine.is_some() && sequence.claim().is_none()).then_some(())).await;
             if let Err(error) = self.folder.remove_record() {
                 tracing::warn!(%error, "the next agent finishes this lock again");
             }
-            sequencer.change(|sequence| sequence.turn = None);
+            sequencer.change(|sequence| sequence.lock_call = None);
             drop(guard);
         };
         if has_run {
@@ -150,19 +150,19 @@ impl LockServer {
         };
         let way_out = format!("{detail}; to end it earlier, run `rollcall token revoke {} --force`", self.node.name);
         caller.output.tell([Notice::Dismissed(way_out)]);
-        self.change_turn(|turn| (turn.state, turn.detail) = (TurnState::AwaitsReboot, detail));
+        self.change_call(|turn| (turn.state, turn.detail) = (LockCallState::AwaitsReboot, detail));
         if matches!(expects_reboot, Ok(false)) { until_shutdown_is_cancelled().await } else { pending().await }
     }
 
     /// Tells the cluster which processes keep the turn. After the caller, they are those that hold the command file.
     async fn name_processes(&self, input: &mut Input) -> std::convert::Infallible {
         while let Some(names) = input.next::<String>().await.filter(|names| !names.is_empty()) {
-            self.change_turn(|turn| turn.detail = names);
+            self.change_call(|turn| turn.detail = names);
         }
         loop {
             let file = self.folder.command_file();
             let holders = tokio::task::spawn_blocking(move || processes::holders(&file)).await.unwrap_or_default();
-            self.change_turn(|turn| turn.detail = processes::describe(&holders));
+            self.change_call(|turn| turn.detail = processes::describe(&holders));
             let Some(first) = holders.iter().find_map(|pid| Process::watch(*pid)) else { return pending().await };
             first.exited().await;
         }
@@ -179,8 +179,8 @@ impl LockServer {
         caller.input.unless_closed(verdict).await;
     }
 
-    fn change_turn(&self, change: impl FnOnce(&mut Turn)) {
-        self.node.sequencer.change(|sequence| sequence.turn.as_mut().map_or((), change));
+    fn change_call(&self, change: impl FnOnce(&mut LockCall)) {
+        self.node.sequencer.change(|sequence| sequence.lock_call.as_mut().map_or((), change));
     }
 }
 
@@ -193,7 +193,7 @@ fn verification_notices(sequence: &Sequence, id: Option<u64>) -> Vec<Notice> {
     let unhealthy = |why| vec![Notice::Unhealthy, Notice::Dismissed(why)];
     let lock = sequence.lock().filter(|lock| lock.phase != LockPhase::Revoked);
     let is_own = lock.is_some_and(|lock| id.map_or(lock.is_held(), |id| id == lock.id));
-    let rebooting = sequence.turn.as_ref().filter(|turn| is_own && turn.state == TurnState::AwaitsReboot);
+    let rebooting = sequence.lock_call.as_ref().filter(|turn| is_own && turn.state == LockCallState::AwaitsReboot);
     match (lock, sequence.trouble(), rebooting) {
         _ if sequence.machine.is_none() => vec![waiting_for_cluster()],
         (.., Some(turn)) => vec![Notice::Dismissed(turn.detail.clone())],

@@ -2,7 +2,7 @@
 
 use super::Event;
 use crate::model::answer::{Cause, Reason};
-use crate::model::state::Turn;
+use crate::model::state::AfterTurnBack;
 
 /// A code with its values.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,7 @@ impl Event {
             Self::RolloutPaused { cause, .. } => Some((cause.to_string(), None)),
             Self::RolloutEnded { status, .. } => Some((status.to_string(), None)),
             Self::StepSkipped { cause, .. } => Some((cause.to_string(), None)),
-            Self::StepTurned { turn: Turn::Fail { reason, .. }, .. } => Some((reason.clone(), None)),
+            Self::StepTurned { turn: AfterTurnBack::Fail { reason, .. }, .. } => Some((reason.clone(), None)),
             Self::StepFailed { reason, phase, .. } => Some((reason.clone(), Some(("phase", phase.to_string())))),
             Self::HealthChanged { to, .. } => Some(("health".to_owned(), Some(("health", to.to_string())))),
             Self::StartRefused { refusal, target, .. } => {
@@ -54,7 +54,7 @@ impl Event {
             | Self::StepFailed { detail: reason, .. }
             | Self::HealthChanged { detail: reason, .. }
             | Self::StepSoakLost { detail: reason, .. }
-            | Self::StepTurned { turn: Turn::Fail { detail: reason, .. }, .. } => Some(reason),
+            | Self::StepTurned { turn: AfterTurnBack::Fail { detail: reason, .. }, .. } => Some(reason),
             Self::Task(event) => event.reason_mut(),
             Self::StartRefused { refusal, .. } => refusal.reason_mut(),
             _ => None,

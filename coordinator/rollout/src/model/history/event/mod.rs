@@ -18,7 +18,7 @@ use crate::model::answer::{Reason, Rejection};
 use crate::model::log::{Actor, Stamp};
 use crate::model::notify::NotifyEvent;
 use crate::model::state::{
-    Health, LockChange, PauseCause, PeerStanding, Phase, RolloutKind, RolloutStatus, SkipCause, Turn,
+    AfterTurnBack, Health, LockChange, PauseCause, PeerStanding, Phase, RolloutKind, RolloutStatus, SkipCause,
 };
 use crate::model::store::StoreEvent;
 use crate::model::task::TaskEvent;
@@ -178,7 +178,7 @@ pub enum Event {
         group: GroupName,
         node: NodeId,
         name: NodeName,
-        turn: Turn,
+        turn: AfterTurnBack,
     },
     StepSoaked {
         rollout: RolloutId,

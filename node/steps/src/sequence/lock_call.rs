@@ -6,7 +6,7 @@ use super::{LockOrder, LockPhase, Sequence, Stage};
 
 /// One request of `rollcall-node lock`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Turn {
+pub struct LockCall {
     /// A random number that identifies the request.
     pub id: u64,
     /// The caller's reason, or the name of the program.
@@ -14,14 +14,14 @@ pub struct Turn {
     /// The caller has passed `--skip-drain`.
     pub skips_drain: bool,
     /// How far the command is.
-    pub state: TurnState,
+    pub state: LockCallState,
     /// What keeps the command from ending.
     pub detail: String,
 }
 
 /// How far the command of a lock is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TurnState {
+pub enum LockCallState {
     /// The caller waits for its turn.
     Asking,
     /// The command may run. This is on disk before the caller hears it.
@@ -38,7 +38,7 @@ pub enum TurnState {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LockClaim {
     /// The request.
-    pub turn: Turn,
+    pub call: LockCall,
     /// How far the agent is.
     pub progress: LockProgress,
 }
@@ -77,7 +77,7 @@ impl Sequence {
     /// The lock of the current turn.
     #[must_use]
     pub fn own_lock(&self) -> Option<&LockOrder> {
-        self.lock().filter(|lock| self.turn.as_ref().is_some_and(|turn| turn.id == lock.id))
+        self.lock().filter(|lock| self.lock_call.as_ref().is_some_and(|call| call.id == lock.id))
     }
 
     pub(super) fn held_lock(&self) -> Option<&LockOrder> {
@@ -85,8 +85,8 @@ impl Sequence {
     }
 
     /// The turn of the node's lock, unless its caller has withdrawn.
-    pub(super) fn live_turn(&self) -> Option<&Turn> {
-        self.own_lock().and(self.turn.as_ref()).filter(|turn| turn.state != TurnState::Withdrawn)
+    pub(super) fn live_call(&self) -> Option<&LockCall> {
+        self.own_lock().and(self.lock_call.as_ref()).filter(|call| call.state != LockCallState::Withdrawn)
     }
 
     /// Whether a new turn may begin. A repair need not wait for a lock whose command has left a service broken.
@@ -100,26 +100,28 @@ impl Sequence {
     /// The claim of the current turn. The turn is over when this is `None`.
     #[must_use]
     pub fn claim(&self) -> Option<LockClaim> {
-        let mut turn = self.turn.clone()?;
+        let mut call = self.lock_call.clone()?;
         let awaited = self.ordered(&self.members).find(|(member, order)| !member.is_done(*order));
-        let progress = match (turn.state, self.own_lock().map(|lock| lock.phase), awaited) {
-            (TurnState::Asking, Some(LockPhase::Held(Stage::Ready)), None)
-            | (TurnState::Asking, Some(LockPhase::Held(Stage::Drain)), Some(_)) => LockProgress::Prepared,
-            (TurnState::Asking, Some(LockPhase::Held(Stage::Drain)), None) if self.passive_services_await_check() => {
+        let progress = match (call.state, self.own_lock().map(|lock| lock.phase), awaited) {
+            (LockCallState::Asking, Some(LockPhase::Held(Stage::Ready)), None)
+            | (LockCallState::Asking, Some(LockPhase::Held(Stage::Drain)), Some(_)) => LockProgress::Prepared,
+            (LockCallState::Asking, Some(LockPhase::Held(Stage::Drain)), None)
+                if self.passive_services_await_check() =>
+            {
                 LockProgress::Prepared
             }
-            (TurnState::Asking, Some(LockPhase::Held(Stage::Drain | Stage::Act)), _)
-            | (TurnState::Running | TurnState::AwaitsReboot, ..) => LockProgress::Drained,
-            (TurnState::Asking, ..) => LockProgress::Requested,
-            (TurnState::Ended, ..) => self.legacy_keeps_claim(true).then_some(LockProgress::Ended)?,
-            (TurnState::Withdrawn, ..) => self.legacy_keeps_claim(false).then_some(LockProgress::Requested)?,
+            (LockCallState::Asking, Some(LockPhase::Held(Stage::Drain | Stage::Act)), _)
+            | (LockCallState::Running | LockCallState::AwaitsReboot, ..) => LockProgress::Drained,
+            (LockCallState::Asking, ..) => LockProgress::Requested,
+            (LockCallState::Ended, ..) => self.legacy_keeps_claim(true).then_some(LockProgress::Ended)?,
+            (LockCallState::Withdrawn, ..) => self.legacy_keeps_claim(false).then_some(LockProgress::Requested)?,
         };
         if let Some((member, setback)) =
             awaited.and_then(|(it, _)| Some((it, it.setback.as_ref()?))).filter(|_| self.is_legacy())
         {
-            turn.detail = format!("{}: {}", member.group, setback.text);
+            call.detail = format!("{}: {}", member.group, setback.text);
         }
-        Some(LockClaim { turn, progress })
+        Some(LockClaim { call, progress })
     }
 
     /// The answer for a caller that is asking, or `None` while it must wait.
@@ -129,7 +131,7 @@ impl Sequence {
         if !self.machine.as_ref()?.has_locks {
             return refused("locks need feature level 5; upgrade the peers, and see `rollcall cluster status`");
         }
-        if self.is_legacy() && self.turn.as_ref()?.skips_drain {
+        if self.is_legacy() && self.lock_call.as_ref()?.skips_drain {
             return refused("--skip-drain needs feature level 6; upgrade the peers, and see `rollcall cluster status`");
         }
         let lock = self.own_lock()?;
