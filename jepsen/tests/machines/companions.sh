@@ -126,7 +126,8 @@ SCRIPT
     shows 'crashed.service is failed' explain m1
     on m1 systemctl --quiet disable --now former parent crashed
     for name in former child crashed; do
-        shows "$name.service is * it was stopped and disabled" explain m1
+        # An arrow ends the reason of one service.
+        shows "$name.service is +([!→]) it was stopped and disabled" explain m1
     done
     shut_down m1
     boot m1

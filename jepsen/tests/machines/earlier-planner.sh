@@ -23,7 +23,7 @@ upgrade_across_releases() {
     build_packages deb 2 >/dev/null
     install_packages m1 2 >/dev/null
     eventually expect '*hops of the pack of local/late/3.1/*' rollcall events
-    expect_nodes 2
+    eventually expect 2 eval "rollcall node list -o json | jq '[.items[] | select(.presence == \"present\")] | length'"
     use_cli "$1"
     daemon plain 2
     answers 0 succeeded upgrade plain --yes
