@@ -6,7 +6,7 @@
 # These only compute. The others mostly wait for timers, disks and other processes.
 COMPUTING_PROGRAMS=(simulation canaries model rollout steps upgrades)
 # These have the longest tests, so they start first.
-SLOWEST_PROGRAMS=(manual cluster agent server)
+SLOWEST_PROGRAMS=(machines manual cluster agent server)
 
 # The tests run without cargo, which would take the seed from its config and tell insta where the workspace is.
 export_test_environment() {
@@ -54,7 +54,7 @@ build_waiting_tests() {
     local options=()
     while [ "$1" != -- ]; do
         options+=(--test "$1")
-        ! is_one_of "$1" manual cluster cli || options+=("${PRODUCT_PROGRAMS[@]/#/--bin=}")
+        ! is_one_of "$1" machines manual cluster cli || options+=("${PRODUCT_PROGRAMS[@]/#/--bin=}")
         shift
     done
     shift

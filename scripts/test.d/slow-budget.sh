@@ -46,7 +46,8 @@ has_seconds() {
 # files_of_test TEST: prints the source file that its name implies, and the files and folders of its row.
 files_of_test() {
     local module=${1%::*} file
-    for file in jepsen/tests/{manual,cluster}/"${module//:://}"{.rs,.sh,/mod.rs}; do
+    if [[ $1 = machines::* ]]; then module=${module/machines/machines::suite}; else module=cluster::$module; fi
+    for file in jepsen/tests/"${module//:://}"{.rs,.sh,/mod.rs}; do
         [ ! -e "$file" ] || echo "$file"
     done
     for file in ${listed_files_of_test[$1]}; do

@@ -76,12 +76,12 @@ lacks_portable_programs() {
     [ -z "${ROLLCALL_PORTABLE_BIN_DIR:-}" ] && [ -n "$with_system" ] || return 1
     ! printf '%s\n' "$(getconf GNU_LIBC_VERSION)" "glibc $DEBIAN_12_GLIBC" | sort -VC || return 1
     [ -z "${ROLLCALL_FULL:-}" ] || return 0
-    is_one_of manual "${waiting_programs[@]}" && { [[ ${!reason_of_chosen[*]} = *debian_12* ]] || chosen_test_needs qemu; }
+    is_one_of machines "${waiting_programs[@]}" && { [[ ${!reason_of_chosen[*]} = *debian_12* ]] || chosen_test_needs qemu; }
 }
 
 # Whether this run has a suite with slow tests.
 has_slow_suite() {
-    [[ " ${waiting_programs[*]} " =~ \ (manual|cluster)\  ]]
+    [[ " ${waiting_programs[*]} " =~ \ (machines|cluster)\  ]]
 }
 
 # Builds the earlier releases if this run needs them, unless the caller has named some. If that fails, only their tests do.

@@ -1,4 +1,4 @@
-//! Compares the table from which `scripts/test` chooses its slow tests with this suite. The suite `manual` checks the rows of its own tests.
+//! Compares the table from which `scripts/test` chooses its slow tests with this suite. The suite `machines` checks the rows of its own tests.
 
 use std::process::Command;
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # The machines expand the quoted text.
-# The situations of the pages in jepsen/tests/manual/machines/week.rs, and checks of their results from outside Rollcall.
+# The situations of the pages in jepsen/tests/machines/suite/week.rs, and checks of their results from outside Rollcall.
 
 # m1 has the only peer and the CLI. The web servers have an agent and nginx.
 start_web_servers() {

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use rollcall_harness::binaries::Binaries;
 
-use crate::page::{Action, Page};
-use crate::runner::{self, NOT_RUN, without_comment};
+use crate::page::{Action, Page, without_comment};
+use crate::runner::{self, NOT_RUN};
 use crate::shell::Shell;
 use crate::tree;
 
@@ -74,7 +74,7 @@ fn scenarios() -> Vec<Page> {
 #[test]
 fn every_page_with_examples_has_a_test() {
     let pages: Vec<Page> = Page::manual().into_iter().chain(scenarios()).collect();
-    let mut tested: BTreeSet<&str> = PAGES.iter().copied().chain(crate::machines::PAGES).collect();
+    let mut tested: BTreeSet<&str> = PAGES.iter().copied().chain(crate::machine_pages::PAGES).collect();
     tested.extend(pages.iter().flat_map(|page| &page.actions).filter_map(|(_, action)| match action {
         Action::Continue(path) => Some(path.as_str()),
         _ => None,

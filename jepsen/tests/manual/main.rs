@@ -8,9 +8,10 @@
 mod commands;
 mod credentials;
 mod links;
-mod machines;
+mod machine_pages;
 mod output;
 mod page;
+mod query;
 mod reference;
 mod runner;
 mod shell;

@@ -93,6 +93,7 @@ impl Page {
         }
     }
 
+    #[allow(dead_code, reason = "the suite `machines` uses it")]
     pub fn heading_above(&self, line: usize) -> &str {
         let count = self.heading_lines.partition_point(|heading| *heading < line);
         self.headings[..count].last().map_or("", String::as_str)
@@ -161,4 +162,9 @@ impl Page {
 
 fn line_after(text: &str) -> usize {
     text.matches('\n').count() + 1
+}
+
+/// A command without its trailing comment.
+pub fn without_comment(command: &str) -> &str {
+    command.split_once("  # ").map_or(command, |(command, _)| command).trim()
 }

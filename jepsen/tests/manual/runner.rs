@@ -1,11 +1,12 @@
 //! Follows a page from top to bottom, as a reader would.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::output;
-use crate::page::{Action, Page};
+use crate::page::{Action, Page, without_comment};
+use crate::query::{POLL_INTERVAL, STATE_TIMEOUT, is_query};
 use crate::shell::Shell;
 
 /// The commands that can't run inside a test, each with the check that replaces it.
@@ -18,10 +19,6 @@ pub const NOT_RUN: [(&str, &str); 4] = [
     ("scripts/test --system", "scripts/test --system --help"),
 ];
 
-/// BOUND: how long the cluster may take to reach the state that a page shows.
-pub const STATE_TIMEOUT: Duration = Duration::from_secs(60);
-pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
 /// Runs a whole page. An error names the page and the line.
 pub fn run(shell: &mut Shell, page: &Page) -> Result<()> {
     page.actions.iter().try_for_each(|action| perform(shell, page, action))
@@ -31,11 +28,6 @@ pub fn run(shell: &mut Shell, page: &Page) -> Result<()> {
 pub fn set_up(shell: &mut Shell, page: &Page) -> Result<()> {
     let mut actions = page.actions.iter().take_while(|(_, action)| !matches!(action, Action::CleanUp));
     actions.try_for_each(|action| perform(shell, page, action))
-}
-
-/// A command without its trailing comment.
-pub fn without_comment(command: &str) -> &str {
-    command.split_once("  # ").map_or(command, |(command, _)| command).trim()
 }
 
 fn perform(shell: &mut Shell, page: &Page, (line, action): &(usize, Action)) -> Result<()> {
@@ -97,18 +89,6 @@ fn pasted(shell: &Shell, command: &str) -> Result<String> {
 fn on_hosts(text: &str, script: String) -> String {
     let Some((_, hosts)) = text.split_once("  # on ") else { return script };
     hosts.split(", ").map(|host| format!("on {host} '{}'\n", script.replace('\'', r"'\''"))).collect()
-}
-
-/// Whether the command only looks at a state that changes with time, so that a reader would repeat it.
-pub fn is_query(command: &str) -> bool {
-    let words: Vec<&str> = command.split_whitespace().collect();
-    !words.contains(&"--watch")
-        && matches!(
-            words[..],
-            ["curl" | "tail", ..]
-                | ["rollcall", "status" | "doctor" | "explain" | "events", ..]
-                | ["rollcall", _, "status" | "list" | "get", ..]
-        )
 }
 
 /// Many errors share the exit codes 1 and 2, so the code alone does not show which one has occurred.

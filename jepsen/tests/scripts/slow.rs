@@ -7,7 +7,7 @@ use crate::output_of;
 const BUDGET_SECONDS: u32 = 2400;
 
 const LOAD_SCRIPTS: &str = r#". scripts/needs.sh; for part in scripts/test.d/*.sh; do . "$part"; done
-    with_system=yes only_slow= is_quick= test_filter=() waiting_programs=(manual)
+    with_system=yes only_slow= is_quick= test_filter=() waiting_programs=(machines)
     load_slow_tests"#;
 
 /// Runs the steps in a new repository with today's scripts. Its tests are `t::a` to `t::l`, each with 400 s and a file in
@@ -28,7 +28,7 @@ END
         chmod +x program
         cat >>scripts/test.d/system.sh <<'END'
 cargo() {{ :; }}; need_for_ignored_tests() {{ :; }}; id() {{ echo 0; }}
-build_waiting_tests() {{ printf '%s\tcrate\t.\t%s\n' manual ./program cluster true >"$LOGS/programs"; }}
+build_waiting_tests() {{ printf '%s\tcrate\t.\t%s\n' machines ./program cluster true >"$LOGS/programs"; }}
 END
         export GIT_CONFIG_GLOBAL=/dev/null GIT_{{AUTHOR,COMMITTER}}_{{NAME=test,EMAIL=test,DATE=2026-01-01T00:00:00Z}}
         export RUST_TEST_THREADS=1
@@ -108,9 +108,9 @@ fn copy_without_git_fills_the_budget_by_its_hash() {
 fn trailer_that_a_red_run_prints_chooses_the_failed_test() {
     let plan = in_repository(
         r#"echo false >files/k
-        trailer=$(scripts/test --system manual -- t::k | grep -o 'Slow-Test: .*' || true)
+        trailer=$(scripts/test --system machines -- t::k | grep -o 'Slow-Test: .*' || true)
         git checkout -q files; commit "$trailer"
-        rm ../started; scripts/test --system manual; echo "started $(sort ../started | xargs)""#,
+        rm ../started; scripts/test --system machines; echo "started $(sort ../started | xargs)""#,
     );
     assert_eq!(chosen_for("trailer", &plan), ["t::k"], "{plan}");
     let chosen = Vec::from_iter(chosen_in(&plan).into_keys()).join(" ");
@@ -163,14 +163,14 @@ fn each_row_has_existing_files_and_at_most_1000_seconds() {
         r#"{LOAD_SCRIPTS}
         for name in "${{slow_tests[@]}}"; do
             files=$(files_of_test "$name")
-            [[ $files =~ ^jepsen/tests/(manual|cluster)/ ]] || echo "$name has no source file"
+            [[ $files =~ ^jepsen/tests/(machines|cluster)/ ]] || echo "$name has no source file"
             for file in $files; do [ -e "$file" ] || echo "$name lacks $file"; done
         done"#
     ));
     assert_eq!(problems, "");
 }
 
-/// The tests that the suite `manual` of a `--system` run queues after the `settings`. A stand-in for the program has the
+/// The tests that the suite `machines` of a `--system` run queues after the `settings`. A stand-in for the program has the
 /// table's tests and one that the table lacks.
 fn queued_tests(settings: &str) -> BTreeSet<String> {
     let jobs = output_of(&format!(
@@ -179,7 +179,7 @@ fn queued_tests(settings: &str) -> BTreeSet<String> {
         {settings}
         begin_run 60
         choose_slow_tests
-        queue_tests_of_program manual rollcall-jepsen . program"#
+        queue_tests_of_program machines rollcall-jepsen . program"#
     ));
     jobs.lines().map(|job| job.split(' ').nth(1).unwrap().to_owned()).collect()
 }

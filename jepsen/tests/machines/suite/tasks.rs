@@ -12,18 +12,11 @@ use rollcall_jepsen::redis::topology::Topology;
 use super::observer::Observer;
 use super::systemd_machines::{SystemdMachines, addresses};
 use super::{INSTALL_PAGE, reader};
-use crate::page::Page;
-use crate::runner::without_comment;
+use crate::machine_pages::{
+    ALERTS_PAGE, DEPLOY_PAGE, NGINX_PAGE, NIGHTLY_PAGE, PATCHING_PAGE, POSTGRESQL_PAGE, PROVISIONING_PAGE, REDIS_PAGE,
+};
+use crate::page::{Page, without_comment};
 use crate::tree;
-
-pub const REDIS_PAGE: &str = "docs/redis.md";
-pub const NGINX_PAGE: &str = "docs/nginx.md";
-pub const DEPLOY_PAGE: &str = "docs/deploy.md";
-pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
-pub const PATCHING_PAGE: &str = "docs/patching.md";
-pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
-pub const ALERTS_PAGE: &str = "docs/alerts.md";
-pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 
 /// BOUND: the commands from six machines without Rollcall to an upgraded Redis, counted once for each machine.
 const MAX_EXECUTIONS: usize = 18;

@@ -4,13 +4,8 @@ use super::observer::Observer;
 use super::systemd_machines::{SystemdMachines, addresses};
 use super::tasks::{machines_offering, with_versions, without_lost_writes};
 use super::{INSTALL_PAGE, reader};
+use crate::machine_pages::{CONFIG_PAGE, HAPROXY_PAGE, REPAIR_PAGE, STAGING_PAGE, UNINSTALL_PAGE};
 use crate::page::Page;
-
-pub const CONFIG_PAGE: &str = "docs/config-changes.md";
-pub const STAGING_PAGE: &str = "docs/staging.md";
-pub const HAPROXY_PAGE: &str = "docs/haproxy.md";
-pub const REPAIR_PAGE: &str = "docs/repair.md";
-pub const UNINSTALL_PAGE: &str = "docs/uninstall.md";
 
 /// One peer on m1, and nginx with an agent on m4 to m6.
 fn web_servers(other_packages: &[&str]) -> SystemdMachines {

@@ -19,27 +19,9 @@ use rollcall_harness::machines::Suite;
 
 use self::observer::Observer;
 use self::systemd_machines::{SystemdMachines, addresses};
+use crate::machine_pages::{INSTALL_PAGE, SYSTEMD_PAGE};
 use crate::page::Page;
 
-const INSTALL_PAGE: &str = "docs/install.md";
-const SYSTEMD_PAGE: &str = "docs/systemd.md";
-pub const PAGES: [&str; 15] = [
-    INSTALL_PAGE,
-    SYSTEMD_PAGE,
-    tasks::REDIS_PAGE,
-    tasks::NGINX_PAGE,
-    tasks::DEPLOY_PAGE,
-    tasks::POSTGRESQL_PAGE,
-    tasks::PATCHING_PAGE,
-    tasks::NIGHTLY_PAGE,
-    tasks::ALERTS_PAGE,
-    tasks::PROVISIONING_PAGE,
-    week::CONFIG_PAGE,
-    week::STAGING_PAGE,
-    week::HAPROXY_PAGE,
-    week::REPAIR_PAGE,
-    week::UNINSTALL_PAGE,
-];
 const PAGES_WITH_PACKAGED_PARTS: [&str; 3] = ["docs/packages.md", "docs/machines.md", "docs/backup.md"];
 
 #[test]

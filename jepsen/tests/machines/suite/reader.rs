@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use super::systemd_machines::SystemdMachines;
 use crate::output;
-use crate::page::{Action, Page};
-use crate::runner::{POLL_INTERVAL, STATE_TIMEOUT, is_query, without_comment};
+use crate::page::{Action, Page, without_comment};
+use crate::query::{POLL_INTERVAL, STATE_TIMEOUT, is_query};
 
 /// A command whose output on the page has this runs in a terminal, and gets that answer.
 const ANSWERED_QUESTION: &str = "[y/N] y";
