@@ -31,9 +31,11 @@ pub(crate) fn draw_events(setup: &Setup) -> Vec<(u64, Fault)> {
     }
     let mut at_ms = rng.random_range(1..5_000);
     if rng.random_bool(0.4) {
-        // The swap replaces an update whose first step has begun.
+        // The swap follows an update that was stopped in its first step.
         verbs.push((at_ms, Verb::Start(WITHOUT_SWITCH_OVER)));
         at_ms += rng.random_range(1_000..3_000);
+        verbs.push((at_ms, Verb::Stop));
+        at_ms += 1;
     }
     verbs.push((at_ms, Verb::Start(NEW_HOOKS)));
     while at_ms < setup.faults_ms {

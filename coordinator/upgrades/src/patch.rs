@@ -102,7 +102,10 @@ impl Survey {
     pub fn check_work(&self) -> Result<(), Refusal> {
         let mut missed: Vec<String> = self.offline.iter().chain(&self.too_old).cloned().collect();
         missed.sort_by_cached_key(|name| rollcall_ident::natural_key(name));
+        let unread: Vec<String> =
+            self.plans().filter(|(_, plan)| plan.has_dead_source).map(|(node, _)| node.to_owned()).collect();
         match self.busy_count() {
+            0 if missed.is_empty() && !unread.is_empty() => Err(Refusal::SourcesUnread(unread)),
             0 if missed.is_empty() => Err(Refusal::NothingToPatch),
             0 => Err(Refusal::MachinesMissed(missed)),
             _ => Ok(()),

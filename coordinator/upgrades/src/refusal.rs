@@ -80,6 +80,8 @@ pub enum Refusal {
     NothingToPatch,
     #[error("no machine that takes part has work, and the updates of {} are unknown", .0.join(", "))]
     MachinesMissed(Vec<String>),
+    #[error("no update can be installed, and those of a source that can't be read are unknown on {}", .0.join(", "))]
+    SourcesUnread(Vec<String>),
 }
 
 impl Refusal {

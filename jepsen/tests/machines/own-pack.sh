@@ -151,6 +151,33 @@ adopted_machine_takes_no_forbidden_hop() {
     eventually answers 0 "nothing needs a person" status
 }
 
+# Its release is only a placeholder, or names another version than the installed one.
+installed_version_decides_the_hop_of_an_assigned_or_restored_machine() {
+    start_with_pack assigned 1
+    add_hops assigned 1:2 2:3 3:4
+    answers 0 healthy adopt assigned --nodes m1 --pack ./assigned --yes
+    hurry assigned
+    daemon assigned 2
+    daemon assigned 3
+    answers 0 succeeded upgrade assigned --yes
+    answers 0 succeeded upgrade assigned --yes
+    printf '%s\n' '[group]' 'name = "assigned.default"' '[members]' 'nodes = ["m*"]' | rollcall group apply -f -
+    eventually answers 1 "m2: kept on*3 can't follow 1*by hand" status
+    expect_running m2 assigned 1
+    install_shipped m2 --allow-change-held-packages assigned=2
+    eventually answers 0 succeeded upgrade assigned --yes
+    expect_running m2 assigned 3
+
+    daemon assigned 4
+    rollcall node hold m2
+    rollcall upgrade assigned --yes --no-watch
+    eventually expect '*m2 has local/assigned/4/*' rollcall events
+    install_shipped m2 --allow-change-held-packages --allow-downgrades assigned=2
+    rollcall node release m2
+    eventually answers 1 "m2: kept on*4 can't follow 2" status
+    expect_package m2 assigned 2
+}
+
 hops_wait_for_finalize() {
     local version
     start_with_pack hop 1.0

@@ -1,10 +1,11 @@
 //! Finds the release that an upgrade builds on.
 
 use rollcall_ident::ReleaseIdent;
+use rollcall_proto::v1::Health;
 use rollcall_upgrades::upgrade::{Record, Status, UnfinishedTarget};
 
 use super::{Subject, history};
-use crate::{Cluster, PackRelease};
+use crate::{Cluster, PackRelease, bare_release};
 
 /// A group, and the release whose hooks and settings its upgrade keeps.
 #[derive(Debug)]
@@ -34,9 +35,12 @@ impl Base {
             return Ok(Self { changes_a_member: true, ..base });
         };
         let recipe = &base.release.recipe;
+        let mut updated =
+            subject.group.members.iter().filter(|member| bare_release(&member.release).as_ref() == Some(&target));
         let unfinished = UnfinishedTarget {
             is_active: matches!(rollout.status, Status::Active(_)),
             is_running: subject.running().any(|release| release == target),
+            is_failing: updated.all(|member| member.health() == Health::Critical),
             has_other_hooks: recipe.has_other_hooks_than(&earlier.recipe),
             has_other_settings: recipe.has_other_settings_than(&earlier.recipe),
             has_other_versions: recipe.settings.manifest_pins() != earlier.recipe.settings.manifest_pins(),

@@ -34,7 +34,9 @@ impl Planning {
         } else if moved.is_empty() {
             self.choice.check_without_rollout(&self.group)?;
             // A rollout without a step still makes the release that runs the group's target again.
-            if self.base.abandoned_rollout.is_some() {
+            let replaces_rollout =
+                self.is_version_named && self.group.is_rolling && self.group.target.as_ref() != Some(target);
+            if replaces_rollout || self.base.abandoned_rollout.is_some() {
                 plan.set_verdict(UpgradeVerdict::Ready);
             }
         } else {

@@ -165,6 +165,11 @@ fn warn_of(base: &Base, decision: &Decision, hops: &Hops, cluster: &impl Cluster
             "note: {rollout} has not brought its hooks and settings to all members; this upgrade builds on {}",
             base.release.ident
         ));
+    } else if base.changes_a_member {
+        cluster.note(&format!(
+            "note: only some members have the hooks and settings of {}; this upgrade brings them to all",
+            base.release.ident
+        ));
     }
     if let Some(untried) = hops.untried(&choice.pins.own).filter(|_| decision.is_one_way) {
         cluster.note(&format!("warning: {untried}"));

@@ -392,5 +392,9 @@ impl Transition<'_> {
 
 /// Whether a configuration that the group has and its members lack outlasts the rollout.
 fn keeps_pending_config(state: &State, rollout: &Rollout) -> bool {
-    rollout.is_routine_upgrade || (rollout.kind == RolloutKind::CatchUp && state.has(Feature::PlannedUpgrades))
+    let has_same_config =
+        rollout.previous.as_ref().is_some_and(|previous| previous.config() == rollout.target.config());
+    let is_about_release =
+        rollout.kind == RolloutKind::CatchUp || (rollout.kind == RolloutKind::Rollback && has_same_config);
+    rollout.is_routine_upgrade || (is_about_release && state.has(Feature::PlannedUpgrades))
 }

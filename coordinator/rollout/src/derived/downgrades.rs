@@ -19,7 +19,7 @@ pub(crate) fn kept_text(
     let because = match downgrade::why_kept(state, group, node.id, service, to)? {
         Kept::Newer => format!("{to} would be a downgrade that nobody asked for"),
         Kept::OneWay(release) => format!("{to} would be a downgrade, and {} has `rollback = false`", release.bare()),
-        Kept::ForbiddenHop => hop_text(forbidden_hop(state, group, service.release.as_ref()?, to)?),
+        Kept::ForbiddenHop => hop_text(forbidden_hop(state, group, service, to)?),
         Kept::Restored(restored) => match &restored.release {
             Some(release) => format!("the cluster was restored from a time when it ran {release}"),
             None => "the cluster was restored from a time when it ran nothing".to_owned(),
@@ -28,7 +28,7 @@ pub(crate) fn kept_text(
     Some(format!("kept on {}, because {because}", service.release.as_ref()?))
 }
 
-fn hop_text(ForbiddenHop { rules, from, to, ban }: ForbiddenHop<'_>) -> String {
+fn hop_text(ForbiddenHop { rules, from, to, ban, .. }: ForbiddenHop<'_>) -> String {
     match ban {
         HopBan::NoRule => format!("{to} can't follow {from}; the pack allows {}", rules.followers_of(from)),
         HopBan::NotFinalized => format!("{to} can follow only once {from} is finalized"),
@@ -38,8 +38,9 @@ fn hop_text(ForbiddenHop { rules, from, to, ban }: ForbiddenHop<'_>) -> String {
 /// The members that a rollout takes over a forbidden hop, by the hop. One that has drifted may have any version.
 pub(crate) fn forbidden_hops_of(state: &State, rollout: &Rollout) -> Vec<(NameList, String)> {
     remarks_on_steps(state, rollout, |group, _, service, step| {
-        let is_taken = step.skipped.is_none() && step.way == Way::Forward && service.facts.drift.is_empty();
-        forbidden_hop(state, group, step.from.as_ref().filter(|_| is_taken)?, rollout.target_of(step)).map(hop_text)
+        let is_taken = step.skipped.is_none() && step.way == Way::Forward;
+        let hop = forbidden_hop(state, group, service, rollout.target_of(step));
+        hop.filter(|hop| is_taken && (hop.is_from_plan || service.facts.drift.is_empty())).map(hop_text)
     })
 }
 
@@ -92,7 +93,9 @@ pub enum CatchUp {
 /// What a catch-up does to a new member that runs `release`. `None` if it needs none.
 #[must_use]
 pub fn catch_up_from(state: &State, group: &Group, release: &ReleaseIdent) -> Option<CatchUp> {
-    let target = group.target.as_ref().filter(|target| *target != release)?;
+    // No catch-up follows a rollout that was stopped.
+    let is_pursued = group.settled || group.active_rollout.is_some();
+    let target = group.target.as_ref().filter(|target| is_pursued && *target != release)?;
     let service = Service { release: Some(release.clone()), ..Service::unprovisioned(state.now) };
     Some(match downgrade::why_kept(state, group, NodeId([0; 16]), &service, target) {
         Some(Kept::ForbiddenHop) => CatchUp::ForbiddenHop,

@@ -65,7 +65,7 @@ pub(crate) fn why_kept<'a>(
     if let Some(release) = one_way_release_above(group, service, to) {
         return Some(Kept::OneWay(release));
     }
-    if forbidden_hop(state, group, from, to).is_some() {
+    if forbidden_hop(state, group, service, to).is_some() {
         return Some(Kept::ForbiddenHop);
     }
     (!was_target(group, from) && is_downgrade(group, from, to)).then_some(Kept::Newer)
@@ -96,7 +96,7 @@ pub(crate) fn must_be_skipped(candidate: &Candidate<'_>) -> bool {
 ///
 /// A named target always is. An implied one is only for a member that differs from a restored state, and only if the
 /// member loses nothing by it: the rollout brings no lower version, and no configuration from before the restore.
-/// A planned one also is for a member whose release may not say what it has installed.
+/// A planned one also is for a member whose release or last plan may not say what it has installed.
 pub(crate) fn is_chosen(
     state: &State,
     group: &Group,
@@ -106,11 +106,12 @@ pub(crate) fn is_chosen(
 ) -> bool {
     let Some(from) = service.release.as_ref().filter(|from| *from != target) else { return false };
     let restored = differs_from_restored(service);
-    let is_forbidden = forbidden_hop(state, group, from, target).is_some();
+    let hop = forbidden_hop(state, group, service, target);
+    let is_forbidden = hop.is_some();
     match choice {
         Choice::Named => return restored.is_some() || is_forbidden || is_downgrade(group, from, target),
         Choice::Planned { has_mixed_platforms } if is_forbidden && restored.is_none() => {
-            return has_mixed_platforms || !service.facts.drift.is_empty();
+            return has_mixed_platforms || !service.facts.drift.is_empty() || hop.is_some_and(|hop| hop.is_from_plan);
         }
         Choice::Planned { .. } | Choice::Implied if is_forbidden => return false,
         Choice::Planned { .. } | Choice::Implied => {}

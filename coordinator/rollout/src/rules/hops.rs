@@ -2,14 +2,16 @@
 //!
 //! INVARIANT I-75: no step takes a member over a hop that its pack forbids, unless an operator has named the release.
 //!
-//! The state knows only the version of a member's release. The planner of an upgrade asks the machine instead.
+//! A member's release need not say what is installed, so its package plan counts too. That arrives before its turn.
 
-use rollcall_ident::{HopBan, HopRules, ReleaseIdent};
+use rollcall_ident::{HopBan, HopRules, ReleaseIdent, ident_version};
 
-use crate::model::state::{Group, State};
+use crate::model::state::{Group, Service, State};
 
 /// The public setting of a pack's release with the version of the service's package.
 const VERSION_SETTING: &str = "version";
+/// The one with the name of that package.
+const PACKAGE_SETTING: &str = "package";
 
 /// A move that the pack forbids.
 #[derive(Debug, Clone, Copy)]
@@ -18,6 +20,8 @@ pub(crate) struct ForbiddenHop<'a> {
     pub from: &'a str,
     pub to: &'a str,
     pub ban: HopBan,
+    /// The versions are from the member's last package plan.
+    pub is_from_plan: bool,
 }
 
 /// The hops of a stored release, if it has any.
@@ -35,21 +39,44 @@ pub(crate) fn package_version_of<'a>(state: &'a State, group: &'a Group, release
     setting.filter(|version| !version.is_empty()).or_else(noted).map(String::as_str)
 }
 
-/// The hop from one release to another, if the pack of `to` forbids it.
+/// The member's hop to a release, if the pack of that release forbids it.
 pub(crate) fn forbidden_hop<'a>(
     state: &'a State,
     group: &'a Group,
-    from: &ReleaseIdent,
+    service: &'a Service,
     to: &ReleaseIdent,
 ) -> Option<ForbiddenHop<'a>> {
     let rules = hops_of(state, to)?;
-    let from = package_version_of(state, group, from)?;
-    let to = package_version_of(state, group, to)?;
-    // A group remembers only its last finalization, which also stands for the series before it.
-    let is_finalized = group.finalized.as_ref().is_some_and(|release| {
-        !rules.is_hop(package_version_of(state, group, release).unwrap_or(release.version()), from)
-    });
-    rules.ban(from, to, is_finalized).map(|ban| ForbiddenHop { rules, from, to, ban })
+    let from = service.release.as_ref().filter(|from| *from != to)?;
+    let version = package_version_of(state, group, to)?;
+    let judge = |(from, to): (&'a str, &'a str), is_from_plan| {
+        // A group remembers only its last finalization, which also stands for the series before it.
+        let is_finalized = group.finalized.as_ref().is_some_and(|release| {
+            !rules.is_hop(package_version_of(state, group, release).unwrap_or(release.version()), from)
+        });
+        rules.ban(from, to, is_finalized).map(|ban| ForbiddenHop { rules, from, to, ban, is_from_plan })
+    };
+    let by_release = package_version_of(state, group, from).and_then(|from| judge((from, version), false));
+    by_release.or_else(|| judge(planned_move(state, service, to, version)?, true))
+}
+
+/// The installed and the new version of the service's package, by the member's plan for a release with this version.
+fn planned_move<'a>(
+    state: &State,
+    service: &'a Service,
+    to: &ReleaseIdent,
+    version: &str,
+) -> Option<(&'a str, &'a str)> {
+    service.prefetch.as_ref().filter(|prefetch| prefetch.release == *to)?;
+    let package = state.store.get(to)?.settings.get(PACKAGE_SETTING);
+    service.fetched.plan.as_ref()?.changes.iter().find_map(|change| {
+        let (installed, new) = change.from.as_deref().zip(change.to.as_deref())?;
+        let is_own = match package.filter(|package| !package.is_empty()) {
+            Some(package) => *package == change.name,
+            None => ident_version(new) == ident_version(version),
+        };
+        is_own.then_some((installed, new))
+    })
 }
 
 /// Whether a release may pin other versions for some members than the one that names it. It scans the members.

@@ -29,7 +29,11 @@ impl State {
         let is_own = is_target(group, base) || running.any(|release| release.is_same_release(base));
         let hop = hops_of(self, base).zip(package_version_of(self, group, base));
         let is_one_way = hop.is_some_and(|(rules, from)| rules.is_one_way(from, version));
-        let is_routine = is_own && !is_one_way && only_raises(self, group, upgrade);
+        // Replacing a rollout needs the rights to steer it.
+        let may_replace = self.active_rollout(&group.name).is_none_or(|active| {
+            active.going_back.is_none() && (active.is_routine_upgrade || active.kind == RolloutKind::CatchUp)
+        });
+        let is_routine = is_own && may_replace && !is_one_way && only_raises(self, group, upgrade);
         running_config(self, group).filter(|_| is_routine)
     }
 }

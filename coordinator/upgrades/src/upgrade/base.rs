@@ -7,6 +7,8 @@ pub struct UnfinishedTarget {
     pub is_active: bool,
     /// At least one member runs it.
     pub is_running: bool,
+    /// Each member that runs it fails its health check.
+    pub is_failing: bool,
     /// It has other code of its pack.
     pub has_other_hooks: bool,
     /// It has other settings, beside the pins.
@@ -20,7 +22,7 @@ impl UnfinishedTarget {
     #[must_use]
     pub fn is_abandoned(self, is_version_named: bool) -> bool {
         let is_swap = self.has_other_hooks && !self.has_other_versions;
-        let is_refused = self.differs() && (is_swap || !self.is_running);
+        let is_refused = self.differs() && (is_swap || self.is_failing || !self.is_running);
         is_refused && (!self.is_active || (is_version_named && self.has_other_hooks))
     }
 

@@ -57,7 +57,10 @@ impl Decision {
         let has_consent = is_version_named || facts.allows_one_way;
         let choice = if is_newest {
             let group = &hops.reachable(request.group, has_consent);
-            Choice::make(&Request { group, survey: &group.survey(false)?, ..request })?
+            // A member that can't reach the group's own version makes the offers look uneven.
+            let too_far_behind = || hops.check(request.survey, &request.current.own, true).err();
+            Choice::make(&Request { group, survey: &group.survey(false)?, ..request })
+                .map_err(|refusal| too_far_behind().unwrap_or(refusal))?
         } else {
             Choice::make(&request)?
         };

@@ -1,12 +1,12 @@
 //! Which rights an upgrade needs, and which release it builds on.
 
 use rollcall_upgrades::upgrade::{Decision, Excess, Facts, Hop, Hops, Request, UnfinishedTarget, Wish};
-use rollcall_upgrades::{Form, OldFormCause, Successor};
+use rollcall_upgrades::{Form, OldFormCause, Refusal, Successor};
 
 use crate::support::{Case, named, pins, words};
 
 /// The hop from 2 to 3 is one-way.
-fn excess_of(case: &Case) -> Option<Excess> {
+fn decide(case: &Case) -> Result<Decision, Refusal> {
     let hop =
         |from: &str, to, is_one_way| Hop { from: from.to_owned(), to: words(to), is_one_way, needs_finalize: false };
     let hops =
@@ -14,7 +14,17 @@ fn excess_of(case: &Case) -> Option<Excess> {
     let Case { group, current, packages, wish, form, .. } = case;
     let request =
         Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false, form };
-    Decision::make(&Facts { request, hops: &hops, allows_one_way: true }).unwrap().excess
+    Decision::make(&Facts { request, hops: &hops, allows_one_way: true })
+}
+
+fn excess_of(case: &Case) -> Option<Excess> {
+    decide(case).unwrap().excess
+}
+
+#[test]
+fn refusal_names_the_hop_of_a_member_that_is_too_far_behind() {
+    let refusal = decide(&Case::new("web=3", &["web 3 3.1", "web 1 3.1 3 2"])).unwrap_err();
+    assert!(refusal.to_string().contains("web 3 can't follow 1"), "{refusal}");
 }
 
 #[test]
@@ -48,6 +58,7 @@ fn upgrade_builds_on_the_hooks_that_run() {
         (UnfinishedTarget { is_running: true, ..swap }, [true, true, true]),
         (UnfinishedTarget { is_active: true, ..swap }, [false, true, true]),
         (UnfinishedTarget { is_running: true, has_other_versions: true, ..swap }, [false, false, true]),
+        (UnfinishedTarget { is_running: true, is_failing: true, has_other_versions: true, ..swap }, [true, true, true]),
         (setting, [true, true, false]),
         (UnfinishedTarget { is_running: true, ..setting }, [false, false, true]),
         (version, [false, false, false]),

@@ -13,3 +13,10 @@ fn machine_that_was_not_asked_is_never_called_patched() {
     assert_eq!(partial.check_work(), Err(Refusal::MachinesMissed(words("m2 m10"))));
     assert_eq!(Survey { keeps_going: true, ..partial }.check_work(), Ok(()));
 }
+
+#[test]
+fn dead_source_is_never_called_nothing_to_patch() {
+    let plan = MachinePlan { has_dead_source: true, ..MachinePlan::default() };
+    let survey = Survey { answers: vec![("m1".to_owned(), Ok(plan))], ..Survey::default() };
+    assert_eq!(survey.check_work(), Err(Refusal::SourcesUnread(words("m1"))));
+}

@@ -165,6 +165,14 @@ fn own_pack_is_adopted_upgraded_and_changed_without_its_folder() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn installed_version_decides_a_hop() {
+    SystemdMachines::start().run(
+        ". own-pack.sh; run_cases apt 'm1 m2' installed_version_decides_the_hop_of_an_assigned_or_restored_machine",
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn catch_up_takes_no_forbidden_hop_and_upgrade_no_refused_hooks() {
     SystemdMachines::start().run(
         ". own-pack.sh; run_cases apt 'm1 m2' upgrade_after_a_refused_swap_keeps_the_hooks_that_run \

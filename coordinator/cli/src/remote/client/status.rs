@@ -118,15 +118,18 @@ fn refusal(code: Code, reason: String, message: String) -> Failure {
             "{reason}: {message}; the peer's log (stderr of rollcall-coordinator) says more"
         ));
     }
-    let hint = hint_for(code).map(str::to_owned);
+    let hint = hint_for(code, &reason).map(str::to_owned);
     Failure::Refused { reason, message, hint }
 }
 
 /// Suggests the next step. The state machine's refusals include their own.
-fn hint_for(code: Code) -> Option<&'static str> {
+fn hint_for(code: Code, reason: &str) -> Option<&'static str> {
     match code {
         Code::Unimplemented => {
             Some("this peer is older than this command: `rollcall cluster status` shows its version")
+        }
+        Code::Aborted if reason == "plan_changed" => {
+            Some("run the command again; if a rollout is moving, pause it first")
         }
         Code::Aborted => Some("it has changed since you looked: look again, then retry with the new revision"),
         _ => None,

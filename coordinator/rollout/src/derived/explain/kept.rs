@@ -79,10 +79,10 @@ fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> 
 
 /// Says so if naming `target` takes a member to a lower version, or over a forbidden hop.
 pub(super) fn marking_downgrade(state: &State, group: &Group, target: &ReleaseIdent, advice: Advice) -> Advice {
-    let releases = || state.members(group).filter_map(|(_, service)| service.release.as_ref());
-    if releases().any(|release| downgrade::is_downgrade(group, release, target)) {
+    let mut releases = state.members(group).filter_map(|(_, service)| service.release.as_ref());
+    if releases.any(|release| downgrade::is_downgrade(group, release, target)) {
         advice.giving_up(Guarantee::NoDowngrade)
-    } else if releases().any(|release| forbidden_hop(state, group, release, target).is_some()) {
+    } else if state.members(group).any(|(_, service)| forbidden_hop(state, group, service, target).is_some()) {
         advice.giving_up(Guarantee::AllowedHops)
     } else {
         advice

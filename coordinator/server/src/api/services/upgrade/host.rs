@@ -29,6 +29,8 @@ pub(super) struct Host {
     pub consensus: Consensus,
     pub sessions: Sessions,
     pub caller: Caller,
+    /// A start has no stream on which it could name a lock's holder, so it fails instead.
+    pub awaits_locks: bool,
     pub progress: UnboundedSender<Kind>,
     pub _slot: OwnedSemaphorePermit,
 }
@@ -135,7 +137,7 @@ impl Cluster for Host {
             let answers =
                 inspection::start(&self.api, &self.sessions, &self.caller, &self.view()?.state, request.clone())?;
             let answers: Vec<v1::InspectResponse> = answers.try_collect().await?;
-            if !wait.goes_on(&answers, began_at.elapsed(), |text| self.note(text)) {
+            if !(self.awaits_locks && wait.goes_on(&answers, began_at.elapsed(), |text| self.note(text))) {
                 return Ok(Inspected::all_of(answers, self));
             }
             sleep(LockWait::PAUSE).await;

@@ -121,6 +121,7 @@ impl Services {
             consensus: self.api.consensus()?,
             sessions: self.sessions.clone(),
             caller: caller.clone(),
+            awaits_locks: true,
             progress,
             _slot: self.upgrade_plans.clone().try_acquire_owned().map_err(busy)?,
         };
@@ -144,7 +145,7 @@ impl Services {
 
     async fn plan_and_start(&self, mut caller: Caller, start: &Start) -> Started {
         start.plan_id.check_age(caller.wall_time())?;
-        let (host, _) = self.host_for(&caller, &start.group).await?;
+        let host = Host { awaits_locks: false, ..self.host_for(&caller, &start.group).await?.0 };
         let planned =
             match plan::make(&host, &start.group, &start.intent, Lists::Present, start.plan_id.made_at).boxed().await {
                 // They have answered for the plan, and may be on their way to another peer.

@@ -102,12 +102,17 @@ fn naming_excess(refusal: Status, excess: Option<Excess>) -> Status {
     let Some(info) = refusal.get_details_error_info().filter(|_| refusal.code() == Code::PermissionDenied) else {
         return refusal;
     };
-    let by_the_state =
-        || "changes a member's configuration, or moves one that runs a newer or a kept release".to_owned();
+    let by_the_state = || {
+        "replaces other work, changes a member's configuration, or moves one that runs a newer or a kept release"
+            .to_owned()
+    };
     let what = excess.map_or_else(by_the_state, |excess| excess.to_string());
     convert::problem(
         refusal.code(),
         &info.reason,
-        format!("this upgrade {what}, so a patch's rights are not enough: {}", refusal.message()),
+        format!(
+            "this upgrade {what}, so a patch's rights are not enough; let an admin run it once. {}",
+            refusal.message()
+        ),
     )
 }
