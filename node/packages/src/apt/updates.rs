@@ -30,7 +30,9 @@ pub(super) fn updates(installed: &Installed, architecture: &str) -> Result<Updat
 
 /// None is upgradable on a machine with unmet dependencies.
 pub(super) fn upgradable(architecture: &str) -> Result<BTreeSet<String>> {
-    let ended = run(&mut tool("apt-get", [FRESH_STATUS, "--simulate", "--with-new-pkgs", "upgrade"]))?;
+    // As in a patch. apt would keep a kernel back if no source had one of the packages that it recommends.
+    let arguments = [FRESH_STATUS, "--simulate", "--with-new-pkgs", "--no-install-recommends", "upgrade"];
+    let ended = run(&mut tool("apt-get", arguments))?;
     if !ended.is_ok() && !ended.says("Unmet dependencies") && !ended.says("E: Conf Broken") {
         return Err(Error::Failed(format!("apt can't tell which updates it can install: {}", ended.quote(&["E: "]))));
     }
