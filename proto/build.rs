@@ -67,6 +67,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         "package",
         "patch",
         "rollout",
+        "schedule",
         "store",
         "task",
         "upgrade",

@@ -51,6 +51,7 @@ pub use derived::plan::{
     changes, hidden_alerts_warning, loss_of_clients, next_leaders, package_notes, plan, plan_ahead, preview,
     preview_rollback, preview_upgrade, task_notes, time_left, waves_ahead,
 };
+pub use derived::schedule::{schedule_effects, schedule_obstacles};
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
     trouble_of_member,
@@ -87,6 +88,10 @@ pub use model::policy::{
     Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, openness,
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
+pub use model::schedule::{
+    LeftMachine, LeftReason, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule, ScheduleChange,
+    ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleSpec, ScheduleVerb,
+};
 pub use model::state::{
     AfterTurnBack, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack,
     Group, GroupPatch, Health, HealthOverride, Hold, Instance, Lock, LockChange, LockClaim, LockPhase, LockProgress,
@@ -103,10 +108,10 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, MachineStep, Machines, OfMachines,
-    PatchChange, PatchJob, PatchPlan, PatchRules, PatchTerms, PatchWait, PatchedVersion, PendingUpdates, RebootRule,
-    RunJob, StartTask, StepChange, Suspects, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress, TaskRejection,
-    TaskReport, TaskSupport, UnitReport, VersionSets,
+    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, MachineStep, Machines,
+    OfMachines, PatchChange, PatchJob, PatchPlan, PatchRules, PatchTerms, PatchWait, PatchedVersion, PendingUpdates,
+    RebootRule, RunJob, StartTask, StepChange, Suspects, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress,
+    TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};
@@ -119,5 +124,6 @@ pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
 pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};
 pub use rules::routine_upgrade::RoutineUpgrade;
+pub use rules::schedule::ScheduleHalt;
 pub use rules::suspects::BarredVersions;
 pub use rules::turn_rules::TurnRule;

@@ -22,6 +22,8 @@ pub struct Nights {
     pub primary: Option<usize>,
     /// A version of the first night that breaks machines.
     pub bad_update: Option<BadUpdate>,
+    /// The cluster starts the patches that have an `--until`, as after `rollcall schedule set`.
+    pub are_scheduled: bool,
 }
 
 /// One patch, and what happens around it.
@@ -130,15 +132,22 @@ pub enum Reaction {
 }
 
 impl Nights {
-    /// One seed in seventeen has nights, and then no other kind of fault.
+    /// One seed in seventeen has nights, and then no other kind of fault. Half of those are scheduled.
     pub(crate) fn kinds_of(seed: u64, only: &[Kind]) -> Option<Vec<Kind>> {
-        let has_nights = only.contains(&Kind::Nights) || (only.is_empty() && seed % 17 == 13);
+        let are_scheduled = only.contains(&Kind::ScheduledNights) || (only.is_empty() && seed % 34 == 30);
+        let has_nights = are_scheduled || only.contains(&Kind::Nights) || (only.is_empty() && seed % 17 == 13);
         let second_group = seed.is_multiple_of(3).then_some(Kind::Reboots);
-        has_nights.then(|| [Kind::Nights, Kind::Patches].into_iter().chain(second_group).collect())
+        has_nights.then(|| {
+            [Kind::Nights, Kind::Patches]
+                .into_iter()
+                .chain(second_group)
+                .chain(are_scheduled.then_some(Kind::ScheduledNights))
+                .collect()
+        })
     }
 
     /// Replaces the schedule of `setup`.
-    pub(crate) fn added_to(mut setup: Setup) -> Setup {
+    pub(crate) fn added_to(mut setup: Setup, are_scheduled: bool) -> Setup {
         let rng = &mut stream(setup.seed, "nights");
         setup.nodes = setup.nodes.min(rng.random_range(3..=5));
         setup.plain_nodes = rng.random_range(0..=2);
@@ -149,7 +158,7 @@ impl Nights {
         let second = Night::draw(&setup, first.versions, 3, rng);
         let bad_update = rng.random_bool(0.4).then(|| BadUpdate::draw(&setup, first.versions, rng));
         let primary = rng.random_bool(0.3).then(|| rng.random_range(0..setup.nodes));
-        setup.nights = Some(Self { nights: vec![first, second], primary, bad_update });
+        setup.nights = Some(Self { nights: vec![first, second], primary, bad_update, are_scheduled });
         setup
     }
 }

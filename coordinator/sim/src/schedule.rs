@@ -63,6 +63,8 @@ pub enum Kind {
     KeepGoing,
     /// Nightly patches amid ordinary noise, in place of all other kinds.
     Nights,
+    /// The same, with patches that the cluster starts by itself.
+    ScheduledNights,
     /// The kinds that the seed chooses.
     Drawn,
 }

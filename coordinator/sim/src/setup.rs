@@ -234,7 +234,7 @@ impl Setup {
             schedule: Vec::new(),
         };
         if of_nights.is_some() {
-            return Nights::added_to(setup);
+            return Nights::added_to(setup, only.contains(&Kind::ScheduledNights));
         }
         setup.faults_ms += setup.growth.map_or(0, |_| growth::EXTRA_MS);
         setup.schedule = setup.draw_schedule(&kinds);
@@ -466,6 +466,7 @@ impl Setup {
             | Kind::InPlace
             | Kind::KeepGoing
             | Kind::Nights
+            | Kind::ScheduledNights
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

@@ -153,6 +153,7 @@ canaries! {
     other_patch_refuses in wide under "nights" => "is refused",
     until_ignored in wide under "nights" => "R29",
     suspects_forgotten in wide under "nights" => "R30",
+    occurrence_repeated in wide under "scheduled-nights" => "I-77",
     swaps_ungated in quick under "in-place" => "past a hold",
     finalize_ungated in quick under "in-place,service" => "I-69",
     swap_check_kept in quick under "in-place" => "I-68",

@@ -8,6 +8,7 @@ pub const DEPLOY_PAGE: &str = "docs/deploy.md";
 pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
 pub const PATCHING_PAGE: &str = "docs/patching.md";
 pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
+pub const SCHEDULES_PAGE: &str = "docs/schedules.md";
 pub const ALERTS_PAGE: &str = "docs/alerts.md";
 pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
 pub const CONFIG_PAGE: &str = "docs/config-changes.md";
@@ -16,7 +17,7 @@ pub const HAPROXY_PAGE: &str = "docs/haproxy.md";
 pub const REPAIR_PAGE: &str = "docs/repair.md";
 pub const UNINSTALL_PAGE: &str = "docs/uninstall.md";
 
-pub const PAGES: [&str; 15] = [
+pub const PAGES: [&str; 16] = [
     INSTALL_PAGE,
     SYSTEMD_PAGE,
     REDIS_PAGE,
@@ -25,6 +26,7 @@ pub const PAGES: [&str; 15] = [
     POSTGRESQL_PAGE,
     PATCHING_PAGE,
     NIGHTLY_PAGE,
+    SCHEDULES_PAGE,
     ALERTS_PAGE,
     PROVISIONING_PAGE,
     CONFIG_PAGE,

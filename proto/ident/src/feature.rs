@@ -243,6 +243,8 @@ features! {
         /// A peer copies a group's release with other versions. If they are only newer, that needs a patch's rights, and a
         /// pending configuration stays pending.
         PlannedUpgrades,
+        /// The cluster starts patches by itself, and records since when a machine has had security updates pending.
+        Schedules,
     }
 }
 

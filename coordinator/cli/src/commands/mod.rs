@@ -24,6 +24,7 @@ pub mod package;
 pub mod quarantine;
 pub mod rollback;
 pub mod rollout;
+pub mod schedule;
 pub mod snapshot;
 pub mod status;
 pub mod task;

@@ -72,7 +72,7 @@ pub struct WindowArgs {
 }
 
 impl WindowArgs {
-    fn into_window(self) -> Result<Window, Failure> {
+    pub fn into_window(self) -> Result<Window, Failure> {
         let Self { days, start, length, time_zone } = self;
         let window = Window { days, start_time: start, length, time_zone };
         window.check().map_err(|(key, problem)| {

@@ -41,7 +41,7 @@ pub struct Config {
     pub timeout: Duration,
     /// The limit for a watch. Only the command line sets it.
     pub watch_timeout: Option<Duration>,
-    /// The limit for a job on one machine, which `--timeout` means on the command line of `patch` and `run`.
+    /// The limit for a job on one machine, which `--timeout` means on the command line of `patch`, `run` and `schedule set`.
     pub job_timeout: Option<Millis>,
     pub log_format: LogFormat,
     pub colour: bool,
@@ -112,7 +112,9 @@ impl Config {
             ));
         }
         let typed_timeout = args.timeout.filter(|_| is_on_command_line(matches, "timeout"));
-        let job_timeout = typed_timeout.filter(|_| matches!(matches.subcommand_name(), Some("patch" | "run")));
+        let command = matches.subcommand().map(|(name, rest)| (name, rest.subcommand_name()));
+        let job_timeout =
+            typed_timeout.filter(|_| matches!(command, Some(("patch" | "run", _) | ("schedule", Some("set")))));
         let given_timeout = args.timeout.filter(|_| job_timeout.is_none());
         let timeout = given_timeout.or(file.timeout.map(|timeout| timeout.0)).unwrap_or(DEFAULT_TIMEOUT);
         if job_timeout.unwrap_or(timeout).0 == 0 {

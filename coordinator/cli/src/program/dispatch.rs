@@ -9,8 +9,8 @@ use rollcall_tls::secret_input::{redact, wipe_from_process};
 
 use crate::commands::{
     access, adopt, alertmanager, audit, channel, cluster, dashboard, deploy, dev, discover, doctor, events, explain,
-    finalize, freeze, group, logs, node, notify, pack, package, quarantine, rollback, rollout, snapshot, status, task,
-    token, updates, upgrade, version, window,
+    finalize, freeze, group, logs, node, notify, pack, package, quarantine, rollback, rollout, schedule, snapshot,
+    status, task, token, updates, upgrade, version, window,
 };
 use crate::display::output::{escape_lines, wrap};
 use crate::input::config::Config;
@@ -102,6 +102,7 @@ async fn dispatch(command: Command, app: &App) -> Outcome {
         Command::Channel(command) => channel::run(command, app).await,
         Command::Package(command) => package::run(command, app).await,
         Command::Quarantine(command) => quarantine::run(command, app).await,
+        Command::Schedule(command) => schedule::run(command, app).await,
         Command::Window(command) => window::run(command, app).await,
         Command::Freeze(command) => freeze::run(command, app).await,
         Command::Alertmanager(command) => alertmanager::run(command, app).await,

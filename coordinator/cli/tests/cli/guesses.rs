@@ -45,7 +45,7 @@ const GUESSES: &[(&str, Expected)] = &[
     ("node taint redis-1", NoHint),
     // systemctl
     ("restart redis", Runs),
-    ("start redis", Hints(&["rollout start"])),
+    ("start redis", Hints(&["rollout start", "schedule start"])),
     ("stop redis", Hints(&["rollout stop"])),
     ("reboot redis", Hints(&["rollout reboot"])),
     ("show redis", Hints(&["group get", "node get"])),

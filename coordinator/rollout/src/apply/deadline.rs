@@ -31,6 +31,8 @@ impl Transition<'_> {
             AlarmKey::PauseRollout(rollout) => self.add_pause_cause(rollout, PauseCause::Operator),
             // The entry itself wakes the planner.
             AlarmKey::WaitingLocks | AlarmKey::TaskOpenness(_) => {}
+            // Its absence makes the schedule read its calendar.
+            AlarmKey::Schedule(_) => {}
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
             AlarmKey::BringNodeIn(node) => self.end_repair(node),
         }

@@ -1,13 +1,27 @@
-//! Enters what the steps have installed into the audit trail, and notes the last patch of each machine.
+//! Enters what the steps have installed into the audit trail, and notes the last patch and the pending updates of each machine.
+
+use std::sync::Arc;
 
 use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::answer::Rejection;
 use crate::model::history::Event;
-use crate::model::task::{Installation, LastPatch};
+use crate::model::task::{Installation, LastPatch, PendingUpdates};
 
 impl Transition<'_> {
+    pub(super) fn note_pending(&mut self, node: NodeId, pending: &Arc<PendingUpdates>) -> Result<(), Rejection> {
+        let now = Some(self.now.wall_time).filter(|_| self.state.has(Feature::Schedules));
+        let node = self.node_mut(node)?;
+        if pending.has_security_update() {
+            node.security_pending_since = node.security_pending_since.or(now);
+        } else if pending.problem.is_empty() && !pending.has_dead_source {
+            node.security_pending_since = None;
+        }
+        node.pending = Some(pending.clone());
+        Ok(())
+    }
+
     /// An agent sends one part after the other, and begins a run again if it has missed a reply.
     pub(super) fn note_installation(&mut self, id: NodeId, installation: &Installation) -> Result<(), Rejection> {
         let node = self.node_mut(id)?;

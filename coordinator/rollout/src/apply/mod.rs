@@ -61,6 +61,7 @@ mod restart;
 mod rollback;
 mod rollout;
 mod rollout_commands;
+mod schedule;
 mod session;
 mod shared_machines;
 mod standstills;
@@ -168,6 +169,7 @@ impl State {
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
         transition.fire_deadlines();
+        transition.follow_clock_set_back();
         let (decided_at, outcome) = match &proved_actor {
             Ok(_) => transition.run_once(proposal),
             Err(refusal) => {
@@ -179,6 +181,7 @@ impl State {
         transition.reconcile();
         transition.follow_drains();
         transition.reconcile_tasks(&surroundings);
+        transition.follow_schedules();
         transition.follow_watches();
         transition.announce(&watched);
         transition.note_proof();
@@ -328,6 +331,7 @@ impl Transition<'_> {
             Command::Notify(command) => self.change_receivers(command),
             Command::Alerts(command) => self.change_alerting(command),
             Command::SetProfile(patch) => self.set_profile(patch),
+            Command::Schedule(command) => self.change_schedule(command),
         }
     }
 

@@ -146,8 +146,10 @@ impl State {
             transition.set_connection(None);
         }
         transition.note_restored_members();
+        transition.halt_restored_schedules();
         transition.reconcile();
         transition.reconcile_tasks(&surroundings);
+        transition.follow_schedules();
         transition.follow_watches();
         transition.announce(&watched);
         let record = transition.into_record();

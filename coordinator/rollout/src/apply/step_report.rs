@@ -55,7 +55,7 @@ impl Transition<'_> {
                 self.apply_unit_report(report.node, units);
                 Ok(())
             }
-            Report::Pending(pending) => self.node_mut(report.node).map(|node| node.pending = Some(pending.clone())),
+            Report::Pending(pending) => self.note_pending(report.node, pending),
             Report::Installed(installation) => self.note_installation(report.node, installation),
             Report::HeardAfter(revision) => {
                 self.note_copies(report.node, |claimant| claimant.first_refusal <= *revision);

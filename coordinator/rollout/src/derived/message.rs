@@ -67,6 +67,10 @@ impl Notice {
                     rollout.to_string(),
                 )
             }
+            Topic::Occurrence { schedule, result } => {
+                let advice = Advice::see(format!("rollcall schedule list {schedule}"));
+                (result.details().join("; "), advice.into(), String::new())
+            }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);
                 (format!("{} has proposed it", by.0), advice.into(), self.group_names())

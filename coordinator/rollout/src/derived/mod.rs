@@ -13,4 +13,5 @@ pub(crate) mod message;
 pub(crate) mod orders;
 pub(crate) mod plan;
 pub(crate) mod remarks;
+pub(crate) mod schedule;
 pub(crate) mod status;

@@ -210,7 +210,8 @@ released! {
     lacks [
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
         is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending, agent_level, drain,
-        has_unrecorded_drain, installations, lost_peer, forgotten_revision, left_by_patch, dormant_versions
+        has_unrecorded_drain, installations, lost_peer, forgotten_revision, left_by_patch, dormant_versions,
+        security_pending_since
     ]
 }
 

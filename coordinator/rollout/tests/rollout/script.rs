@@ -22,6 +22,9 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
     if let Some(command) = crate::maintenance::alerts::command(world, words) {
         return Some(world.propose(command));
     }
+    if let ["schedule", words @ ..] = words {
+        return Some(crate::maintenance::tasks::schedules::perform(world, words));
+    }
     if let ["task", words @ ..] = words {
         return Some(world.propose(crate::maintenance::tasks::command(world, words)));
     }
@@ -79,6 +82,7 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
         ["freeze", from, until] => {
             Command::CreateFreeze { groups: vec![group], from: Some(at(from)), until: Some(at(until)) }
         }
+        ["lift-first"] => Command::LiftFreeze { freeze: *world.state.freezes().first().unwrap().0 },
         ["lift", id] => Command::LiftFreeze { freeze: id.parse().unwrap() },
         ["remove", name] => Command::RemoveNode { node: world.id(name), force: false },
         ["remove", name, "--force"] => Command::RemoveNode { node: world.id(name), force: true },
@@ -120,6 +124,12 @@ pub fn node(world: &mut World, words: &[&str]) -> Option<Applied> {
         ["reboot", name] => world.reboot(name),
         ["leave", name] => world.disconnect(name, Millis(0)),
         ["clock", by] => world.advance(by.parse().unwrap()),
+        // Only the wall clock moves, as when it is set, or while the cluster is down.
+        ["wall", direction, by] => {
+            let by_ms = by.parse::<Millis>().unwrap().0.cast_signed();
+            world.wall_lead_ms += if direction == "back" { -by_ms } else { by_ms };
+            world.propose(Command::AdvanceClock)
+        }
         ["add-peer", address] => world.propose(Command::AddPeer { address: address.to_owned() }),
         ["remove-peer", id] => world.propose(Command::RemovePeer { peer: peer(id) }),
         ["peer", id, "on", name] => {
@@ -157,7 +167,7 @@ pub fn at(after_midnight: &str) -> WallTime {
 }
 
 /// Parses a window such as `mon,tue 02:00 2h Europe/Berlin`.
-fn window(spec: &[&str]) -> Window {
+pub fn window(spec: &[&str]) -> Window {
     let [days, start, length, ref zone @ ..] = *spec else { panic!("invalid window {spec:?}") };
     let days: Vec<&str> = if days == "daily" { Vec::new() } else { days.split(',').collect() };
     let (hour, minute) = start.split_once(':').unwrap();

@@ -44,6 +44,8 @@ pub const MIDNIGHT: u64 = 1_795_996_800_000;
 pub struct World {
     pub state: State,
     pub clock: ClusterTime,
+    /// How far the wall clock is ahead of the cluster time.
+    pub wall_lead_ms: i64,
     pub log: Vec<(Revision, LogEntry)>,
     pub machines: BTreeMap<String, Machine>,
     /// The group that commands apply to.
@@ -75,6 +77,7 @@ impl World {
         let mut world = Self {
             state: State::default(),
             clock: ClusterTime(0),
+            wall_lead_ms: 0,
             log: Vec::new(),
             machines: BTreeMap::new(),
             group: group(),
@@ -123,7 +126,7 @@ impl World {
     }
 
     pub fn wall_time(&self) -> WallTime {
-        WallTime(MIDNIGHT + self.clock.0)
+        WallTime((MIDNIGHT + self.clock.0).saturating_add_signed(self.wall_lead_ms))
     }
 
     pub fn advance(&mut self, by: Millis) -> Applied {

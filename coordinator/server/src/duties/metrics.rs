@@ -12,7 +12,7 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _, NoLabelS
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
-use rollcall_ident::{ClusterTime, Millis, UserName};
+use rollcall_ident::{ClusterTime, Millis, UserName, WallTime};
 use rollcall_rollout::{PendingUpdates, Receiver, RolloutStatus, State, Subject, concerns};
 use strum::IntoEnumIterator as _;
 
@@ -228,6 +228,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
         .into_iter()
         .chain(of_pending_updates(state))
         .chain([of_unknown_updates(state), of_left_machines(state)])
+        .chain(of_schedules(state))
         .chain(of_receivers(state))
         .collect()
 }
@@ -246,6 +247,33 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
     });
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
+}
+
+fn of_schedules(state: &State) -> [Family; 2] {
+    let seconds = |at: WallTime| (at.0 / 1_000).try_into().unwrap_or_default();
+    let last = state.schedules().iter().filter_map(|(name, schedule)| {
+        let last = schedule.results.last()?;
+        Some((
+            vec![("schedule", name.to_string()), ("status", last.outcome.to_string())],
+            seconds(last.occurrence.opens_at),
+        ))
+    });
+    let working = state.schedules().iter().filter(|(_, schedule)| schedule.halt_in(state).is_none());
+    let next = working.filter_map(|(name, schedule)| {
+        Some((vec![("schedule", name.to_string())], seconds(schedule.next_opening(state.now().wall_time)?)))
+    });
+    [
+        Family {
+            name: "rollcall_schedule_last_timestamp_seconds",
+            help: "When the schedule's last ended occurrence was due",
+            values: last.collect(),
+        },
+        Family {
+            name: "rollcall_schedule_next_timestamp_seconds",
+            help: "When the schedule's next occurrence is due; absent while it is halted",
+            values: next.collect(),
+        },
+    ]
 }
 
 fn of_left_machines(state: &State) -> Family {

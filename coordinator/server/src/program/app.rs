@@ -15,9 +15,10 @@ use rollcall_proto::v1::{
     group_service_server::GroupServiceServer, log_service_server::LogServiceServer,
     node_service_server::NodeServiceServer, notification_service_server::NotificationServiceServer,
     package_service_server::PackageServiceServer, rollout_service_server::RolloutServiceServer,
-    store_service_server::StoreServiceServer, task_service_server::TaskServiceServer,
-    token_service_server::TokenServiceServer, upgrade_service_server::UpgradeServiceServer,
-    view_service_server::ViewServiceServer, window_service_server::WindowServiceServer,
+    schedule_service_server::ScheduleServiceServer, store_service_server::StoreServiceServer,
+    task_service_server::TaskServiceServer, token_service_server::TokenServiceServer,
+    upgrade_service_server::UpgradeServiceServer, view_service_server::ViewServiceServer,
+    window_service_server::WindowServiceServer,
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -35,7 +36,7 @@ use crate::api::access::{Guard, MAX_UNAUTHENTICATED_BYTES};
 use crate::api::calls::{Api, MAX_ANSWER_BYTES, MAX_REQUEST_BYTES};
 use crate::api::http::{self, Page, ViewClients};
 use crate::api::listener::{self, LimitedListener, LocalSocket, Port};
-use crate::api::services::{Services, report_health};
+use crate::api::services::{Scheduler, Services, report_health};
 use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::duties::announce::announce;
@@ -188,7 +189,15 @@ impl App {
         let contact = LeaderContact::default();
         let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
         let sessions = Sessions::start(peer.running(), contact, stopping.clone());
-        spawn(once_running(peer.running(), config.machine_id, config.host_name, stopping.clone(), clock.clone()));
+        let scheduler = Scheduler { api: api.clone(), sessions: sessions.clone() };
+        spawn(once_running(
+            peer.running(),
+            config.machine_id,
+            config.host_name,
+            stopping.clone(),
+            clock.clone(),
+            scheduler,
+        ));
         let services = Arc::new(Services::new(api, sessions.clone(), guard.clone()));
         let router = router(&peer, &guard, &services)?;
         let closed = closing.clone().cancelled_owned();
@@ -293,6 +302,7 @@ async fn once_running(
     host_name: Option<NodeName>,
     stopping: CancellationToken,
     clock: ClusterClock,
+    scheduler: Scheduler,
 ) {
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
     if let Some(consensus) = running {
@@ -301,7 +311,7 @@ async fn once_running(
         spawn(stopping.clone().run_until_cancelled_owned(outbound::keep_keys(consensus.clone())));
         spawn(clock.clone().follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, host_name, stopping.clone()));
-        leader::lead(consensus, clock, stopping).await;
+        leader::lead(consensus, clock, move |consensus| Box::pin(scheduler.clone().run(consensus)), stopping).await;
     }
 }
 
@@ -336,6 +346,7 @@ fn router(peer: &Peer, guard: &Guard, services: &Arc<Services>) -> Result<Router
         .add_service(limited!(RolloutServiceServer))
         .add_service(limited!(TaskServiceServer))
         .add_service(limited!(UpgradeServiceServer))
+        .add_service(limited!(ScheduleServiceServer))
         .add_service(limited!(NodeServiceServer))
         .add_service(limited!(LogServiceServer))
         .add_service(limited!(TokenServiceServer))
@@ -370,6 +381,7 @@ fn names() -> Vec<&'static str> {
         RolloutServiceServer::<Services>::NAME,
         TaskServiceServer::<Services>::NAME,
         UpgradeServiceServer::<Services>::NAME,
+        ScheduleServiceServer::<Services>::NAME,
         NodeServiceServer::<Services>::NAME,
         LogServiceServer::<Services>::NAME,
         TokenServiceServer::<Services>::NAME,

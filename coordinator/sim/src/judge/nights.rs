@@ -10,6 +10,7 @@ use rollcall_rollout::{Phase, RolloutStatus, State, Task};
 
 use super::{Inner, Judge, Violation};
 use crate::nights::{Night, Noise, PROGRESS_DEADLINE_MS, Trouble};
+use crate::node::PackageVersions;
 use crate::setup::Setup;
 
 /// BOUND: how long a machine that could be patched may wait while no other is. It covers the wait for downloads, the delay
@@ -32,6 +33,8 @@ pub(super) struct NightCheck {
     max_unavailable: usize,
     primary: Option<usize>,
     tonight: Option<Tonight>,
+    /// The newest versions in the machines' sources.
+    offered: PackageVersions,
     /// The machines that an update has broken, or that were down in or after their turn.
     damaged: BTreeSet<usize>,
     /// The machines that a night with damage has changed and not finished. Their restart may be what does the harm.
@@ -243,6 +246,17 @@ impl Judge {
     #[must_use]
     pub fn is_night_over(&self) -> bool {
         self.lock().nights.tonight.as_ref().is_some_and(|tonight| tonight.is_over)
+    }
+
+    /// Publishes versions, for a patch that asks the machines what they are offered.
+    pub fn offer_versions(&self, versions: PackageVersions) {
+        self.lock().nights.offered = versions;
+    }
+
+    /// The versions that were last published.
+    #[must_use]
+    pub fn offered_versions(&self) -> PackageVersions {
+        self.lock().nights.offered
     }
 
     /// Records that the morning has come.

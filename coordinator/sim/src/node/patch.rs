@@ -3,10 +3,11 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_ident::Fence;
+use rollcall_ident::{Fence, Millis};
+use rollcall_proto::v1;
 use rollcall_steps::{
     Job, JobKind, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
-    TaskTurn,
+    TaskTurn, VersionSet,
 };
 use tokio::time::sleep;
 
@@ -19,6 +20,20 @@ use crate::nights::{Harm, Noise};
 const LATE_HARM_MS: u64 = 8_000;
 
 impl Agent {
+    /// Says what a patch of the newest versions would do.
+    pub(super) fn answer(&self, query: &v1::InventoryQuery) -> v1::Inventory {
+        let offered = self.judge.offered_versions();
+        let patch = query.patch.as_ref().map(|patch| {
+            let rules =
+                rollcall_wire::patch_rules(patch.rules.as_ref(), patch.leaves_out_phased, patch.keep_going.as_ref());
+            let versions = Package::ALL.map(|package| (package.to_string(), offered[package].to_string())).into();
+            let sets = vec![VersionSet { platform: PLATFORM.to_owned(), versions }];
+            let job = PatchJob { rules: rules.expect("the coordinator sends valid rules"), sets, timeout: Millis(0) };
+            rollcall_wire::patch_plan(self.plan(&job))
+        });
+        v1::Inventory { number: query.number, managed: true, patch, ..Default::default() }
+    }
+
     /// Plans and downloads a patch without a turn.
     pub(super) async fn download(&self, action: &TaskAction, id: TaskId) {
         let Some(result) = self.prepare(action, id, 2_000).await else { return };

@@ -106,6 +106,9 @@ async fn session(
         let sent = tokio::select! {
             biased;
             message = incoming.message() => match message {
+                Ok(Some(v1::PeerMessage { kind: Some(In::InventoryQuery(query)) })) => {
+                    outgoing.send(to_peer(Out::Inventory(agent.answer(&query)))).await.is_ok()
+                }
                 Ok(Some(message)) => {
                     if let Some(In::Orders(orders)) = &message.kind
                         && std::mem::replace(&mut feature_level, orders.feature_level) < orders.feature_level

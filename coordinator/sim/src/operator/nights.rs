@@ -1,4 +1,4 @@
-//! The nights of a run: a timer starts each patch, and nobody follows any advice.
+//! The nights of a run: a timer or the cluster starts each patch, and nobody follows any advice.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ impl Operator {
         self.control.faults.borrow_mut().extend(plan.primary.map(|node| Fault::ChangeRole { node }));
         for night in &plan.nights {
             let window = self.close_group(night.closure).await;
-            self.spend_night(night).await;
+            self.spend_night(night, plan.are_scheduled).await;
             self.open_group(night.closure, &window).await;
             if night.reaction == Reaction::Stop {
                 self.stop_and_repair().await;
@@ -58,12 +58,23 @@ impl Operator {
         self.stop_and_repair().await;
     }
 
-    async fn spend_night(&mut self, night: &Night) {
+    async fn spend_night(&mut self, night: &Night, is_scheduled: bool) {
         let mut incidents = self.prepare_night(night).await;
-        let terms = Terms { keeps_going: true, for_ms: night.until_ms };
-        let job = Job::Patch { versions: night.versions, reboot: RebootRule::IfNeeded, terms };
-        let began_ms = self.judge.now_ms();
-        let Some(id) = self.start_task(TaskRequest { job, node: None, parallel: night.parallel }).await else {
+        let opens_ms = match night.until_ms.filter(|_| is_scheduled) {
+            Some(length_ms) => Some(self.schedule_night(night, length_ms, REPORT_MS).await),
+            None => None,
+        };
+        self.begin_noise(night, &mut incidents).await;
+        let began_ms = opens_ms.unwrap_or(self.judge.now_ms());
+        let started = match opens_ms {
+            Some(opens_ms) => self.await_scheduled_patch(opens_ms).await,
+            None => {
+                let terms = Terms { keeps_going: true, for_ms: night.until_ms };
+                let job = Job::Patch { versions: night.versions, reboot: RebootRule::IfNeeded, terms };
+                self.start_task(TaskRequest { job, node: None, parallel: night.parallel }).await
+            }
+        };
+        let Some(id) = started else {
             return self.judge.report(Violation::new("R28", "a patch that keeps going is refused"));
         };
         self.judge.night_begins(night, id, began_ms);
@@ -79,9 +90,12 @@ impl Operator {
             sleep(POLL_INTERVAL).await;
         }
         self.judge.night_ends();
+        if let Some(opens_ms) = opens_ms {
+            self.expect_one_occurrence(opens_ms).await;
+        }
     }
 
-    /// Begins the noise that is older than the patch, and returns the later incidents with their times.
+    /// Returns the incidents that are no beginning of a noise, with their times.
     async fn prepare_night(&mut self, night: &Night) -> Vec<(u64, Incident)> {
         let mut incidents: Vec<_> = night.restarts_ms.iter().map(|at_ms| (*at_ms, Incident::Restart)).collect();
         incidents.extend(night.leader_dies_ms.map(|at_ms| (at_ms, Incident::LeaderDies)));
@@ -95,6 +109,11 @@ impl Operator {
             };
             incidents.extend(end.map(|end| (trouble.to_ms, end)));
         }
+        incidents
+    }
+
+    /// Begins the noise that is older than the patch, and adds the rest to the incidents.
+    async fn begin_noise(&mut self, night: &Night, incidents: &mut Vec<(u64, Incident)>) {
         for trouble in &night.troubles {
             match trouble.from_ms {
                 0 => self.begin_trouble(*trouble, REPORT_MS).await,
@@ -103,7 +122,6 @@ impl Operator {
         }
         sleep(Duration::from_millis(REPORT_MS)).await;
         incidents.sort_by_key(|(at_ms, _)| *at_ms);
-        incidents
     }
 
     async fn cause(&mut self, incident: Incident) {

@@ -105,7 +105,7 @@ async fn caller_without_a_key_never_manages_credentials_or_peers_while_securing(
     assert_eq!(cluster.status().await.security_mode, "securing");
     for (method, who) in rows() {
         let needs_key = match method.split_once('/').unwrap() {
-            ("Access" | "Authority" | "Store", _) => !matches!(who, "viewer" | "any key"),
+            ("Access" | "Authority" | "Schedule" | "Store", _) => !matches!(who, "viewer" | "any key"),
             ("Alert", name) => name != "Pass",
             ("Assignment" | "Log" | "Notification" | "Task" | "Upgrade", _)
             | ("Cluster", "Init" | "AddPeer" | "RemovePeer" | "SetProfile") => true,

@@ -1,8 +1,11 @@
 //! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`, `whole-machine.sh`,
-//! `noise.sh` and `keep-going.sh`.
+//! `noise.sh`, `keep-going.sh` and `schedules.sh`.
 
+use super::reader;
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
+use crate::machine_pages::SCHEDULES_PAGE;
+use crate::page::Page;
 
 const FIRST_CASE: &str = "library_update_restarts_its_users_once";
 
@@ -88,4 +91,12 @@ fn keep_going_with_apt_does_without_dead_sources_and_suspect_versions() {
 #[ignore = "needs root and machines with systemd"]
 fn keep_going_with_dnf_does_without_dead_sources_and_suspect_versions() {
     run_with_dnf("$SELECTION_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn schedule_patches_by_itself_and_says_when_it_cannot() {
+    let machines = SystemdMachines::start();
+    println!("{}", machines.run(". schedules.sh; run_cases apt 'm1 m2' $SCHEDULE_CASES"));
+    reader::follow(&machines, &Page::load(SCHEDULES_PAGE));
 }

@@ -2,6 +2,7 @@
 
 pub mod drain;
 pub mod patch;
+mod rules;
 pub mod run;
 mod script;
 
@@ -20,15 +21,17 @@ use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::tasks;
 
+pub use rules::RuleArgs;
+
 /// The options that choose the machines and their pace.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("nodes", |arg| arg.help("Only these nodes, by name: 'web-*', 'm[1-6]' or a,b,c [default: all]")))]
-struct MachineArgs {
+pub struct MachineArgs {
     #[command(flatten)]
-    selector: SelectorArgs,
+    pub selector: SelectorArgs,
     /// The most machines at a time after the first, within the budgets of their groups [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-    parallel: Option<u32>,
+    pub parallel: Option<u32>,
 }
 
 impl MachineArgs {
@@ -42,7 +45,7 @@ impl MachineArgs {
 }
 
 /// Takes the place of the global `--timeout`. Its value is `Config::job_timeout`.
-fn job_timeout_arg(help: &'static str) -> clap::Arg {
+pub fn job_timeout_arg(help: &'static str) -> clap::Arg {
     clap::Arg::new("timeout")
         .long("timeout")
         .value_name("DURATION")

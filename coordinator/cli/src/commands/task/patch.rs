@@ -2,14 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use clap::ValueEnum;
 use rollcall_ident::{Millis, RolloutId, escape_controls};
 use rollcall_planning::patch::sets_to_wire;
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use rollcall_upgrades::Refusal;
 
-use super::{MachineArgs, Task, job_timeout_arg};
+use super::{MachineArgs, RuleArgs, Task, job_timeout_arg};
 use crate::display::output::{Page, wrap};
 use crate::display::table::patch::plan_blocks;
 use crate::display::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
@@ -33,18 +32,8 @@ It refreshes the package lists, also in a dry run. It leaves adopted packages to
 back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is left for later,
 is offline or has an older agent. Ctrl-C ends only the watching.")]
 pub struct PatchArgs {
-    /// Install only security updates, and the packages that they need
-    #[arg(long)]
-    security: bool,
-    /// Leave out the packages that match, like 'linux-*'; repeat it for more
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = crate::commands::access::pattern)]
-    exclude: Vec<String>,
-    /// Only list the units that match, and do not restart them; repeat it for more
-    #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = crate::commands::access::pattern)]
-    no_restart: Vec<String>,
-    /// When to reboot; if-needed does so for a new kernel, or when the distribution asks for it
-    #[arg(long, value_name = "if-needed|never|always", default_value = "if-needed", hide_possible_values = true)]
-    reboot: Reboot,
+    #[command(flatten)]
+    rules: RuleArgs,
     /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
     #[arg(long)]
     remove_old_kernels: bool,
@@ -64,13 +53,6 @@ pub struct PatchArgs {
     machines: MachineArgs,
     #[command(flatten)]
     roll: Roll,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum Reboot {
-    IfNeeded,
-    Never,
-    Always,
 }
 
 /// Runs the command.
@@ -163,19 +145,7 @@ fn postponed(task: &Task) -> impl Iterator<Item = (&MachinePlanView, String)> {
 }
 
 fn job(args: &PatchArgs, sets: Vec<v1::VersionSet>, app: &App) -> v1::PatchJob {
-    let reboot = match args.reboot {
-        Reboot::IfNeeded => "if-needed",
-        Reboot::Never => "never",
-        Reboot::Always => "always",
-    };
-    let rules = v1::PatchRules {
-        security: args.security,
-        exclude: args.exclude.clone(),
-        reboot: reboot.to_owned(),
-        no_restart: args.no_restart.clone(),
-        remove_old_kernels: args.remove_old_kernels,
-    };
-    v1::PatchJob { rules: Some(rules), sets, timeout_ms: app.config.job_timeout.map_or(0, |limit| limit.0) }
+    v1::PatchJob { sets, ..args.rules.to_job(args.remove_old_kernels, app) }
 }
 
 fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {

@@ -19,6 +19,7 @@ mod plan;
 mod quarantine;
 mod receiver;
 mod rollout;
+mod schedule;
 mod snapshot;
 mod status;
 mod step;

@@ -3,6 +3,7 @@
 use rollcall_ident::escape_controls;
 
 use super::cluster::peers_table;
+use super::schedule::schedules_table;
 use super::{MAX_LISTED, NONE, counted, or_none};
 use crate::display::output::{Cell, Page, Tone, View, cell, millis, table_with_optional, wrap};
 use crate::display::view::{
@@ -44,6 +45,7 @@ impl View for At<StatusView> {
                     .then(|| format!("and {} more; `rollcall rollout list` shows all", status.more_tasks)),
             );
         }
+        blocks.extend((!status.schedules.is_empty()).then(|| schedules_table(page, &status.schedules)));
         blocks
             .extend(status.pending.as_ref().map(|pending| wrap(&pending_text(pending), page.width.max(20)).join("\n")));
         blocks.push(peers_table(page, &status.peers));

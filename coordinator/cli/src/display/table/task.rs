@@ -69,7 +69,7 @@ pub fn command_text(run: &RunJobView) -> String {
     escape_controls(&words.join(" ")).into_owned()
 }
 
-fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     shlex::try_quote(word).map_or_else(|_| format!("{word:?}"), Into::into)
 }
 

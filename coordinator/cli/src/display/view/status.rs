@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
-use super::PeerView;
 use super::advice::AdviceView;
 use super::common::{WaitingOnView, cluster_ms, empty_as_none, wall};
+use super::{PeerView, ScheduleView};
 
 /// The answer of `rollcall status`.
 #[derive(Debug, Serialize)]
@@ -28,6 +28,8 @@ pub struct StatusView {
     pub more_tasks: u32,
     /// `None` unless an agent reports on system packages.
     pub pending: Option<PendingTotalsView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<ScheduleView>,
     pub peers: Vec<PeerView>,
     /// The errors of `doctor` that are no concerns, if its checks of this revision have ended.
     #[serde(skip)]
@@ -124,6 +126,7 @@ impl StatusView {
             answering_peer_id: view.answering_peer_id.to_string(),
             concerns: overview.concerns.into_iter().map(ConcernView::from).collect(),
             groups: overview.groups.into_iter().map(GroupSummaryView::from).collect(),
+            schedules: overview.schedules.into_iter().map(ScheduleView::from).collect(),
             peers: overview.peers.into_iter().map(PeerView::from).collect(),
         }
     }

@@ -8,8 +8,8 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
     access, adopt, alertmanager, audit, channel, cluster, dashboard, deploy, dev, discover, doctor, events, explain,
-    finalize, freeze, group, logs, node, notify, pack, package, quarantine, rollback, rollout, snapshot, status, task,
-    token, updates, upgrade, window,
+    finalize, freeze, group, logs, node, notify, pack, package, quarantine, rollback, rollout, schedule, snapshot,
+    status, task, token, updates, upgrade, window,
 };
 use crate::input::args::GlobalArgs;
 
@@ -81,6 +81,9 @@ Examples:
     /// Keep releases from being started
     #[command(subcommand)]
     Quarantine(quarantine::QuarantineCommand),
+    /// Let the cluster patch its machines by itself, such as every night
+    #[command(subcommand)]
+    Schedule(schedule::ScheduleCommand),
     /// Manage maintenance windows, in which groups may be updated
     #[command(subcommand)]
     Window(window::WindowCommand),

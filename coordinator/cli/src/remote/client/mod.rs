@@ -26,7 +26,7 @@ use tracing::debug;
 
 pub use services::{
     access, alerts, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages,
-    rollouts, stores, tasks, tokens, upgrades, views, windows,
+    rollouts, schedules, stores, tasks, tokens, upgrades, views, windows,
 };
 
 use crate::input::args::ReadArgs;

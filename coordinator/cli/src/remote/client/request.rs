@@ -77,6 +77,9 @@ impl ApiRequest for v1::TestReceiverRequest {
     }
 }
 
+reads! { ListSchedulesRequest }
+writes! { ScheduleRequest, SetScheduleRequest }
+
 reads! { UpgradeRequest }
 
 /// The peer asks the members again.

@@ -13,6 +13,7 @@ use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::notification_service_client::NotificationServiceClient;
 use rollcall_proto::v1::package_service_client::PackageServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
+use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
 use rollcall_proto::v1::task_service_client::TaskServiceClient;
 use rollcall_proto::v1::token_service_client::TokenServiceClient;
@@ -42,6 +43,8 @@ services! {
     rollouts: RolloutServiceClient,
     /// Patches, runs and drains.
     tasks: TaskServiceClient,
+    /// Schedules.
+    schedules: ScheduleServiceClient,
     /// Upgrades that a peer plans.
     upgrades: UpgradeServiceClient,
     /// Nodes.

@@ -29,8 +29,8 @@ impl Transition<'_> {
             return Err(TaskRejection::NotForTasks { rollout: id, kind: task.kind, verb: verb.to_owned() }.into());
         }
         self.check_steering::<OfMachines>(id, verb)?;
-        let is_starter =
-            task.started_by == *self.actor || (self.has_ca() && is_same_person(&task.started_by.0, &self.actor.0));
+        let mut starters = [&task.started_by].into_iter().chain(&task.machines.requested_by);
+        let is_starter = starters.any(|by| by == self.actor || (self.has_ca() && is_same_person(&by.0, &self.actor.0)));
         if *verb == RolloutVerb::Approve && is_starter {
             return Err(Rejection::ApprovalBySamePerson { rollout: id, actor: self.actor.0.clone() });
         }

@@ -306,6 +306,9 @@ impl Transition<'_> {
         self.end_terms(id);
         self.settle_suspects(id);
         self.emit_task(id, TaskChange::Ended(status));
+        if self.state.is_patch_of_running_occurrence(id) {
+            return;
+        }
         let task = &self.state.tasks[&id];
         let facts = TaskFacts {
             detail: why,
@@ -343,6 +346,7 @@ impl Transition<'_> {
             let is_ended = |it: &&Task| it.kind == kind && !self.state.open_tasks.contains_key(&it.id);
             let mut ended: Vec<&Task> = self.state.tasks.values().filter(is_ended).collect();
             ended.retain(|task| self.state.suspects.is_empty() || !self.state.suspects.contains_key(&task.id));
+            ended.retain(|task| !self.state.is_patch_of_running_occurrence(task.id));
             ended.sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
             for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
                 self.state.tasks.remove(&old);

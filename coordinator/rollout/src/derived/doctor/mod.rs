@@ -21,6 +21,7 @@ mod problems;
 mod receivers;
 mod releases;
 mod rollouts;
+mod schedules;
 
 use std::collections::BTreeSet;
 
@@ -74,7 +75,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 75] = [
+const CHECKS: [(&str, Check); 80] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -127,6 +128,11 @@ const CHECKS: [(&str, Check); 75] = [
     ("service_remark", nodes::service_remark),
     ("stale_units", nodes::stale_units),
     ("other_updater", nodes::other_updater),
+    ("schedule_halted", schedules::schedule_halted),
+    ("occurrence_missed", schedules::occurrence_missed),
+    ("machines_left", schedules::machines_left),
+    ("machines_overdue", schedules::machines_overdue),
+    ("schedule_needs_person", schedules::schedule_needs_person),
     ("hosts_no_peer", peers::hosts_no_peer),
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),

@@ -368,6 +368,8 @@ pub enum Command {
         /// The `planned_stop_pid` of each such service.
         stops: Vec<(GroupName, u32)>,
     },
+    /// Changes a schedule, or its running occurrence. Since feature level 9.
+    Schedule(Box<crate::model::schedule::ScheduleCommand>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

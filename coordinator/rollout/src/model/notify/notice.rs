@@ -1,13 +1,16 @@
 //! What a receiver is told: the facts of the moment at which something needed a person.
 
+use std::sync::Arc;
+
 use bincode::{Decode, Encode};
-use rollcall_ident::{Feature, GroupName, Millis, NodeName, ReleaseIdent, RolloutId};
+use rollcall_ident::{Feature, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, UserName};
 use strum::IntoEnumIterator as _;
 
 use crate::model::answer::{NameList, Reason, WaitingOn};
 use crate::model::concern::ConcernKind;
 use crate::model::log::Actor;
 use crate::model::problem::{Problem, ProblemKey};
+use crate::model::schedule::OccurrenceResult;
 use crate::model::state::{DrainProblem, PauseCause, RolloutKind, RolloutStatus};
 use crate::model::task::JobKind;
 
@@ -105,6 +108,7 @@ pub enum Topic {
     Problem(Box<Problem>),
     ProblemEnded { problem: Box<ProblemKey>, lasted: Millis },
     Suspects { rollout: RolloutId, versions: String, node: NodeName, why: Reason },
+    Occurrence { schedule: UserName, result: Arc<OccurrenceResult> },
 }
 
 /// The part of a group that has stopped serving.
@@ -225,6 +229,7 @@ impl Notice {
             | Topic::Task(_)
             | Topic::Drain { .. }
             | Topic::Outage(_)
+            | Topic::Occurrence { .. }
             | Topic::Problem(_)
             | Topic::ProblemEnded { .. }
             | Topic::Suspects { .. }
@@ -245,10 +250,11 @@ impl Notice {
     /// The id of the rollout or the task that it is about.
     #[must_use]
     pub fn rollout_id(&self) -> Option<RolloutId> {
-        if let Topic::Suspects { rollout, .. } = self.topic {
-            return Some(rollout);
+        match &self.topic {
+            Topic::Suspects { rollout, .. } => Some(*rollout),
+            Topic::Occurrence { result, .. } => result.occurrence.patch,
+            _ => self.rollout().map(|facts| facts.id).or(self.task().map(|facts| facts.id)),
         }
-        self.rollout().map(|facts| facts.id).or(self.task().map(|facts| facts.id))
     }
 
     /// The node that it is about.
@@ -266,6 +272,7 @@ impl Notice {
             | Topic::Group(_)
             | Topic::Quorum { .. }
             | Topic::Outage(_)
+            | Topic::Occurrence { .. }
             | Topic::Problem(_)
             | Topic::ProblemEnded { .. } => None,
         }
@@ -296,7 +303,7 @@ impl Notice {
             Topic::Drain { .. } if self.kind == NoticeKind::MissedWork => Some(ConcernKind::MissedWork),
             Topic::Drain { .. } => Some(ConcernKind::DrainMismatch),
             Topic::Ended(ended) => Some(ended.kind),
-            Topic::Quorum { .. } => None,
+            Topic::Quorum { .. } | Topic::Occurrence { .. } => None,
         }
     }
 }

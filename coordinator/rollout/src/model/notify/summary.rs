@@ -21,6 +21,7 @@ impl Notice {
             Topic::Suspects { rollout, versions, .. } => {
                 return format!("patch {rollout} has suspect versions: {versions}");
             }
+            Topic::Occurrence { schedule, result } => return format!("schedule {schedule} {}", result.summary()),
             Topic::Agent { node } => return format!("the agent of {node} is dead"),
             Topic::Drain { node, problem } => return problem.summary(node),
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),

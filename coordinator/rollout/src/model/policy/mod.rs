@@ -2,15 +2,15 @@
 
 mod amount;
 mod choice;
-mod schedule;
 mod validate;
+mod windows;
 
 pub use amount::{Amount, Ratio, SetLimit};
 pub use choice::{
     FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, TimeoutAction, UpdateCondition, WarningPolicy,
 };
-pub use schedule::{Closed, Day, Freeze, Openness, Window, openness};
-pub(crate) use schedule::{covering, in_words};
+pub use windows::{Closed, Day, Freeze, Openness, Window, openness};
+pub(crate) use windows::{covering, in_words};
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;

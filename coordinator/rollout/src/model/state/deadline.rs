@@ -1,7 +1,7 @@
 //! The keys of deadlines, which use cluster time, and of alarms, which use wall time.
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, NodeId, RolloutId};
+use rollcall_ident::{Fence, GroupName, NodeId, RolloutId, UserName};
 
 /// A deadline in cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::IntoStaticStr)]
@@ -83,4 +83,6 @@ pub enum AlarmKey {
     BringNodeIn(NodeId),
     /// A window or a freeze of a group on a task's machines begins or ends, or the task's time does. Since feature level 7.
     TaskOpenness(RolloutId),
+    /// The schedule's window opens or closes, or a freeze does. Since feature level 9.
+    Schedule(UserName),
 }

@@ -160,6 +160,8 @@ pub struct State {
     pub(crate) resoaks: Map<(RolloutId, NodeId), Resoaks>,
     /// Each key is in `tasks`. Since feature level 9.
     pub(crate) suspects: Map<RolloutId, Suspects>,
+    /// Since feature level 9.
+    pub(crate) schedules: Map<rollcall_ident::UserName, crate::model::schedule::Schedule>,
     pub(crate) alerting: Alerting,
     pub(crate) legacy: legacy::Tables,
 }

@@ -85,6 +85,8 @@ pub struct Node {
     pub left_by_patch: Option<Box<LeftByPatch>>,
     /// What such patches have installed without the restart or the reboot that puts it to use. Since feature level 9.
     pub(crate) dormant_versions: Option<Arc<Vec<PatchedVersion>>>,
+    /// Since when its reports have had a security update. Since feature level 9.
+    pub(crate) security_pending_since: Option<WallTime>,
     /// The peer that ran on its machine until a removal or a recovery. Since level 9, as is the field below.
     pub lost_peer: Option<PeerId>,
     /// A revision that its agent knew before the log had reached it. Only a recovery clears it.

@@ -25,7 +25,7 @@ record! { State {
         25 former_clusters, 26 legacy, 27 uncovered, 28 sole_primaries, 29 inviting_peers, 30 store,
         31 notifications, 32 locks_in_order,
         33 set_watchers, 34 profile, 35 concerns, 36 tasks, 37 open_tasks, 38 alerting, 39 followed_drains,
-        40 problems, 41 standstills, 42 peer_names, 43 claimants, 44 resoaks, 45 suspects,
+        40 problems, 41 standstills, 42 peer_names, 43 claimants, 44 resoaks, 45 suspects, 46 schedules,
     ],
 }}
 
@@ -102,6 +102,7 @@ record! { Node {
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
         19 task_support, 20 drained_under, 21 pending, 22 agent_level, 23 drain, 24 has_unrecorded_drain,
         25 installations, 26 lost_peer, 27 forgotten_revision, 28 left_by_patch, 29 dormant_versions,
+        30 security_pending_since,
     ],
 }}
 

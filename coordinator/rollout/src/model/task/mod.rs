@@ -34,13 +34,14 @@ pub use rejection::TaskRejection;
 pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
 pub use suspects::{PatchedVersion, Suspects};
 pub(crate) use suspects::{ReceivedVersions, summary_of};
-pub use terms::{LeftByPatch, PatchTerms, PatchWait};
+pub use terms::{LeftByPatch, LeftStep, PatchTerms, PatchWait};
 pub(crate) use terms::{PatchTime, Setback};
 pub use units::UnitReport;
 pub(crate) use units::{UnitCheck, UnitChecks};
 
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Stage, Work};
+use crate::model::log::Actor;
 use crate::model::map::Map;
 use crate::model::state::{Phase, Rollout, RolloutOf, RolloutStatus, State, Step};
 
@@ -140,6 +141,8 @@ pub struct Machines {
     pub(crate) has_precedence: bool,
     /// The machines that were too slow since a turn has last been quick. Many of them mean that the turns need more time.
     pub(crate) slow_nodes: BTreeSet<NodeId>,
+    /// Who has run `schedule start`. Like its starter, they can't approve it.
+    pub(crate) requested_by: Option<Actor>,
 }
 
 /// The part of a step that only a task has.
@@ -193,7 +196,7 @@ record! { Machines {
     required: [],
     optional: [
         1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks,
-        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes,
+        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes, 15 requested_by,
     ],
 }}
 
@@ -239,22 +242,15 @@ impl Step {
     /// Why a patch has left it for later, as a sentence about its machine.
     #[must_use]
     pub fn left_reason(&self) -> Option<String> {
+        self.as_left().map(|left| left.to_string())
+    }
+
+    pub(crate) fn as_left(&self) -> Option<LeftStep> {
         let machine = self.machine();
-        let why = match machine.left_for.as_ref()? {
-            WaitingOn::Patch(PatchWait::OutOfTime) => "the time was over before its turn".to_owned(),
-            WaitingOn::Patch(PatchWait::Setback { why, .. }) => why.to_string(),
-            WaitingOn::NodeAway { .. } => "it was not connected".to_owned(),
-            WaitingOn::NodeHeld { by, .. } => format!("{by} held it"),
-            WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::OutsideWindow { .. }) => {
-                format!("{group} waited on {}", *on.0)
-            }
-            paused @ WaitingOn::Paused { .. } => format!("the patch was {paused}"),
-            other => format!("it waited on {other}"),
-        };
-        Some(match &machine.plan {
-            _ if !self.is_changed_by_patch() => why,
-            Some(plan) if !plan.reboot.is_empty() => format!("it is partly patched, and its reboot stays due: {why}"),
-            _ => format!("it is partly patched: {why}"),
+        Some(LeftStep {
+            waited_on: machine.left_for.clone()?,
+            is_changed: machine.is_changed,
+            needs_reboot: machine.plan.as_ref().is_some_and(|plan| !plan.reboot.is_empty()),
         })
     }
 

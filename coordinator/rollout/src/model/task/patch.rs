@@ -161,6 +161,11 @@ record! { PendingUpdates {
 }}
 
 impl PendingUpdates {
+    /// Whether it counts a security update that may be neither held nor phased.
+    pub(crate) fn has_security_update(&self) -> bool {
+        self.security_count > 0 || (self.left_out_security_count > 0 && self.blocked_count > 0)
+    }
+
     /// The updates that can't be installed.
     #[must_use]
     pub fn left_out_count(&self) -> u32 {
@@ -169,7 +174,9 @@ impl PendingUpdates {
 }
 
 impl PatchRules {
-    pub(super) fn description(&self) -> String {
+    /// The rules in words.
+    #[must_use]
+    pub fn description(&self) -> String {
         let mut text = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
         let listed = |patterns: &[String]| patterns.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
         if !self.excluded.is_empty() {

@@ -5,7 +5,7 @@ use std::fmt;
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, NodeName, Revision, RolloutId, WallTime};
 
-use crate::model::answer::Reason;
+use crate::model::answer::{Reason, WaitingOn};
 
 /// How a patch ends without a person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -47,6 +47,14 @@ pub struct LeftByPatch {
     pub rollout: RolloutId,
     /// The first that has run out of time before the node's turn.
     pub(crate) out_of_time_in: Option<RolloutId>,
+}
+
+/// A step that was left for later. It prints as a sentence about its machine.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct LeftStep {
+    pub(crate) waited_on: WaitingOn,
+    pub(crate) is_changed: bool,
+    pub(crate) needs_reboot: bool,
 }
 
 /// The waits that only a patch with terms has.
@@ -102,6 +110,25 @@ impl fmt::Display for PatchWait {
                 write!(f, "{group} on {node}, which is not healthy before its turn")
             }
             Self::SuspectVersions { rollout } => write!(f, "a decision about the suspect versions of {rollout}"),
+        }
+    }
+}
+
+impl fmt::Display for LeftStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_changed {
+            write!(f, "it is partly patched{}: ", if self.needs_reboot { ", and its reboot stays due" } else { "" })?;
+        }
+        match &self.waited_on {
+            WaitingOn::Patch(PatchWait::OutOfTime) => f.write_str("the time was over before its turn"),
+            WaitingOn::Patch(PatchWait::Setback { why, .. }) => why.fmt(f),
+            WaitingOn::NodeAway { .. } => f.write_str("it was not connected"),
+            WaitingOn::NodeHeld { by, .. } => write!(f, "{by} held it"),
+            WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::OutsideWindow { .. }) => {
+                write!(f, "{group} waited on {}", *on.0)
+            }
+            paused @ WaitingOn::Paused { .. } => write!(f, "the patch was {paused}"),
+            other => write!(f, "it waited on {other}"),
         }
     }
 }

@@ -138,6 +138,8 @@ pub enum Planted {
     SwapsUngated,
     /// `finalize` runs although members lack the release.
     FinalizeUngated,
+    /// A schedule begins again while its window is still open.
+    OccurrenceRepeated,
 }
 
 #[cfg(debug_assertions)]

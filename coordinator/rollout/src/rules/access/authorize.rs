@@ -79,6 +79,7 @@ impl Rules<'_> {
             Command::OpenSessionAfterStops { hello, .. } => self.may_open_session(hello),
             Command::Access(command) => self.may_change_access(command),
             Command::Store(command) => self.may_change_store(command),
+            Command::Schedule(command) => self.may_change_schedule(command),
             Command::Notify(command) => match **command {
                 NotifyCommand::Add { .. } | NotifyCommand::Change { .. } | NotifyCommand::Remove { .. } => {
                     self.is_proved_admin()

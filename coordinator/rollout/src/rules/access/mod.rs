@@ -13,6 +13,7 @@ mod authorize;
 mod identity;
 mod packages;
 mod pending;
+mod schedules;
 mod store;
 mod tasks;
 mod upgrades;

@@ -9,6 +9,7 @@ mod placement;
 mod receivers;
 mod rechecks;
 mod resoaks;
+mod schedules;
 mod store;
 mod tasks;
 
@@ -71,6 +72,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_receivers(state, &mut found);
     check_concerns(state, &mut found);
     check_alerts(state, &mut found);
+    schedules::check_schedules(state, &mut found);
     found.0
 }
 
@@ -329,6 +331,7 @@ fn check_deadlines(state: &State, found: &mut Findings) {
                 state.active_rollout(group).is_some() || is_needed()
             }
             AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) | AlarmKey::TaskOpenness(id) => is_active(id),
+            AlarmKey::Schedule(name) => state.schedules.contains_key(name),
             AlarmKey::WaitingLocks => !state.lock_queues.is_empty(),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
             AlarmKey::BringNodeIn(node) => state.nodes.get(node).is_some_and(|node| node.out.is_some()),

@@ -45,6 +45,7 @@ scenarios!(
     trust,
     publishers,
     suspects,
+    schedules,
     two_persons,
     assigning,
     adopting,

@@ -223,6 +223,7 @@ impl Scenario {
                 own.map(|(task, step)| format!("{} {} {} {}", task.kind, task.status, step.phase, waits_on(task)))
                     .collect()
             }
+            ("schedule", query) => vec![crate::maintenance::tasks::schedules::query(world, query)],
             ("suspects-on", name) => state.barred_versions_on(&state.nodes()[&world.id(name)]).into_keys().collect(),
             ("stored", _) => state.store().releases().keys().map(|it| it.version().to_owned()).collect(),
             ("settings", version) => state.store().releases()[&release(version)].settings.values().cloned().collect(),

@@ -327,6 +327,7 @@ impl Fleet {
             ("silence-comments", _) => {
                 state.alerting().silences.values().map(|it| format!("{}; ", it.comment)).collect()
             }
+            ("schedule", query) => super::tasks::schedules::query(world, query),
             ("task", query) => self.task_query(query),
             _ => panic!("unknown query {query}"),
         }

@@ -110,6 +110,8 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Store", "SetLimits" | "RestrictDownloads") => (Admin, WhileOpen),
         // The service requires the rights for each machine. A task runs code there, so it needs a key like an upload.
         ("Task", "Plan" | "Start") => (Operator, WhileOpen),
+        ("Schedule", "List") => (Viewer, UntilFinished),
+        ("Schedule", "Preview" | "Set" | "Remove" | "Start") => (Operator, WhileOpen),
         ("Token", "List") => (Viewer, UntilFinished),
         ("Token", "Revoke") => (Operator, UntilFinished),
         // The service requires the rights for the group, and for what the plan turns out to do.

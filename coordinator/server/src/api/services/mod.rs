@@ -32,6 +32,8 @@ mod package;
 mod peer_removal;
 mod rollout;
 mod rollout_watch;
+mod schedule;
+mod scheduler;
 mod security_status;
 mod snapshot_stream;
 mod store;
@@ -60,6 +62,7 @@ use crate::api::view::Sources;
 use crate::duties::sessions::Sessions;
 
 pub use health::report_health;
+pub use scheduler::Scheduler;
 
 /// The response of a streaming call.
 type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;

@@ -41,7 +41,7 @@ pub(super) async fn settle(
     Ok((plans, survey))
 }
 
-async fn ask(
+pub(super) async fn ask(
     api: &Api,
     sessions: &Sessions,
     start: &StartTask,

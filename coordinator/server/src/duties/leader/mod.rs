@@ -11,6 +11,7 @@
 //! - `hand_over` transfers leadership before the leader's machine is updated.
 //! - `send_all` sends notifications.
 //! - `alerts::run` asks Alertmanager for alerts, and keeps the silences.
+//! - `run_schedules` starts the patches of schedules. It calls the services, so it is passed in.
 //!
 //! `quorum_watch` also runs on followers, because it must know what happened before its peer was elected.
 //!
@@ -30,6 +31,7 @@ mod quorum_watch;
 mod ticker;
 
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -38,7 +40,12 @@ use crate::consensus::raft::Consensus;
 use crate::duties::ca::rotate_after_removals;
 
 /// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
-pub async fn lead(consensus: Consensus, clock: ClusterClock, stopping: CancellationToken) {
+pub async fn lead(
+    consensus: Consensus,
+    clock: ClusterClock,
+    run_schedules: impl Fn(Consensus) -> BoxFuture<'static, ()>,
+    stopping: CancellationToken,
+) {
     let mut on_every_peer = JoinSet::new();
     on_every_peer.spawn(quorum_watch::run(consensus.clone()));
     let mut leadership = consensus.leadership();
@@ -59,6 +66,7 @@ pub async fn lead(consensus: Consensus, clock: ClusterClock, stopping: Cancellat
                 hand_over::run(consensus.clone()).boxed(),
                 crate::duties::notify::send_all(consensus.clone()).boxed(),
                 hop_watch::run(consensus.clone()).boxed(),
+                run_schedules(consensus.clone()),
             ];
             for task in tasks {
                 work.spawn(task);

@@ -43,6 +43,9 @@ pub(super) async fn run(consensus: Consensus) {
 
 /// Returns the time until the next check: zero if something is due, `None` if nothing is scheduled.
 fn time_left(state: &State, now: ClusterTime, wall: WallTime) -> Option<Duration> {
+    if state.schedules().values().any(|schedule| schedule.is_ahead_of(wall)) {
+        return Some(Duration::ZERO);
+    }
     sooner(state.next_deadline().map(|at| at.since(now).0), state.next_alarm().map(|at| at.0.saturating_sub(wall.0)))
 }
 

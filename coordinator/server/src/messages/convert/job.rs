@@ -23,11 +23,7 @@ const MAX_TIMEOUT: Millis = Millis(30 * 24 * 3_600_000);
 /// Names the first invalid field.
 pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
     Ok(match job.and_then(|job| job.kind).ok_or_else(|| missing("job"))? {
-        Kind::Patch(v1::PatchJob { rules, sets, timeout_ms }) => Job::Patch(PatchJob {
-            rules: parse_rules(rules.as_ref())?,
-            sets: parse_sets(&sets)?,
-            timeout: parse_timeout(timeout_ms)?,
-        }),
+        Kind::Patch(patch) => Job::Patch(parse_patch_job(patch)?),
         Kind::Run(run) => Job::Run(parse_run(run)?),
         Kind::RunNow(run) if run.restart => {
             return Err(FieldError::new("restart", "needs a turn, which a command that runs now does not take"));
@@ -40,6 +36,10 @@ pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
             Job::Drain(DrainJob { until: until_ms.map(WallTime), waives_majority: waive_majority })
         }
     })
+}
+
+pub(super) fn parse_patch_job(v1::PatchJob { rules, sets, timeout_ms }: v1::PatchJob) -> Result<PatchJob, FieldError> {
+    Ok(PatchJob { rules: parse_rules(rules.as_ref())?, sets: parse_sets(&sets)?, timeout: parse_timeout(timeout_ms)? })
 }
 
 fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {

@@ -30,6 +30,7 @@ mod quarantine;
 pub mod receiver;
 mod rollback;
 mod rollout;
+pub mod schedule;
 mod started;
 mod status;
 pub mod store;

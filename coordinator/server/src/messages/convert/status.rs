@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use rollcall_rollout::{AccessRejection, AlertRejection, NotifyRejection, Rejection, StoreRejection, TaskRejection};
+use rollcall_rollout::{
+    AccessRejection, AlertRejection, NotifyRejection, Rejection, ScheduleRejection, StoreRejection, TaskRejection,
+};
 use rollcall_tls::secret_input::redact;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
@@ -88,6 +90,7 @@ pub fn refused(rejection: &Rejection) -> Status {
         Rejection::Access(rejection) => access_code(rejection),
         Rejection::Maintenance(_) | Rejection::Assignment(_) => Code::FailedPrecondition,
         Rejection::Task(rejection) => task_code(rejection),
+        Rejection::Schedule(rejection) => schedule_code(rejection),
         Rejection::Store(rejection) => store_code(rejection),
         Rejection::Notify(NotifyRejection::LevelTooLow) => Code::FailedPrecondition,
         Rejection::Notify(NotifyRejection::ReceiverExists(_)) => Code::AlreadyExists,
@@ -145,6 +148,18 @@ pub fn refused(rejection: &Rejection) -> Status {
         details.add_bad_request_violation(field, problem.to_string());
     }
     Status::with_error_details(code, rejection.to_string(), details)
+}
+
+fn schedule_code(rejection: &ScheduleRejection) -> Code {
+    match rejection {
+        ScheduleRejection::UnknownSchedule(_) => Code::NotFound,
+        ScheduleRejection::InvalidSchedule { .. } => Code::InvalidArgument,
+        ScheduleRejection::KeyExpires(_) => Code::PermissionDenied,
+        ScheduleRejection::TooManySchedules
+        | ScheduleRejection::OccurrenceRunning(_)
+        | ScheduleRejection::ScheduleHalted(_) => Code::FailedPrecondition,
+        ScheduleRejection::OccurrenceChanged => Code::Aborted,
+    }
 }
 
 fn task_code(rejection: &TaskRejection) -> Code {

@@ -41,14 +41,18 @@ fn start_minute(text: &str) -> Result<u32, FieldError> {
 
 /// The windows of a group, oldest first.
 pub fn windows(group: &Group) -> Vec<v1::Window> {
-    let one = |(id, window): (&rollcall_ident::WindowId, &Window)| v1::Window {
-        window_id: id.to_string(),
+    group.windows.iter().map(|(id, window)| v1::Window { window_id: id.to_string(), ..calendar(window) }).collect()
+}
+
+/// A window without an id.
+pub(super) fn calendar(window: &Window) -> v1::Window {
+    v1::Window {
+        window_id: String::new(),
         days: window.days.iter().map(ToString::to_string).collect(),
         start_time: format!("{:02}:{:02}", window.start_minute / 60, window.start_minute % 60),
         length_ms: window.length.0,
         time_zone: window.time_zone.clone(),
-    };
-    group.windows.iter().map(one).collect()
+    }
 }
 
 /// The windows of a group, whether it is open at `now`, and when that changes.

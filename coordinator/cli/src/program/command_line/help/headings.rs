@@ -37,7 +37,10 @@ Example: rollcall patch --dry-run
 const HEADINGS: [(&str, &[&str]); 5] = [
     ("Group commands", &["group", "finalize", "window", "freeze", "token"]),
     ("Release commands", &["package", "pack", "channel", "quarantine"]),
-    ("Cluster commands", &["dashboard", "doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"]),
+    (
+        "Cluster commands",
+        &["schedule", "dashboard", "doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"],
+    ),
     ("Access commands", &["whoami", "context", "invite", "user", "key"]),
     ("Other commands", &["dev", "completions", "man", "version"]),
 ];

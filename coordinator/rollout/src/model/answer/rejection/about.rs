@@ -31,6 +31,7 @@ impl Rejection {
             Self::Assignment(rejection) => rejection.into(),
             Self::Notify(rejection) => rejection.into(),
             Self::Task(rejection) => rejection.into(),
+            Self::Schedule(rejection) => rejection.into(),
             Self::Alerts(rejection) => rejection.into(),
             other => other.into(),
         }

@@ -485,4 +485,7 @@ pub enum Rejection {
     /// A command that concerns Alertmanager is refused. Since feature level 7.
     #[error(transparent)]
     Alerts(#[from] AlertRejection),
+    /// A command for a schedule is refused. Since feature level 9.
+    #[error(transparent)]
+    Schedule(#[from] crate::model::schedule::ScheduleRejection),
 }

@@ -67,6 +67,7 @@ impl Event {
             | Self::PeerDescribed { .. }
             | Self::PeerStandingChanged { .. }
             | Self::Problem(_)
+            | Self::Schedule(_)
             | Self::LeaderChanged { .. }
             | Self::PeerMoved { .. }
             | Self::FeatureLevelRaised { .. }

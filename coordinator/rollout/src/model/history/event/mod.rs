@@ -471,6 +471,8 @@ pub enum Event {
         name: NodeName,
         installation: Box<crate::model::task::Installation>,
     },
+    /// Since feature level 9.
+    Schedule(Box<crate::model::schedule::ScheduleEvent>),
     /// INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     LevelTried {
@@ -489,6 +491,7 @@ impl Event {
             Self::Lock { change, .. } => change.name(),
             Self::Task(event) => event.name(),
             Self::Alerts(event) => (&**event).into(),
+            Self::Schedule(event) => (&event.change).into(),
             Self::Problem(event) => (&**event).into(),
             other => other.into(),
         }

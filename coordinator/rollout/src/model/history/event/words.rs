@@ -46,6 +46,7 @@ impl fmt::Display for Event {
                 write!(f, "peer {peer} runs version {version} on machine {machine_id}")
             }
             Self::PeerStandingChanged { peer, standing } => write!(f, "peer {peer} is {}", in_words(*standing)),
+            Self::Schedule(event) => event.fmt(f),
             Self::Problem(event) => event.fmt(f),
             Self::PackagesInstalled { name, installation, .. } => write!(f, "{name} installed {installation}"),
             Self::LeaderChanged { peer } => write!(f, "peer {peer} leads"),

@@ -32,7 +32,7 @@ const NOISE: &[&str] = &[
     "settle;clock 1m",
 ];
 
-fn run_file(name: &str) -> Vec<Log> {
+pub fn run_file(name: &str) -> Vec<Log> {
     let path = format!("{}/tests/maintenance/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     run(&format!("{SUBSCRIBED}; needs abcd redis.default"), &std::fs::read_to_string(path).unwrap())
 }

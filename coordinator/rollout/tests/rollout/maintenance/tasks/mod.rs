@@ -5,6 +5,7 @@
 mod host;
 mod keep_going;
 mod properties;
+pub mod schedules;
 
 use rollcall_ident::NodeId;
 use rollcall_rollout::{
@@ -31,6 +32,7 @@ pub fn logs() -> Vec<Log> {
         .flat_map(|(_, script)| packages::replay(script).1)
         .chain([properties::turn_at_the_raise()])
         .chain(keep_going::logs())
+        .chain(schedules::logs())
         .collect()
 }
 

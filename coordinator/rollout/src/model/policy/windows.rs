@@ -114,7 +114,7 @@ impl Window {
     }
 
     /// The open intervals around `now`.
-    fn openings(&self, now: WallTime) -> Vec<(WallTime, WallTime)> {
+    pub(crate) fn openings(&self, now: WallTime) -> Vec<(WallTime, WallTime)> {
         let (Some(zone), Some(now)) = (self.zone(), timestamp(now)) else { return Vec::new() };
         let today = zone.to_datetime(now).date();
         // BOUND: an opening from a week ago may still last, and the next is at most a week away.

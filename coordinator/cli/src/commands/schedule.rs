@@ -1,0 +1,153 @@
+//! `rollcall schedule`: the times at which the cluster patches its machines by itself.
+
+use clap::{Args, Subcommand};
+use rollcall_ident::{Millis, UserName};
+use rollcall_proto::v1;
+
+use crate::commands::task::{MachineArgs, RuleArgs, job_timeout_arg};
+use crate::commands::window::WindowArgs;
+use crate::display::output::View as _;
+use crate::display::view::{At, Changed, List, ScheduleHistoryView, SchedulePreviewView, ScheduleView};
+use crate::flows::guided::ConsentArgs;
+use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::maintenance::time_zone_warning;
+use crate::remote::app::App;
+use crate::remote::client::{read_options, schedules};
+
+/// The `schedule` subcommands.
+#[derive(Debug, Subcommand)]
+pub enum ScheduleCommand {
+    /// Create or replace a schedule; it patches with your rights
+    #[command(after_help = "\
+Examples:
+  rollcall schedule set nightly --start 03:00 --length 3h --time-zone Europe/Berlin
+  rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3")]
+    Set(Box<SetArgs>),
+    /// Show the schedules, or the recent occurrences of one
+    #[command(after_help = "Example:\n  rollcall schedule list nightly")]
+    List {
+        /// Show this schedule in full
+        name: Option<UserName>,
+        #[command(flatten)]
+        read: ReadArgs,
+    },
+    /// Begin an occurrence now, with the length of the window
+    #[command(after_help = "Example:\n  rollcall schedule start nightly")]
+    Start(NameArgs),
+    /// Remove a schedule; a patch that it has started goes on
+    #[command(after_help = "Example:\n  rollcall schedule remove nightly")]
+    Remove(NameArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct NameArgs {
+    /// The schedule
+    name: UserName,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+#[derive(Debug, Args)]
+#[command(arg = job_timeout_arg("Time limit for the installation on one machine [default: 2h]"))]
+pub struct SetArgs {
+    /// The schedule
+    name: UserName,
+    #[command(flatten)]
+    window: WindowArgs,
+    #[command(flatten)]
+    rules: RuleArgs,
+    /// Do not remove old kernels
+    #[arg(long)]
+    keep_old_kernels: bool,
+    /// The default, for a command line that was written for `rollcall patch`
+    #[arg(long, hide = true, conflicts_with = "keep_old_kernels")]
+    remove_old_kernels: bool,
+    /// How long a machine may have a security update pending, or old package lists, before that is a concern
+    #[arg(long, value_name = "DURATION", default_value = "14d")]
+    overdue_after: Millis,
+    #[command(flatten)]
+    machines: MachineArgs,
+    #[command(flatten)]
+    consent: ConsentArgs,
+    #[command(flatten)]
+    write: WriteArgs,
+}
+
+impl NameArgs {
+    fn to_request(&self) -> v1::ScheduleRequest {
+        v1::ScheduleRequest { name: self.name.to_string(), options: Some(self.write.clone().into_wire()) }
+    }
+}
+
+/// Runs a subcommand.
+pub async fn run(command: ScheduleCommand, app: &App) -> Outcome {
+    let done = match command {
+        ScheduleCommand::Set(args) => set(*args, app).await,
+        ScheduleCommand::List { name, read } => list(name, &read, app).await,
+        ScheduleCommand::Start(args) => start(&args, app).await,
+        ScheduleCommand::Remove(args) => remove(&args, app).await,
+    };
+    done.map(|()| Exit::Done).map_err(|failure| failure.or_too_old_for("`rollcall schedule`"))
+}
+
+async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
+    let window = args.window.into_window()?;
+    if let Some(warning) = window.time_zone.as_deref().and_then(time_zone_warning) {
+        app.output.note(&warning);
+    }
+    if args.overdue_after.0 == 0 {
+        return Err(Failure::Usage("--overdue-after 0s: expected a duration above zero, like 14d".to_owned()));
+    }
+    let (nodes, labels) = args.machines.selector.to_wire();
+    let spec = Some(v1::ScheduleSpec {
+        window: Some(window.into_wire()),
+        nodes,
+        labels,
+        patch: Some(args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app)),
+        parallel: args.machines.parallel.unwrap_or(1),
+        overdue_after_ms: args.overdue_after.0,
+    });
+    let name = args.name.to_string();
+    let mut request = v1::SetScheduleRequest { name, spec, options: Some(args.write.for_follow_up().into_wire()) };
+    let preview = app.client.call(request.clone(), async |channel, it| schedules(channel).preview(it).await).await?;
+    let mut view = SchedulePreviewView::from(preview);
+    args.consent.show(&view.to_table(app.output.page()), app)?;
+    if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {
+        return app.output.show_change(&view, "this was a dry run; nothing was changed");
+    }
+    request.options = Some(args.write.into_wire());
+    let response = app.client.call(request, async |channel, it| schedules(channel).set(it).await).await?;
+    view.revision = response.revision;
+    view.dry_run = false;
+    view.schedule = response.schedule.map_or(view.schedule, ScheduleView::from);
+    app.output.show_change(&view, &format!("schedule {} set at revision {}", args.name, view.revision))
+}
+
+async fn list(name: Option<UserName>, read: &ReadArgs, app: &App) -> Result<(), Failure> {
+    let request = v1::ListSchedulesRequest {
+        name: name.as_ref().map(ToString::to_string).unwrap_or_default(),
+        options: read_options(read),
+    };
+    let response = app.client.call(request, async |channel, it| schedules(channel).list(it).await).await?;
+    let list =
+        List { revision: response.revision, items: response.schedules.into_iter().map(ScheduleView::from).collect() };
+    if name.is_some() { app.output.show(&ScheduleHistoryView(list)) } else { app.output.show(&list) }
+}
+
+async fn start(args: &NameArgs, app: &App) -> Result<(), Failure> {
+    let response = app.client.call(args.to_request(), async |channel, it| schedules(channel).start(it).await).await?;
+    let item = ScheduleView::from(response.schedule.ok_or_else(|| Failure::incomplete_answer("the schedule"))?);
+    let doing = item.occurrences.first().map_or("has begun", |occurrence| &occurrence.summary);
+    let line = format!("schedule {0} {doing}; see `rollcall schedule list {0}`", args.name);
+    app.output.show_change(&At { revision: response.revision, item }, &line)
+}
+
+async fn remove(args: &NameArgs, app: &App) -> Result<(), Failure> {
+    let response = app.client.call(args.to_request(), async |channel, it| schedules(channel).remove(it).await).await?;
+    let line = format!(
+        "schedule {} removed at revision {}; a patch that it has started goes on",
+        args.name, response.revision
+    );
+    app.output.show_change(&Changed { revision: response.revision }, &line)
+}

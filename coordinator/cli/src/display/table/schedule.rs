@@ -1,0 +1,118 @@
+//! Schedules and their occurrences.
+
+use rollcall_ident::{Millis, escape_controls};
+
+use super::task::quoted;
+use super::window::window_text;
+use super::{NONE, counted, short_minute, some_of};
+use crate::display::output::{Page, Tone, View, cell, table, wrap};
+use crate::display::view::{List, OccurrenceView, ScheduleHistoryView, SchedulePreviewView, ScheduleView};
+
+impl View for List<ScheduleView> {
+    fn to_table(&self, page: &Page) -> String {
+        if self.items.is_empty() {
+            return "no schedules; `rollcall schedule set` lets the cluster patch its machines by itself".to_owned();
+        }
+        schedules_table(page, &self.items)
+    }
+}
+
+pub(super) fn schedules_table(page: &Page, schedules: &[ScheduleView]) -> String {
+    let rows = schedules.iter().map(|schedule| {
+        let last = schedule.occurrences.first();
+        [
+            cell(&schedule.name, Tone::Plain),
+            cell(short_minute(last.and_then(|last| last.opens_at.as_deref())), Tone::Plain),
+            last.map_or(cell(NONE, Tone::Plain), |last| cell(&last.status, tone_of(last))),
+            match schedule.halted {
+                Some(_) => cell("halted", Tone::Bad),
+                None => cell(short_minute(schedule.next_at.as_deref()), Tone::Plain),
+            },
+            cell(window_text(&schedule.window), Tone::Plain),
+        ]
+    });
+    table(page, ["SCHEDULE", "LAST (UTC)", "RESULT", "NEXT (UTC)", "OPENS"], &["OPENS"], rows)
+}
+
+fn tone_of(occurrence: &OccurrenceView) -> Tone {
+    match occurrence.status.as_str() {
+        "complete" => Tone::Good,
+        "running" | "frozen" => Tone::Plain,
+        "incomplete" | "stopped" => Tone::Warning,
+        _ => Tone::Bad,
+    }
+}
+
+impl View for ScheduleHistoryView {
+    fn to_table(&self, page: &Page) -> String {
+        let mut blocks = Vec::new();
+        for schedule in &self.0.items {
+            let setter = format!("{} has set it with:", escape_controls(&schedule.set_by));
+            blocks.push(format!("{}\n{setter}\n  {}", paragraph(page, "", &outlook(schedule)), command_line(schedule)));
+            blocks.extend(schedule.occurrences.iter().map(|occurrence| occurrence_lines(page, occurrence)));
+        }
+        blocks.join("\n\n")
+    }
+}
+
+fn outlook(schedule: &ScheduleView) -> String {
+    let next = match &schedule.halted {
+        Some(why) => format!("it patches nothing until somebody sets it again, because {why}"),
+        None => format!("next at {} UTC", short_minute(schedule.next_at.as_deref())),
+    };
+    format!("{}: {}; {next}", schedule.name, window_text(&schedule.window))
+}
+
+fn occurrence_lines(page: &Page, occurrence: &OccurrenceView) -> String {
+    let status = tone_of(occurrence).paint(&occurrence.status);
+    let patch = occurrence.rollout_id.as_ref().map(|id| format!("  {id}")).unwrap_or_default();
+    let mut lines = vec![format!("{} UTC  {status}{patch}", short_minute(occurrence.opens_at.as_deref()))];
+    lines.push(paragraph(page, "  ", &format!("it {}", occurrence.summary)));
+    lines.extend(occurrence.details.iter().map(|detail| paragraph(page, "  ", detail)));
+    lines.join("\n")
+}
+
+/// The command that sets the schedule as it is.
+fn command_line(schedule: &ScheduleView) -> String {
+    let window = &schedule.window;
+    let mut options = vec![("start", window.start_time.clone()), ("length", Millis(window.length_ms).to_string())];
+    options.push(("time-zone", window.time_zone.clone()));
+    options.extend((!window.days.is_empty()).then(|| ("days", window.days.join(","))));
+    for (option, values) in
+        [("nodes", &schedule.nodes), ("exclude", &schedule.exclude), ("no-restart", &schedule.no_restart)]
+    {
+        options.extend(values.iter().map(|value| (option, value.clone())));
+    }
+    options.extend(schedule.labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));
+    options.extend((schedule.reboot != "if-needed").then(|| ("reboot", schedule.reboot.clone())));
+    options.extend((schedule.parallel > 1).then(|| ("parallel", schedule.parallel.to_string())));
+    options.extend(schedule.timeout_ms.map(|limit| ("timeout", Millis(limit).to_string())));
+    options.push(("overdue-after", Millis(schedule.overdue_after_ms).to_string()));
+    let mut words = vec![format!("rollcall schedule set {}", schedule.name)];
+    words.extend(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
+    words.extend(schedule.security.then(|| "--security".to_owned()));
+    words.extend((!schedule.remove_old_kernels).then(|| "--keep-old-kernels".to_owned()));
+    escape_controls(&words.join(" ")).to_string()
+}
+
+impl View for SchedulePreviewView {
+    fn to_table(&self, page: &Page) -> String {
+        let mut sentences = vec![outlook(&self.schedule), format!("it installs {}", self.installs)];
+        if !self.machines.is_empty() {
+            let machines = counted(self.machine_count as usize, "machine");
+            sentences.push(format!("it selects {machines} now: {}", some_of(page, &self.machines, ", ")));
+        }
+        if !self.groups.is_empty() {
+            sentences.push(format!("their groups: {}", some_of(page, &self.groups, ", ")));
+        }
+        sentences.extend(self.effects.iter().cloned());
+        sentences.extend(self.obstacles.iter().map(|obstacle| format!("warning: {obstacle}")));
+        sentences.iter().map(|sentence| paragraph(page, "", sentence)).collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// Wraps a sentence. Its further lines are indented more than the first.
+fn paragraph(page: &Page, indent: &str, text: &str) -> String {
+    let lines = wrap(&escape_controls(text), page.width.saturating_sub(indent.len() + 2).max(20));
+    format!("{indent}{}", lines.join(&format!("\n{indent}  ")))
+}

@@ -1,0 +1,144 @@
+//! Schedules and their occurrences.
+
+use std::collections::BTreeMap;
+
+use rollcall_proto::v1;
+use serde::Serialize;
+
+use super::common::{empty_as_none, time};
+use super::{List, WindowView};
+
+/// A schedule.
+#[derive(Debug, Serialize)]
+pub struct ScheduleView {
+    pub name: String,
+    pub window: WindowView,
+    pub nodes: Vec<String>,
+    pub labels: BTreeMap<String, String>,
+    pub security: bool,
+    pub exclude: Vec<String>,
+    pub no_restart: Vec<String>,
+    pub reboot: String,
+    pub remove_old_kernels: bool,
+    pub timeout_ms: Option<u64>,
+    pub parallel: u32,
+    pub overdue_after_ms: u64,
+    pub set_by: String,
+    pub modified_revision: u64,
+    /// Why it does nothing until somebody sets it again.
+    pub halted: Option<String>,
+    pub next_at: Option<String>,
+    /// The newest first.
+    pub occurrences: Vec<OccurrenceView>,
+}
+
+/// One opening of its window, or one `schedule start`.
+#[derive(Debug, Serialize)]
+pub struct OccurrenceView {
+    pub opens_at: Option<String>,
+    pub until: Option<String>,
+    pub ended_at: Option<String>,
+    pub status: String,
+    pub by_request: bool,
+    pub rollout_id: Option<String>,
+    pub summary: String,
+    pub details: Vec<String>,
+    pub machine_count: u32,
+    pub patched_count: u32,
+    pub left_count: u32,
+    /// The first few.
+    pub left: Vec<UnfinishedMachineView>,
+}
+
+/// A machine that an occurrence has not finished.
+#[derive(Debug, Serialize)]
+pub struct UnfinishedMachineView {
+    pub node: String,
+    pub reason: String,
+    pub detail: String,
+}
+
+/// A list of one schedule, whose table has its occurrences.
+#[derive(Debug, Serialize)]
+pub struct ScheduleHistoryView(pub List<ScheduleView>);
+
+/// The answer of `schedule set`.
+#[derive(Debug, Serialize)]
+pub struct SchedulePreviewView {
+    pub revision: u64,
+    pub dry_run: bool,
+    pub schedule: ScheduleView,
+    /// The first 1,000.
+    pub machines: Vec<String>,
+    pub machine_count: u32,
+    pub groups: Vec<String>,
+    #[serde(skip)]
+    pub installs: String,
+    pub effects: Vec<String>,
+    /// What no occurrence can do without a person.
+    pub obstacles: Vec<String>,
+}
+
+impl From<v1::Schedule> for ScheduleView {
+    fn from(schedule: v1::Schedule) -> Self {
+        let spec = schedule.spec.unwrap_or_default();
+        let patch = spec.patch.unwrap_or_default();
+        let rules = patch.rules.unwrap_or_default();
+        Self {
+            name: schedule.name,
+            window: spec.window.unwrap_or_default().into(),
+            nodes: spec.nodes,
+            labels: spec.labels.into_iter().collect(),
+            security: rules.security,
+            exclude: rules.exclude,
+            no_restart: rules.no_restart,
+            reboot: rules.reboot,
+            remove_old_kernels: rules.remove_old_kernels,
+            timeout_ms: Some(patch.timeout_ms).filter(|limit| *limit > 0),
+            parallel: spec.parallel,
+            overdue_after_ms: spec.overdue_after_ms,
+            set_by: schedule.set_by,
+            modified_revision: schedule.modified_revision,
+            halted: empty_as_none(schedule.halted),
+            next_at: time(schedule.next_at.as_ref()),
+            occurrences: schedule.occurrences.into_iter().map(OccurrenceView::from).collect(),
+        }
+    }
+}
+
+impl From<v1::Occurrence> for OccurrenceView {
+    fn from(occurrence: v1::Occurrence) -> Self {
+        let unfinished =
+            |v1::UnfinishedMachine { node, reason, detail }| UnfinishedMachineView { node, reason, detail };
+        Self {
+            opens_at: time(occurrence.opens_at.as_ref()),
+            until: time(occurrence.until.as_ref()),
+            ended_at: time(occurrence.ended_at.as_ref()),
+            status: occurrence.status,
+            by_request: occurrence.by_request,
+            rollout_id: empty_as_none(occurrence.rollout_id),
+            summary: occurrence.summary,
+            details: occurrence.details,
+            machine_count: occurrence.machine_count,
+            patched_count: occurrence.patched_count,
+            left_count: occurrence.left_count,
+            left: occurrence.left.into_iter().map(unfinished).collect(),
+        }
+    }
+}
+
+impl From<v1::PreviewScheduleResponse> for SchedulePreviewView {
+    fn from(preview: v1::PreviewScheduleResponse) -> Self {
+        Self {
+            revision: preview.revision,
+            dry_run: true,
+            schedule: preview.schedule.unwrap_or_default().into(),
+            machines: preview.machines,
+            machine_count: preview.machine_count,
+            groups: preview.groups,
+            installs: preview.installs,
+            effects: preview.effects,
+            obstacles: preview.obstacles,
+        }
+    }
+}

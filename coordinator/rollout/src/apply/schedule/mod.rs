@@ -1,0 +1,186 @@
+//! The commands for schedules. `occurrences.rs` follows their calendars.
+
+mod occurrences;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use rollcall_ident::{NodeId, Revision, UserName, WallTime};
+
+use super::Transition;
+use crate::model::access::{KeyHolder, Proof};
+use crate::model::answer::{Rejection, Reply};
+use crate::model::history::Event;
+use crate::model::map::Map;
+use crate::model::schedule::{
+    MAX_SCHEDULES, Occurrence, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
+    ScheduleSpec, ScheduleVerb,
+};
+use crate::model::state::AlarmKey;
+use crate::model::task::{JobKind, StartTask, VersionSets};
+
+impl Transition<'_> {
+    pub(super) fn change_schedule(
+        &mut self,
+        ScheduleCommand { name, verb }: &ScheduleCommand,
+    ) -> Result<Reply, Rejection> {
+        if let Some(schedule) = self.state.schedules.get(name) {
+            self.expect_unchanged_since(schedule.modified_revision)?;
+            // ORDER: a change must not hide an occurrence that has been missed or has ended by now.
+            self.follow_schedule(name);
+        } else if !matches!(verb, ScheduleVerb::Set(_)) {
+            return Err(ScheduleRejection::UnknownSchedule(name.clone()).into());
+        }
+        match verb {
+            ScheduleVerb::Set(spec) => self.set_schedule(name, spec)?,
+            ScheduleVerb::Remove => {
+                self.state.schedules.remove(name);
+                self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
+                self.emit_schedule(name, ScheduleChange::ScheduleRemoved);
+            }
+            ScheduleVerb::Start => self.start_by_request(name)?,
+            ScheduleVerb::StartPatch { occurrence, versions, planned_nodes } => {
+                let patch = self.planned_patch(name, *occurrence, versions.clone(), planned_nodes)?;
+                let id = self.free_id();
+                let started = self.start_task(&patch)?;
+                self.running_mut(name).patch = Some(id);
+                self.task_mut(id).machines.requested_by = self.running_mut(name).requested_by.clone();
+                return Ok(started);
+            }
+            ScheduleVerb::NoteNoWork { occurrence, planned_nodes } => {
+                self.end_without_work(name, *occurrence, planned_nodes)?
+            }
+            ScheduleVerb::NoteProblem { occurrence, problem } => {
+                self.expect_unplanned(name, *occurrence)?;
+                self.running_mut(name).problem.clone_from(problem);
+                self.emit_schedule(name, ScheduleChange::OccurrenceDelayed { problem: problem.clone() });
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    fn set_schedule(&mut self, name: &UserName, spec: &Arc<ScheduleSpec>) -> Result<(), ScheduleRejection> {
+        let invalid =
+            |(field, problem): (&str, _)| ScheduleRejection::InvalidSchedule { field: field.to_owned(), problem };
+        spec.window.validate().map_err(invalid)?;
+        let proof = self.proof.unwrap_or(Proof::Claimed);
+        if let Proof::Bearer(key) = proof
+            && let KeyHolder::Bearer { name, expiry: Some(_), .. } = &self.state.access().keys[&key].holder
+        {
+            return Err(ScheduleRejection::KeyExpires(name.clone()));
+        }
+        let now = self.now.wall_time;
+        let mut schedule = Schedule {
+            spec: spec.clone(),
+            set_by: self.actor.clone(),
+            proof,
+            modified_revision: self.revision,
+            created_at: now,
+            counts_after: now,
+            calendar_read_at: now,
+            is_restored: false,
+            running: None,
+            results: Vec::new(),
+            left_counts: Map::default(),
+        };
+        match self.state.schedules.get(name) {
+            Some(earlier) => inherit(&mut schedule, earlier.clone()),
+            None if self.state.schedules.len() >= MAX_SCHEDULES => return Err(ScheduleRejection::TooManySchedules),
+            None => {}
+        }
+        self.state.schedules.insert(name.clone(), schedule);
+        self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
+        self.emit_schedule(name, ScheduleChange::ScheduleSet(spec.clone()));
+        Ok(())
+    }
+
+    fn start_by_request(&mut self, name: &UserName) -> Result<(), ScheduleRejection> {
+        let schedule = &self.state.schedules[name];
+        if schedule.halt_in(self.state).is_some() {
+            return Err(ScheduleRejection::ScheduleHalted(name.clone()));
+        }
+        if schedule.running.is_some() {
+            return Err(ScheduleRejection::OccurrenceRunning(name.clone()));
+        }
+        let now = self.now.wall_time;
+        let period = (now, WallTime(now.0 + schedule.spec.window.length.0));
+        self.begin_occurrence(
+            name,
+            Occurrence { requested_by: Some(self.actor.clone()), ..Occurrence::new(period, self.revision) },
+        );
+        Ok(())
+    }
+
+    /// INVARIANT I-77: an occurrence starts at most one patch, however many leaders have planned one.
+    fn expect_unplanned(&self, name: &UserName, occurrence: Revision) -> Result<(), ScheduleRejection> {
+        let is_unplanned = self.state.schedules[name].unplanned_occurrence() == Some(occurrence);
+        if is_unplanned { Ok(()) } else { Err(ScheduleRejection::OccurrenceChanged) }
+    }
+
+    fn planned_patch(
+        &self,
+        name: &UserName,
+        occurrence: Revision,
+        versions: VersionSets,
+        planned_nodes: &BTreeSet<NodeId>,
+    ) -> Result<StartTask, ScheduleRejection> {
+        self.expect_unplanned(name, occurrence)?;
+        let patch = self.state.schedules[name].patch_with(self.state, versions);
+        Ok(StartTask { unplanned_nodes: &patch.nodes - planned_nodes, ..patch })
+    }
+
+    fn end_without_work(
+        &mut self,
+        name: &UserName,
+        occurrence: Revision,
+        planned_nodes: &BTreeSet<NodeId>,
+    ) -> Result<(), ScheduleRejection> {
+        let patch = self.planned_patch(name, occurrence, VersionSets::new(), planned_nodes)?;
+        // A machine that has joined meanwhile must not pass for patched.
+        if patch.unplanned_nodes.iter().any(|id| self.state.absence_of(&self.state.nodes[id], JobKind::Patch).is_none())
+        {
+            return Err(ScheduleRejection::OccurrenceChanged);
+        }
+        self.end_with_stock(name);
+        Ok(())
+    }
+
+    /// A restored state may have forgotten occurrences, and may be a trial beside the real cluster.
+    pub(super) fn halt_restored_schedules(&mut self) {
+        for name in self.state.schedules.clone().keys() {
+            self.schedule_mut(name).is_restored = true;
+        }
+    }
+
+    fn schedule_mut(&mut self, name: &UserName) -> &mut Schedule {
+        self.state.schedules.get_mut(name).expect("the caller looked it up")
+    }
+
+    fn running_mut(&mut self, name: &UserName) -> &mut Occurrence {
+        self.schedule_mut(name).running.as_mut().expect("the caller has seen it run")
+    }
+
+    fn emit_schedule(&mut self, name: &UserName, change: ScheduleChange) {
+        self.emit(Event::Schedule(Box::new(ScheduleEvent { name: name.clone(), change })));
+    }
+}
+
+/// Gives a schedule the past of the one that it replaces.
+fn inherit(schedule: &mut Schedule, earlier: Schedule) {
+    let openings = schedule.spec.window.openings(schedule.calendar_read_at);
+    if earlier.spec.window == schedule.spec.window {
+        schedule.counts_after = schedule.counts_after.min(earlier.counts_after);
+    }
+    // No patch starts in an opening that the schedule no longer has.
+    let running = earlier.running.and_then(|running| {
+        if running.requested_by.is_some() || running.patch.is_some() {
+            return Some(running);
+        }
+        let (_, until) = openings.into_iter().find(|(from, _)| *from == running.opens_at)?;
+        Some(Occurrence { until, ..running })
+    });
+    schedule.running = running.map(|running| Occurrence { revision: schedule.modified_revision, ..running });
+    schedule.created_at = schedule.created_at.min(earlier.created_at);
+    schedule.results = earlier.results;
+    schedule.left_counts = earlier.left_counts;
+}

@@ -1,0 +1,106 @@
+//! The commands, events and rejections of schedules.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use bincode::{Decode, Encode};
+use rollcall_ident::{NodeId, Revision, UserName, WallTime};
+
+use super::{MAX_SCHEDULES, OccurrenceResult, ScheduleSpec};
+use crate::model::answer::Reason;
+use crate::model::log::Command;
+use crate::model::policy::in_words;
+use crate::model::task::VersionSets;
+
+/// A command for one schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct ScheduleCommand {
+    /// The schedule.
+    pub name: UserName,
+    /// What to do.
+    pub verb: ScheduleVerb,
+}
+
+/// What a command does to a schedule. The leader's verbs name the revision of their occurrence.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[expect(missing_docs, reason = "the fields are what their names say")]
+pub enum ScheduleVerb {
+    /// Creates or replaces it. It gets the caller's rights.
+    Set(Arc<ScheduleSpec>),
+    /// Removes it. A patch that it has started goes on.
+    Remove,
+    /// Begins an occurrence now.
+    Start,
+    /// Starts the patch. The leader proposes this in the name of whoever has set the schedule.
+    StartPatch { occurrence: Revision, versions: VersionSets, planned_nodes: BTreeSet<NodeId> },
+    /// Every machine that can take part has answered, and none has work.
+    NoteNoWork { occurrence: Revision, planned_nodes: BTreeSet<NodeId> },
+    /// The leader could not start the patch, and tries again.
+    NoteProblem { occurrence: Revision, problem: String },
+}
+
+impl ScheduleVerb {
+    /// The command that does this to the schedule.
+    #[must_use]
+    pub fn on(self, name: &UserName) -> Command {
+        Command::Schedule(Box::new(ScheduleCommand { name: name.clone(), verb: self }))
+    }
+}
+
+/// A change of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct ScheduleEvent {
+    /// The schedule.
+    pub name: UserName,
+    /// What has happened to it.
+    pub change: ScheduleChange,
+}
+
+/// What has happened to a schedule. The names are part of the API.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "the text of each event says what it is")]
+pub enum ScheduleChange {
+    ScheduleSet(Arc<ScheduleSpec>),
+    ScheduleRemoved,
+    OccurrenceBegan { until: WallTime },
+    OccurrenceDelayed { problem: String },
+    OccurrenceEnded(Arc<OccurrenceResult>),
+}
+
+impl fmt::Display for ScheduleEvent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "schedule {} ", self.name)?;
+        match &self.change {
+            ScheduleChange::ScheduleSet(spec) => write!(f, "set: {}; {}", spec.window, spec.patch.rules.description()),
+            ScheduleChange::ScheduleRemoved => f.write_str("removed"),
+            ScheduleChange::OccurrenceBegan { until } => write!(f, "has begun, and has until {}", in_words(*until)),
+            ScheduleChange::OccurrenceDelayed { problem } => write!(f, "can't start its patch yet: {problem}"),
+            ScheduleChange::OccurrenceEnded(result) => f.write_str(&result.summary()),
+        }
+    }
+}
+
+/// Why a command for a schedule has no effect.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "the messages say what they are")]
+pub enum ScheduleRejection {
+    #[error("there is no schedule {0}; `rollcall schedule list` shows them")]
+    UnknownSchedule(UserName),
+    #[error("there are {MAX_SCHEDULES} schedules already; remove one")]
+    TooManySchedules,
+    #[error("{field}: {problem}")]
+    InvalidSchedule { field: String, problem: Reason },
+    #[error("the key {0} expires, and the schedule would stop with it; log in, or use a key without `--ttl`")]
+    KeyExpires(UserName),
+    #[error("the schedule {0} is running already; see `rollcall schedule list {0}`")]
+    OccurrenceRunning(UserName),
+    #[error(
+        "the schedule {0} has stopped; `rollcall schedule list {0}` says why, and `rollcall schedule set` takes it over"
+    )]
+    ScheduleHalted(UserName),
+    #[error("the occurrence has changed since its machines were asked")]
+    OccurrenceChanged,
+}

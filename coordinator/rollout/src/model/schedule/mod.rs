@@ -1,0 +1,142 @@
+//! Schedules: the times at which the cluster patches its machines by itself. Since feature level 9.
+//!
+//! ```text
+//! a window opens ─→ occurrence ─the leader has asked the machines→ patch ─it ends, or is paused at the window's end→ result
+//!                       └───────── no machine has work, or the window ends first ────────────────────────────────────┘
+//! ```
+
+mod command;
+mod result;
+
+use std::sync::Arc;
+
+use bincode::record;
+use rollcall_ident::{Millis, NodeId, Revision, RolloutId, UserName, WallTime};
+
+pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
+pub use result::{LeftMachine, LeftReason, OccurrenceOutcome, OccurrenceResult};
+
+use crate::model::access::Proof;
+use crate::model::assignment::Selector;
+use crate::model::log::Actor;
+use crate::model::map::Map;
+use crate::model::policy::Window;
+use crate::model::state::{Node, State};
+use crate::model::task::PatchJob;
+
+/// BOUND: every entry looks at each schedule.
+pub(crate) const MAX_SCHEDULES: usize = 64;
+
+/// BOUND: the results of one schedule in the state. The history has the events of older ones.
+pub(crate) const MAX_RESULTS: usize = 30;
+
+/// The leaders' clocks may differ by this much. A larger step back means that somebody has set the clock.
+pub(crate) const CLOCK_TOLERANCE: Millis = Millis::from_secs(60);
+
+/// What a person has set.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ScheduleSpec {
+    /// Each opening is one occurrence.
+    pub window: Window,
+    /// An empty one selects all machines.
+    pub selector: Selector,
+    /// It has no versions. Each occurrence chooses its own.
+    pub patch: PatchJob,
+    /// The most machines that have their turn together.
+    pub parallel: u32,
+    /// How long a machine may have a security update pending, or old lists, before that is a concern.
+    pub overdue_after: Millis,
+}
+
+/// A schedule and its recent past.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Schedule {
+    /// What it does.
+    pub spec: Arc<ScheduleSpec>,
+    /// It acts with the present rights of this caller.
+    pub set_by: Actor,
+    pub(crate) proof: Proof,
+    /// When it was last set.
+    pub modified_revision: Revision,
+    pub(crate) created_at: WallTime,
+    /// No opening up to this time counts: the window was set later, or the result is forgotten.
+    pub(crate) counts_after: WallTime,
+    /// When `apply` has last read the calendar.
+    pub(crate) calendar_read_at: WallTime,
+    /// The cluster was restored or recovered since it was set.
+    pub(crate) is_restored: bool,
+    /// The occurrence that has no result yet.
+    pub running: Option<Occurrence>,
+    /// The oldest first.
+    pub results: Vec<Arc<OccurrenceResult>>,
+    /// How many occurrences in a row have left each machine, although it was open to them.
+    pub(crate) left_counts: Map<NodeId, u32>,
+}
+
+/// One opening of a schedule's window, or one `schedule start`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Occurrence {
+    /// When it was due.
+    pub opens_at: WallTime,
+    /// No turn passes commit point B from this time on.
+    pub until: WallTime,
+    /// The entry with which it began, or with which its schedule was last set. A plan holds only for this revision.
+    pub revision: Revision,
+    /// Who has started it, unless the calendar has.
+    pub requested_by: Option<Actor>,
+    /// Its patch, once that has started.
+    pub patch: Option<RolloutId>,
+    /// What keeps the patch from starting. It is the outcome if it lasts.
+    pub obstacle: Option<OccurrenceOutcome>,
+    /// Why the leader's last try has started no patch.
+    pub problem: String,
+}
+
+record! { ScheduleSpec {
+    required: [window, selector, patch, parallel, overdue_after],
+    optional: [],
+}}
+
+record! { Schedule {
+    required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
+    optional: [1 is_restored, 2 running, 3 results, 4 left_counts],
+}}
+
+record! { Occurrence {
+    required: [opens_at, until, revision],
+    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem],
+}}
+
+impl ScheduleSpec {
+    pub(crate) fn selects(&self, node: &Node) -> bool {
+        self.selector.is_empty() || self.selector.matches(node)
+    }
+}
+
+impl Occurrence {
+    pub(crate) fn new((opens_at, until): (WallTime, WallTime), revision: Revision) -> Self {
+        Self { opens_at, until, revision, requested_by: None, patch: None, obstacle: None, problem: String::new() }
+    }
+}
+
+impl Schedule {
+    /// Those that the calendar has started, with the running one.
+    pub(crate) fn regular_occurrences(&self) -> impl Iterator<Item = &Occurrence> {
+        let all = self.results.iter().map(|result| &result.occurrence).chain(&self.running);
+        all.filter(|occurrence| occurrence.requested_by.is_none())
+    }
+}
+
+impl State {
+    /// The schedules by name.
+    #[must_use]
+    pub fn schedules(&self) -> &Map<UserName, Schedule> {
+        &self.schedules
+    }
+
+    /// Whether the result of an occurrence will tell of this task's end.
+    pub(crate) fn is_patch_of_running_occurrence(&self, id: RolloutId) -> bool {
+        let mut running = self.schedules.values().filter_map(|schedule| schedule.running.as_ref());
+        running.any(|occurrence| occurrence.patch == Some(id))
+    }
+}

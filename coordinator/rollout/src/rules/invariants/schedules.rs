@@ -1,0 +1,24 @@
+//! The invariants of schedules.
+
+use std::collections::BTreeSet;
+
+use super::Findings;
+use crate::model::schedule::MAX_RESULTS;
+use crate::model::state::State;
+use crate::model::task::PatchTerms;
+
+pub(super) fn check_schedules(state: &State, found: &mut Findings) {
+    for (name, schedule) in state.schedules.iter() {
+        let mut openings = BTreeSet::new();
+        let is_each_once = schedule.regular_occurrences().all(|occurrence| openings.insert(occurrence.opens_at));
+        found.require("I-77", is_each_once, || format!("the schedule {name} has two occurrences of one opening"));
+        found.require("I-14", schedule.results.len() <= MAX_RESULTS, || {
+            format!("the schedule {name} has too many results")
+        });
+        if let Some((running, id)) = schedule.running.as_ref().and_then(|running| Some((running, running.patch?))) {
+            let terms = PatchTerms { keeps_going: true, until: Some(running.until) };
+            let ends_in_time = state.tasks.get(&id).is_some_and(|patch| patch.machines.terms == terms);
+            found.require("I-77", ends_in_time, || format!("{id} does not end with the window of {name}"));
+        }
+    }
+}

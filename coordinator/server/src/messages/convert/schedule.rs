@@ -1,0 +1,129 @@
+//! Schedules and their occurrences.
+
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Millis, Revision, UserName, WallTime};
+use rollcall_proto::v1;
+use rollcall_rollout::{
+    Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule, ScheduleSpec, State,
+    schedule_effects, schedule_obstacles,
+};
+
+use super::agent::missing;
+use super::job::parse_patch_job;
+use super::moment::timestamp;
+use super::patch::rules;
+use super::window::{calendar, window};
+use super::{FieldError, selector};
+
+const DEFAULT_OVERDUE_AFTER: Millis = Millis::from_secs(14 * 24 * 3_600);
+
+/// BOUND: the machines that a preview names.
+const MAX_MACHINES: usize = 1_000;
+
+/// # Errors
+/// Names the first invalid field. `apply` validates the window as a whole.
+pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldError> {
+    let v1::ScheduleSpec { window: given, nodes, labels, patch, parallel, overdue_after_ms } =
+        spec.ok_or_else(|| missing("spec"))?;
+    let default_rules = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
+    let patch = patch.map_or(Ok(PatchJob { rules: default_rules, ..PatchJob::default() }), parse_patch_job)?;
+    if !patch.sets.is_empty() {
+        return Err(FieldError::new("patch.sets", "must be empty, because each occurrence chooses its versions"));
+    }
+    Ok(ScheduleSpec {
+        window: window(given.ok_or_else(|| missing("window"))?)?,
+        selector: selector(&nodes, &labels)?,
+        patch,
+        parallel: parallel.max(1),
+        overdue_after: if overdue_after_ms == 0 { DEFAULT_OVERDUE_AFTER } else { Millis(overdue_after_ms) },
+    })
+}
+
+/// All schedules, each with its last result.
+pub fn all(state: &State, now: WallTime) -> Vec<v1::Schedule> {
+    state.schedules().keys().filter_map(|name| named(state, name, now, 1)).collect()
+}
+
+/// The schedule with its last `result_count` results.
+pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize) -> Option<v1::Schedule> {
+    let schedule: &Schedule = state.schedules().get(name)?;
+    let halt = schedule.halt_in(state);
+    let results = schedule.results.iter().rev().take(result_count).map(|result| ended(result));
+    Some(v1::Schedule {
+        name: name.to_string(),
+        spec: Some(spec(&schedule.spec)),
+        set_by: schedule.set_by.0.clone(),
+        modified_revision: schedule.modified_revision.0,
+        next_at: schedule.next_opening(now).filter(|_| halt.is_none()).map(timestamp),
+        halted: halt.map(|halt| halt.to_string()).unwrap_or_default(),
+        occurrences: schedule.running.iter().map(running).chain(results).collect(),
+    })
+}
+
+/// `state` is a copy in which the schedule was set.
+pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision) -> v1::PreviewScheduleResponse {
+    let schedule = &state.schedules()[name];
+    let machines: Vec<_> = schedule.machines_in(state).collect();
+    let groups: BTreeSet<_> = machines.iter().flat_map(|node| node.services.keys()).collect();
+    v1::PreviewScheduleResponse {
+        revision: revision.0,
+        schedule: named(state, name, now, 1),
+        machines: machines.iter().take(MAX_MACHINES).map(|node| node.name.to_string()).collect(),
+        machine_count: u32::try_from(machines.len()).unwrap_or(u32::MAX),
+        groups: groups.into_iter().map(ToString::to_string).collect(),
+        installs: schedule.spec.patch.rules.description(),
+        effects: schedule_effects(state, schedule),
+        obstacles: schedule_obstacles(state, schedule, now),
+    }
+}
+
+fn spec(ScheduleSpec { window, selector, patch, parallel, overdue_after }: &ScheduleSpec) -> v1::ScheduleSpec {
+    let timeout_ms = patch.timeout.map_or(0, |timeout| timeout.0);
+    v1::ScheduleSpec {
+        window: Some(calendar(window)),
+        nodes: selector.names.iter().map(ToString::to_string).collect(),
+        labels: selector.labels.clone().into_iter().collect(),
+        patch: Some(v1::PatchJob { rules: Some(rules(&patch.rules)), sets: Vec::new(), timeout_ms }),
+        parallel: *parallel,
+        overdue_after_ms: overdue_after.0,
+    }
+}
+
+fn running(occurrence: &Occurrence) -> v1::Occurrence {
+    let summary = match (occurrence.patch, occurrence.obstacle) {
+        (Some(id), _) => format!("has started the patch {id}"),
+        (None, Some(OccurrenceOutcome::Frozen)) => "waits for the end of a freeze".to_owned(),
+        (None, Some(_)) => "waits for somebody to set it again".to_owned(),
+        (None, None) if occurrence.problem.is_empty() => "asks the machines for their updates".to_owned(),
+        (None, None) => format!("can't start its patch yet: {}", occurrence.problem),
+    };
+    v1::Occurrence {
+        opens_at: Some(timestamp(occurrence.opens_at)),
+        until: Some(timestamp(occurrence.until)),
+        status: "running".to_owned(),
+        by_request: occurrence.requested_by.is_some(),
+        rollout_id: occurrence.patch.map(|id| id.to_string()).unwrap_or_default(),
+        summary,
+        ..v1::Occurrence::default()
+    }
+}
+
+fn ended(result: &OccurrenceResult) -> v1::Occurrence {
+    let left = result.left.iter().map(|left| v1::UnfinishedMachine {
+        node: left.node.to_string(),
+        reason: <&str>::from(&left.reason).to_owned(),
+        detail: left.reason.to_string(),
+    });
+    v1::Occurrence {
+        ended_at: Some(timestamp(result.ended_at)),
+        status: result.outcome.to_string(),
+        summary: result.summary(),
+        details: result.details(),
+        machine_count: result.machine_count,
+        patched_count: result.patched_count,
+        left_count: result.left_count,
+        left: left.collect(),
+        ..running(&result.occurrence)
+    }
+}

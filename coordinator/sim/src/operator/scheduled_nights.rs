@@ -1,0 +1,71 @@
+//! Lets the cluster start a night's patch. A run is too short for a day, so each night moves the schedule's window.
+
+use std::time::Duration;
+
+use rollcall_ident::RolloutId;
+use rollcall_proto::v1;
+use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
+use tokio::time::sleep;
+
+use super::{Operator, POLL_INTERVAL};
+use crate::judge::Violation;
+use crate::machines::EPOCH_MS;
+use crate::nights::Night;
+
+const NAME: &str = "nightly";
+const MINUTE_MS: u64 = 60_000;
+
+/// BOUND: from the opening to the patch, and the time that setting the schedule may take.
+const START_MS: u64 = 5_000;
+
+impl Operator {
+    /// Sets the schedule to the next full minute, and returns that time `lead_ms` before it.
+    pub(super) async fn schedule_night(&mut self, night: &Night, length_ms: u64, lead_ms: u64) -> u64 {
+        self.judge.offer_versions(night.versions);
+        let opens_ms = (self.judge.now_ms() + lead_ms + START_MS).next_multiple_of(MINUTE_MS);
+        let minute = (EPOCH_MS + opens_ms) / MINUTE_MS;
+        let start_time = format!("{:02}:{:02}", minute / 60 % 24, minute % 60);
+        let window = Some(v1::Window { start_time, length_ms, ..Default::default() });
+        let spec = &v1::ScheduleSpec { window, parallel: night.parallel, ..Default::default() };
+        let set = |channel, options| async move {
+            let request =
+                v1::SetScheduleRequest { name: NAME.to_owned(), spec: Some(spec.clone()), options: Some(options) };
+            Ok(ScheduleServiceClient::new(channel).set(request).await?.into_inner().revision)
+        };
+        let options = self.caller.options();
+        self.caller.write("set the schedule", options, set).await;
+        sleep(Duration::from_millis((opens_ms - lead_ms).saturating_sub(self.judge.now_ms()))).await;
+        opens_ms
+    }
+
+    pub(super) async fn await_scheduled_patch(&mut self, opens_ms: u64) -> Option<RolloutId> {
+        while self.judge.now_ms() < opens_ms + START_MS {
+            if let Some(id) = self.occurrences_of(opens_ms).await.iter().find_map(|it| it.rollout_id.parse().ok()) {
+                self.judge.count("scheduled patches");
+                return Some(id);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        None
+    }
+
+    pub(super) async fn expect_one_occurrence(&mut self, opens_ms: u64) {
+        let count = self.occurrences_of(opens_ms).await.len();
+        if count > 1 {
+            self.judge.report(Violation::new("I-77", format_args!("one window has had {count} occurrences")));
+        }
+    }
+
+    async fn occurrences_of(&mut self, opens_ms: u64) -> Vec<v1::Occurrence> {
+        let list = |channel| async {
+            let request = v1::ListSchedulesRequest { name: NAME.to_owned(), options: None };
+            let answer = ScheduleServiceClient::new(channel).list(request).await?.into_inner();
+            Ok((answer.revision, answer.schedules))
+        };
+        let schedules = self.caller.read(list).await.unwrap_or_default();
+        let is_tonight = |it: &v1::Occurrence| {
+            it.opens_at.is_some_and(|at| at.seconds.unsigned_abs() * 1_000 >= EPOCH_MS + opens_ms)
+        };
+        schedules.into_iter().flat_map(|schedule| schedule.occurrences).filter(is_tonight).collect()
+    }
+}

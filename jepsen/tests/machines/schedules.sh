@@ -1,0 +1,76 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
+# `rollcall schedule`, as cases for `run_cases` on m1 and m2. m1 is the peer.
+# shellcheck source=/dev/null
+. keep-going.sh
+
+# occurrences FIELD: the newest first.
+occurrences() {
+    rollcall schedule list nightly -o json | jq -r "[.items[0].occurrences[].$1] | join(\" \")"
+}
+
+# run_occurrence STATUS
+run_occurrence() {
+    rollcall schedule start nightly
+    eventually expect "$1 *" occurrences status
+}
+
+schedule_begins_late_and_outlasts_the_reboot_of_its_only_peer() {
+    local boot opens_at
+    start_with_library nightly "$MEMBERS"
+    boot=$(boot_id m1)
+    library libnightly 2 'touch /run/reboot-required'
+    opens_at=$((($(date +%s) + 80) / 60 * 60))
+    answers 0 "removal of old kernels*2 machines now: m1, m2*m1: the peer is upgraded too*schedule nightly set" \
+        schedule set nightly --start "$(TZ=Asia/Tokyo date -d @$opens_at +%H:%M)" --length 1h --time-zone Asia/Tokyo --yes
+    on m1 systemctl stop rollcall-coordinator
+    eventually eval '(($(date +%s) > opens_at))'
+    on m1 systemctl start rollcall-coordinator
+    eventually has_rebooted m1 "$boot"
+    eventually expect complete occurrences status
+    expect_package m1 libnightly 2
+    expect_package m2 libnightly 2
+    answers 0 "has patched 2 of 2 machines*installed: libnightly" schedule list nightly
+    answers 0 "SCHEDULE*nightly*complete" status
+}
+
+occurrence_without_work_starts_no_patch() {
+    local rollouts
+    rollouts=$(rollcall rollout list -o json | jq '.items | length')
+    run_occurrence complete
+    expect "$rollouts" eval "rollcall rollout list -o json | jq '.items | length'"
+}
+
+schedule_stops_with_its_key_and_the_printed_command_takes_it_over() {
+    local key options
+    key=$(rollcall key create nightly --role operator,patcher | grep -o 'rollcall-key-[^ ]*' | sed -n 1p)
+    on m1 env ROLLCALL_KEY="$key" rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 20s \
+        --nodes 'm[2-3]' --exclude 'linux-*' --timeout 1h --keep-old-kernels --yes
+    options=$(rollcall schedule list -o json | jq '.items[0] | del(.set_by, .modified_revision)')
+    rollcall key revoke nightly
+    eventually answers 1 "key:nightly has set it, and may no longer patch" status
+    answers 1 schedule_halted schedule start nightly
+    on m1 sh -c "$(rollcall schedule list nightly | grep '^  rollcall schedule set') --yes"
+    [ "$options" = "$(rollcall schedule list -o json | jq '.items[0] | del(.set_by, .modified_revision)')" ]
+    eventually answers 0 "nothing needs a person" status
+}
+
+machine_that_is_left_twice_is_a_concern() {
+    pending_library libleft m2
+    on m2 mount -t tmpfs -o nr_inodes=1 none /var/lib/apt/lists
+    run_occurrence incomplete
+    run_occurrence incomplete
+    eventually answers 1 "in a row have left m2" status
+    rollcall status || true
+    on m2 umount /var/lib/apt/lists
+    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --yes
+    run_occurrence complete
+    expect_package m2 libleft 2
+    eventually answers 0 "nothing needs a person" status
+    rollcall schedule list nightly
+    rollcall schedule remove nightly
+    answers 0 "no schedules" schedule list
+}
+
+SCHEDULE_CASES="schedule_begins_late_and_outlasts_the_reboot_of_its_only_peer occurrence_without_work_starts_no_patch
+    schedule_stops_with_its_key_and_the_printed_command_takes_it_over machine_that_is_left_twice_is_a_concern"
