@@ -121,6 +121,13 @@ async fn without_a_majority_reads_and_writes_say_so_and_stale_reads_answer() {
     declare(&cluster.peers[0], GROUP).await;
     let leader = cluster.leader().await;
     let lonely = (leader + 1) % 3;
+    // A linearizable read waits until this follower has the group.
+    cluster.peers[lonely]
+        .groups()
+        .await
+        .get(v1::GetGroupRequest { name: GROUP.to_owned(), options: None })
+        .await
+        .unwrap();
     cluster.peers[leader].kill();
     cluster.peers[(leader + 2) % 3].kill();
     let peer = &cluster.peers[lonely];
