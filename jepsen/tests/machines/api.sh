@@ -36,6 +36,7 @@ call() {
 }
 
 # plan [FIELDS]
+# shellcheck disable=SC2120 # `fails` passes them.
 plan() {
     call Upgrade Plan '{"group": "app.default"'"${1:+, $1}}"
 }

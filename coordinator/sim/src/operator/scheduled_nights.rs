@@ -15,14 +15,16 @@ use crate::nights::Night;
 const NAME: &str = "nightly";
 const MINUTE_MS: u64 = 60_000;
 
-/// BOUND: from the opening to the patch, and the time that setting the schedule may take.
-const START_MS: u64 = 5_000;
+/// BOUND: the time that setting the schedule may take.
+const SET_MS: u64 = 5_000;
+/// BOUND: from the opening to the patch. The leader waits 5 s for an agent that has just lost its session.
+const START_MS: u64 = 8_000;
 
 impl Operator {
     /// Sets the schedule to the next full minute, and returns that time `lead_ms` before it.
     pub(super) async fn schedule_night(&mut self, night: &Night, length_ms: u64, lead_ms: u64) -> u64 {
         self.judge.offer_versions(night.versions);
-        let opens_ms = (self.judge.now_ms() + lead_ms + START_MS).next_multiple_of(MINUTE_MS);
+        let opens_ms = (self.judge.now_ms() + lead_ms + SET_MS).next_multiple_of(MINUTE_MS);
         let minute = (EPOCH_MS + opens_ms) / MINUTE_MS;
         let start_time = format!("{:02}:{:02}", minute / 60 % 24, minute % 60);
         let window = Some(v1::Window { start_time, length_ms, ..Default::default() });
