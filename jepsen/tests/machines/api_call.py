@@ -17,9 +17,7 @@ def main(peers: str, ca_file: str, service: str, method: str, fields: str) -> No
     stub = getattr(stubs, f"{service}ServiceStub")(connect(peers, ca_file))
     call = getattr(stub, method)
     try:
-        answer = retried(
-            lambda: list(call(request))[-1] if rpc.server_streaming else call(request)
-        )
+        answer = retried(lambda: list(call(request))[-1] if rpc.server_streaming else call(request))
     except grpc.RpcError as error:
         sys.exit(f"{error.code().name}: {error.details()}")
     print(json_format.MessageToJson(answer, preserving_proto_field_name=True))
