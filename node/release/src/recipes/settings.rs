@@ -57,7 +57,7 @@ impl Settings {
         Self { pack: pack.clone(), values: Values::new(), platforms: BTreeMap::new(), shell: Vec::new() }
     }
 
-    /// Reads [`SETTINGS_FILE`] of the release in `folder`. Also returns whether `script` was generated from it.
+    /// Reads `SETTINGS_FILE` of the release in `folder`. Also returns whether `script` was generated from it.
     pub fn parse(folder: &Path, file: &str, script: &str) -> Result<(Self, bool), String> {
         let stored: Stored = toml::from_str(file).map_err(|error| error.message().to_owned())?;
         let pack = Pack::of_release(folder, &stored.pack)?;
@@ -84,7 +84,7 @@ impl Settings {
         self.values.insert(key.to_owned(), value);
     }
 
-    /// The texts of [`SETTINGS_FILE`] and of `settings.sh`. Refuses an old value that today's pack does not take.
+    /// The texts of `SETTINGS_FILE` and of `settings.sh`. Refuses an old value that today's pack does not take.
     pub fn to_files(&self) -> Result<(String, String), RecipeError> {
         let template = self.pack.text(SCRIPT);
         let mut lines: Vec<String> = template.lines().map(str::to_owned).collect();

@@ -1,5 +1,4 @@
-//! `rollcall rollout`: the subcommands. See also [`rollout_status`], [`rollout_start`](start) and
-//! [`rollout_verb`](verb).
+//! `rollcall rollout`: the subcommands.
 
 mod pass_alert;
 pub mod start;
