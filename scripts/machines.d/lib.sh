@@ -79,7 +79,10 @@ on() (
     # systemd must find the command in the machine's cgroup tree.
     root=/proc/$init/root
     echo 0 >"$root/sys/fs/cgroup/init.scope/cgroup.procs" || exit
-    exec nsenter --all -t "$init" env -iC /root HOME=/root USER=root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
+    # A shutdown stops all processes for a moment. If nsenter were the parent, it would stop too, and never reap the
+    # command, so the machine could not end. `timeout 0` only waits.
+    exec nsenter --all --no-fork -t "$init" /usr/bin/timeout --foreground 0 \
+        env -iC /root HOME=/root USER=root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
         PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin "${@:2}"
 )
 

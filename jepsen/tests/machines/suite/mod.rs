@@ -107,6 +107,19 @@ fn scripts_leave_the_servers_that_they_install_disabled() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn machine_reboots_although_a_command_of_the_test_is_stopped() {
+    SystemdMachines::start().run(
+        r#"boot m1
+        earlier=$(boot_id m1)
+        on m1 sh -c 'kill -STOP $$' &
+        eventually on m1 pgrep --runstates T
+        on m1 systemctl reboot || true
+        eventually has_rebooted m1 "$earlier""#,
+    );
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn rpms_have_their_files_scripts_and_dependencies() {
     SystemdMachines::start().run(". rpm.sh");
 }
