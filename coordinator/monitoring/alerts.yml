@@ -185,8 +185,12 @@ groups:
           summary: The rollout of {{ $labels.group }} in {{ $labels.job }} has not moved for its progress_deadline.
           description: Run `rollcall explain {{ $labels.group }}`.
 
+      # A halted schedule and a missed occurrence have their own alerts.
       - alert: RollcallProblem
-        expr: max by (job, problem) (rollcall_concern{kind="problem"}) == 1
+        expr: |
+          max by (job, problem) (
+            rollcall_concern{kind="problem", severity!="decision", problem!~"schedule .+: (schedule halted|occurrence missed)"}
+          ) == 1
         for: 15m
         labels:
           severity: warning
@@ -217,6 +221,50 @@ groups:
           description: >-
             Run `rollcall patch --dry-run --nodes {{ $labels.node }}`. It shows what a patch would do, and what it
             leaves out.
+
+  - name: rollcall-schedules
+    rules:
+      - alert: RollcallScheduleHalted
+        expr: max by (job, schedule) (rollcall_schedule_halted) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Schedule {{ $labels.schedule }} in {{ $labels.job }} patches nothing until somebody sets it again.
+          description: Run `rollcall schedule list {{ $labels.schedule }}` for the cause and the command.
+
+      - alert: RollcallOccurrenceMissed
+        expr: |
+          max by (job, schedule) (rollcall_schedule_last_timestamp_seconds{status="missed"})
+            unless on (job, schedule) rollcall_schedule_halted == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Schedule {{ $labels.schedule }} in {{ $labels.job }} has missed its occurrence of
+            {{ $value | humanizeTimestamp }}.
+          description: >-
+            Run `rollcall schedule list {{ $labels.schedule }}` for the cause, and
+            `rollcall schedule start {{ $labels.schedule }}` to patch now.
+
+      # Prometheus' clock also finds a leader whose clock is behind. No occurrence begins while another runs, and the
+      # last turn may outlast the window. Only the leader counts, so this is silent beside RollcallNoLeader.
+      - alert: RollcallOccurrenceOverdue
+        expr: |
+          max by (job, schedule, awaited) (
+            (
+              label_replace(rollcall_schedule_window_end_timestamp_seconds + 3 * 3600, "awaited", "end", "", "")
+              or ignoring (awaited) label_replace(rollcall_schedule_next_timestamp_seconds, "awaited", "start", "", "")
+            ) < time()
+            and on (job, instance) rollcall_is_leader == 1
+          )
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The {{ $labels.awaited }} of an occurrence of {{ $labels.schedule }} in {{ $labels.job }} is overdue.
+          description: Run `rollcall schedule list {{ $labels.schedule }}`, and check the clocks of the peers.
 
   - name: rollcall-notifications
     rules:

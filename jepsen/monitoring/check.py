@@ -136,6 +136,16 @@ class Cluster:
         self.set_policy("healthy_deadline", "3s")
         self.call("rollout", "start", GROUP, "--to", BROKEN_RELEASE)
 
+    def run_schedule(self) -> None:
+        """Ends one occurrence, and keeps a second one waiting. The schedule selects no machine, so it patches none."""
+        start = time.strftime("%H:%M", time.gmtime(time.time() + 12 * 3600))
+        window = ["--start", start, "--length", "1h", "--time-zone", "UTC"]
+        self.call("schedule", "set", "nightly", *window, "--nodes", "none", "--yes")
+        self.call("schedule", "start", "nightly")
+        wait_for(lambda: [] if "complete" in self.call("schedule", "list") else ["the occurrence has not ended"])
+        self.call("freeze", "create", "--until", "2h")
+        self.call("schedule", "start", "nightly")
+
     def use_revoked_key(self) -> None:
         """Makes the peers export the metrics of the CA and of refusals. Until `--finish`, scrapes need no key."""
         key, ca = self.folder / "revoked.key", self.folder / "ca.pem"
@@ -291,12 +301,15 @@ def check(programs: Path) -> None:
         wait_for(prometheus.unscraped_targets)
         cluster.roll_broken_release()
         wait_for(lambda: missing_pause_alert(prometheus))
+        cluster.run_schedule()
         cluster.use_revoked_key()
 
         def problems() -> list[str]:
             expected = ['rollcall_refused_calls_total{reason="key_revoked"}', "rollcall_receiver_failing == 1"]
             absent = [f"no series for {query}" for query in expected if not prometheus.series(query)]
-            return [*absent, *rule_problems(prometheus), *dashboard_problems(prometheus)]
+            alerts = prometheus.series('ALERTS{alertname=~"RollcallOccurrence.+"}')
+            false_alerts = [f"a frozen schedule raises {alert}" for alert in alerts]
+            return [*absent, *false_alerts, *rule_problems(prometheus), *dashboard_problems(prometheus)]
 
         wait_for(problems)
 

@@ -249,7 +249,7 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
 }
 
-fn of_schedules(state: &State) -> [Family; 2] {
+fn of_schedules(state: &State) -> [Family; 4] {
     let seconds = |at: WallTime| (at.0 / 1_000).try_into().unwrap_or_default();
     let last = state.schedules().iter().filter_map(|(name, schedule)| {
         let last = schedule.results.last()?;
@@ -258,6 +258,13 @@ fn of_schedules(state: &State) -> [Family; 2] {
             seconds(last.occurrence.opens_at),
         ))
     });
+    let running = state.schedules().iter().filter_map(|(name, schedule)| {
+        Some((vec![("schedule", name.to_string())], seconds(schedule.running.as_ref()?.until)))
+    });
+    let halted = state
+        .schedules()
+        .iter()
+        .map(|(name, schedule)| (vec![("schedule", name.to_string())], i64::from(schedule.halt_in(state).is_some())));
     let working = state.schedules().iter().filter(|(_, schedule)| schedule.halt_in(state).is_none());
     let next = working.filter_map(|(name, schedule)| {
         Some((vec![("schedule", name.to_string())], seconds(schedule.next_opening(state.now().wall_time)?)))
@@ -269,9 +276,19 @@ fn of_schedules(state: &State) -> [Family; 2] {
             values: last.collect(),
         },
         Family {
+            name: "rollcall_schedule_window_end_timestamp_seconds",
+            help: "When the window of the schedule's running occurrence ends",
+            values: running.collect(),
+        },
+        Family {
             name: "rollcall_schedule_next_timestamp_seconds",
             help: "When the schedule's next occurrence is due; absent while it is halted",
             values: next.collect(),
+        },
+        Family {
+            name: "rollcall_schedule_halted",
+            help: "1 while the schedule waits for somebody to set it again",
+            values: halted.collect(),
         },
     ]
 }
