@@ -31,6 +31,9 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(310);
 const MAX_ASKED_FOR_UPDATES: usize = 1_024;
 const UPDATES_TIMEOUT: Duration = Duration::from_secs(7);
 
+/// BOUND: the requests to one other peer, which share the agents that it asks at a time. A slow agent holds up only one.
+const MAX_RELAYS_AT_ONCE: usize = 8;
+
 /// BOUND: the wait for another peer to take the request, and its extra time for each answer.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -221,8 +224,8 @@ fn relay_by_name(
         let names = part.iter().map(|node| node.node_name.clone()).collect();
         relay(peer, channel.clone(), v1::InspectRequest { nodes: names, ..request.clone() }, part.to_vec(), limit)
     };
-    let parts: Vec<Answers> = nodes.chunks(MAX_ASKED_AT_ONCE).map(relay_of).collect();
-    stream::iter(parts).flatten_unordered(at_once / MAX_ASKED_AT_ONCE).boxed()
+    let parts: Vec<Answers> = nodes.chunks(at_once / MAX_RELAYS_AT_ONCE).map(relay_of).collect();
+    stream::iter(parts).flatten_unordered(MAX_RELAYS_AT_ONCE).boxed()
 }
 
 /// Passes on a peer's answers for `nodes`, and answers for those that it leaves out.
