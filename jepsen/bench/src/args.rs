@@ -21,7 +21,7 @@ pub struct Args {
     /// The benchmarks to run. Default: all.
     #[arg(value_enum, value_name = "PART", ignore_case = true)]
     pub parts: Vec<Part>,
-    /// Run shorter benchmarks, about three minutes in total. They judge only the guards on correctness.
+    /// Run shorter benchmarks, about four minutes in total. They judge only the guards on correctness.
     #[arg(long)]
     pub quick: bool,
     /// A folder with the programs of another build. Compares the hand-over, the rollout, the store and the sizes with it.
@@ -70,6 +70,8 @@ pub enum Part {
     Web,
     /// `rollcall updates` over many machines.
     Updates,
+    /// An occurrence of a schedule over many machines, with and without trouble.
+    Schedule,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
     /// A patch of nine machines under load, compared with Ansible. Needs root.

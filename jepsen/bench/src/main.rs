@@ -28,6 +28,7 @@ mod rollcall;
 mod rollout;
 mod rounds;
 mod row;
+mod schedule;
 mod sessions;
 mod shards;
 mod start;
@@ -131,6 +132,7 @@ async fn measure(part: Part, conditions: Conditions, builds: &Builds) -> Result<
         Part::Store => store::measure(builds, quick).await,
         Part::Shards => shards::measure(conditions).await,
         Part::Updates => updates::measure(builds).await,
+        Part::Schedule => schedule::measure(quick).await,
         Part::Web => web::measure(builds, quick).await,
     }
 }

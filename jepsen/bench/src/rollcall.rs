@@ -14,6 +14,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::event_service_client::EventServiceClient;
 use rollcall_proto::v1::node_service_client::NodeServiceClient;
 use rollcall_proto::v1::rollout_service_client::RolloutServiceClient;
+use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use rollcall_tls::{Connector, InvitationKind};
 
 use crate::client::{Client, RollcallClient, promotion};
@@ -129,6 +130,11 @@ impl Rollcall {
             v1::PlanRolloutRequest { group: group.to_owned(), target: release.to_owned(), ..Default::default() };
         let mut client = RolloutServiceClient::new(channel(&self.addresses[0], self.tls.as_ref())?);
         Ok(client.plan(request).await?.into_inner())
+    }
+
+    /// A client for the schedules.
+    pub fn schedules(&self) -> Result<ScheduleServiceClient<tonic::transport::Channel>> {
+        Ok(ScheduleServiceClient::new(channel(&self.addresses[0], self.tls.as_ref())?))
     }
 
     /// Creates a group, or changes the keys that `policy` sets.

@@ -4,6 +4,7 @@
 //! processes, because the benchmark measures the cluster.
 
 mod node;
+mod patch;
 mod step;
 mod stream;
 mod trust;
@@ -21,6 +22,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::times::Times;
 
 pub use node::{Instruction, node_name};
+pub use patch::Trouble;
 
 /// The package that all nodes run.
 pub const PACKAGE: &str = "acme/bench";
@@ -105,8 +107,13 @@ impl Fleet {
 
     /// Sends an instruction to one node.
     pub fn order(&self, number: usize, order: Instruction) {
-        // Nodes run until the fleet is dropped.
+        // A node that was stopped takes none.
         let _ = self.nodes[number].0.send(order);
+    }
+
+    /// Ends one node and its session.
+    pub fn stop(&self, number: usize) {
+        self.nodes[number].1.abort();
     }
 
     /// Makes every node report its status and returns the response times, which include any reconnection.

@@ -16,6 +16,7 @@ use rollcall_tls::{Connector, Enrolment, Invitation, PrivateKey};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
+use super::patch::{PLATFORM, Patching, Trouble, check_request};
 use super::step::Progress;
 use super::stream::SessionStream;
 use super::trust::VerifiedOnce;
@@ -38,6 +39,8 @@ pub enum Instruction {
     JoinSets(Vec<String>),
     /// Reports that the node is managed, and answers each query with this list, or not at all.
     HaveUpdates(Option<Box<v1::UpdateList>>),
+    /// Reports that the node is managed, and takes part in a patch.
+    TakePatches(Option<Trouble>),
 }
 
 /// A node.
@@ -61,6 +64,9 @@ pub struct Node {
     confirmed: u64,
     sets: Option<v1::SetList>,
     updates: Option<v1::UpdateList>,
+    patching: Option<Box<Patching>>,
+    /// The latest orders.
+    orders: v1::Orders,
 }
 
 /// A report without an answer.
@@ -104,6 +110,8 @@ impl Node {
             confirmed: 0,
             sets: None,
             updates: None,
+            patching: None,
+            orders: v1::Orders::default(),
         })
     }
 
@@ -141,7 +149,10 @@ impl Node {
         let _is_open = Open::count(self.shared.clone());
         self.unanswered.iter_mut().for_each(|waiting| waiting.is_sent = false);
         // An agent sends this once in each session.
-        self.queue_report(ReportKind::Machine(v1::MachineReport::default()), None);
+        match &mut self.patching {
+            Some(patching) => patching.begin_session(),
+            None => self.queue_report(ReportKind::Machine(v1::MachineReport::default()), None),
+        }
         // Peers read no facts from a hello.
         if self.sets.is_some() {
             self.queue_report(ReportKind::Status(self.status(true, "")), None);
@@ -156,14 +167,17 @@ impl Node {
             }
             tokio::select! {
                 heard = stream.receive() => match heard?.kind {
-                    Some(In::Orders(orders)) => self.handle_orders(&orders),
+                    Some(In::Orders(orders)) => {
+                        self.handle_orders(&orders);
+                        self.orders = orders;
+                        self.follow_patch();
+                    }
                     Some(In::Answer(answer)) => self.handle_answer(&answer)?,
                     Some(In::Refused(refused)) => bail!("refused: {}", refused.reason),
-                    Some(In::InventoryQuery(query)) if self.updates.is_some() => {
-                        let answer = v1::Inventory { number: query.number, updates: self.updates.clone(), ..Default::default() };
-                        stream.send(Out::Inventory(answer))?;
-                    }
-                    Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_)) | None => {}
+                    Some(In::InventoryQuery(query)) => if let Some(inventory) = self.inventory() {
+                        stream.send(Out::Inventory(v1::Inventory { number: query.number, ..inventory }))?;
+                    },
+                    Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::LogQuery(_)) | None => {}
                 },
                 Some(order) = orders.recv() => self.take(order),
                 _ = heartbeats.tick() => stream.send(Out::Heartbeat(v1::Heartbeat {}))?,
@@ -222,6 +236,12 @@ impl Node {
                 self.queue_report(ReportKind::Status(status), answered_at);
             }
             Instruction::JoinSets(names) => self.sets = Some(v1::SetList { names, ..Default::default() }),
+            Instruction::TakePatches(trouble) => {
+                self.patching = Some(Box::new(Patching::new(&self.group, trouble)));
+                self.follow_patch();
+                let support = v1::TaskSupport { managed: true, platform: PLATFORM.to_owned() };
+                self.queue_report(ReportKind::TaskSupport(support), None);
+            }
             Instruction::HaveUpdates(list) => {
                 self.updates = list.map(|list| *list);
                 self.queue_report(
@@ -250,6 +270,31 @@ impl Node {
             self.shared.note_finished(answer.revision);
         }
         Ok(())
+    }
+
+    fn inventory(&self) -> Option<v1::Inventory> {
+        match &self.patching {
+            Some(patching) => patching.inventory(),
+            None => Some(v1::Inventory { updates: Some(self.updates.clone()?), ..Default::default() }),
+        }
+    }
+
+    /// Completes the ordered work of a patch instantly and reports it.
+    fn follow_patch(&mut self) {
+        let Some(patching) = &mut self.patching else { return };
+        let task = patching.task_report(&self.orders).map(ReportKind::Task);
+        if let Some(sequence) = patching.sequence_report(&self.orders) {
+            let sequence = Some(v1::SequenceReport { number: self.last_number + 1, ..sequence });
+            self.queue_report(ReportKind::Machine(v1::MachineReport { sequence, ..Default::default() }), None);
+        }
+        let restarts = task.as_ref().is_some_and(ends_step);
+        let request = check_request(&self.orders);
+        if restarts || request > self.confirmed {
+            self.start_time += u64::from(restarts);
+            self.confirmed = self.confirmed.max(request);
+            self.queue_report(ReportKind::Status(self.status(true, "")), None);
+        }
+        task.into_iter().for_each(|report| self.queue_report(report, None));
     }
 
     /// Completes the ordered work instantly and reports it.
@@ -298,9 +343,10 @@ impl Node {
     }
 }
 
-/// Whether the report is a node's last on a step.
+/// Whether the report is a node's last on a step, or on the job of a patch.
 fn ends_step(report: &ReportKind) -> bool {
     matches!(report, ReportKind::Step(v1::StepReport { event: Some(v1::step_report::Event::Finished(_)), .. }))
+        || matches!(report, ReportKind::Task(v1::TaskReport { event: Some(v1::task_report::Event::Done(_)), .. }))
 }
 
 /// Counts a session for as long as it is open.
