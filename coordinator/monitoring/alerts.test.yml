@@ -277,6 +277,7 @@ tests:
       - {series: 'rollcall_concern{job="a", instance="p1", kind="stalled", group="web.default"}', values: 1x20}
       - {series: 'rollcall_concern{job="a", instance="p1", kind="stalled", rollout="r9"}', values: 1x20}
       - {series: 'rollcall_concern{job="a", instance="p1", kind="problem", problem="peer 5: disk low"}', values: 1x20}
+      - {series: 'rollcall_concern{job="a", instance="p1", kind="problem", severity="decision", problem="machines: unpatched without schedule"}', values: 1x20}
     alert_rule_test:
       - {alertname: RollcallGroupDrained, eval_time: 14m, exp_alerts: []}
       - {alertname: RollcallRolloutStalled, eval_time: 14m, exp_alerts: []}

@@ -101,9 +101,19 @@ release_units() {
     ! grep -qs '^# Written by rollcall-node' $policy || mv $policy.before-rollcall $policy 2>/dev/null || rm $policy
 }
 
+# The block of an exclusive schedule has ended with the program. These are its files.
+remove_updater_block() {
+    rm -f /var/lib/rollcall-exclusive
+    for drop_in in /etc/systemd/system/*.d/rollcall-exclusive.conf; do
+        [ -e "$drop_in" ] || continue
+        rm "$drop_in"
+        rmdir --ignore-fail-on-non-empty "${drop_in%/*}"
+    done
+}
+
 # After the removal.
 clean_up() {
-    [ "$name" != rollcall-node ] || release_units
+    [ "$name" != rollcall-node ] || { release_units; remove_updater_block; }
     [ "$(readlink "$local_program")" != "/usr/bin/$name" ] || rm -f "$local_program"
     ! is_daemon || reload_systemd
 }

@@ -52,6 +52,7 @@ pub use derived::plan::{
     preview_rollback, preview_upgrade, task_notes, time_left, waves_ahead,
 };
 pub use derived::schedule::{schedule_effects, schedule_obstacles};
+pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
     trouble_of_member,
@@ -89,8 +90,9 @@ pub use model::policy::{
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::schedule::{
-    LeftMachine, LeftReason, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule, ScheduleChange,
-    ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleSpec, ScheduleVerb,
+    GroupOutcome, GroupPart, GroupVerdict, LeftMachine, LeftReason, MachineOutcome, Occurrence, OccurrenceOutcome,
+    OccurrenceResult, PlannedUpgrade, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
+    ScheduleSpec, ScheduleVerb,
 };
 pub use model::state::{
     AfterTurnBack, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack,

@@ -41,9 +41,10 @@ impl Group {
         format!("{}/{number}.0.0/2026{number:02}01000000", self.package).parse().expect("the ident is well-formed")
     }
 
-    /// The index of one of its releases. A higher index is a higher version.
+    /// The index of one of its releases. A higher index is a higher version. A schedule chooses its own timestamps.
     #[must_use]
     pub fn index_of(self, release: &ReleaseIdent) -> usize {
-        (0..=LAST_RELEASE).find(|index| self.release(*index) == release.bare()).expect("the release is of this group")
+        let is_alike = |own: ReleaseIdent| own.package() == release.package() && own.version() == release.version();
+        (0..=LAST_RELEASE).find(|index| is_alike(self.release(*index))).expect("the release is of this group")
     }
 }

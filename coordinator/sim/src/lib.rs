@@ -42,3 +42,4 @@ pub mod shrink;
 pub mod tasks;
 pub mod trace;
 pub mod unattended;
+pub mod upgrades;

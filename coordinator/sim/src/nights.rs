@@ -5,8 +5,9 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
 use crate::node::{Package, PackageVersions};
-use crate::schedule::Kind;
+use crate::schedule::{Fault, Kind};
 use crate::setup::{Setup, stream};
+use crate::upgrades::{self, Upgrades};
 
 /// The groups' `progress_deadline` during the nights.
 pub const PROGRESS_DEADLINE_MS: u64 = 20_000;
@@ -24,6 +25,8 @@ pub struct Nights {
     pub bad_update: Option<BadUpdate>,
     /// The cluster starts the patches that have an `--until`, as after `rollcall schedule set`.
     pub are_scheduled: bool,
+    /// Present if the schedule also upgrades the first group.
+    pub upgrades: Option<Upgrades>,
 }
 
 /// One patch, and what happens around it.
@@ -33,6 +36,8 @@ pub struct Night {
     pub versions: PackageVersions,
     /// Those of them that no earlier night had.
     pub new_versions: PackageVersions,
+    /// The newest release of the first group whose package is offered.
+    pub release: usize,
     /// Its `--until`, counted from its start.
     pub until_ms: Option<u64>,
     /// Its `--parallel`.
@@ -41,6 +46,8 @@ pub struct Night {
     pub closure: Option<Closure>,
     /// At most one for each machine.
     pub troubles: Vec<Trouble>,
+    /// The faults beside that noise, with their times.
+    pub faults: Vec<(u64, Fault)>,
     /// When configuration management restarts a service on a finished machine.
     pub restarts_ms: Vec<u64>,
     /// When the leader's process dies for a moment.
@@ -132,9 +139,12 @@ pub enum Reaction {
 }
 
 impl Nights {
-    /// One seed in seventeen has nights, and then no other kind of fault. Half of those are scheduled.
+    /// One seed in seventeen has nights, and then no other kind of fault. Half of those are scheduled, and half of
+    /// these have upgrades.
     pub(crate) fn kinds_of(seed: u64, only: &[Kind]) -> Option<Vec<Kind>> {
-        let are_scheduled = only.contains(&Kind::ScheduledNights) || (only.is_empty() && seed % 34 == 30);
+        let has_upgrades = only.contains(&Kind::ScheduledUpgrades) || (only.is_empty() && seed % 68 == 64);
+        let are_scheduled =
+            has_upgrades || only.contains(&Kind::ScheduledNights) || (only.is_empty() && seed % 34 == 30);
         let has_nights = are_scheduled || only.contains(&Kind::Nights) || (only.is_empty() && seed % 17 == 13);
         let second_group = seed.is_multiple_of(3).then_some(Kind::Reboots);
         has_nights.then(|| {
@@ -142,12 +152,13 @@ impl Nights {
                 .into_iter()
                 .chain(second_group)
                 .chain(are_scheduled.then_some(Kind::ScheduledNights))
+                .chain(has_upgrades.then_some(Kind::ScheduledUpgrades))
                 .collect()
         })
     }
 
     /// Replaces the schedule of `setup`.
-    pub(crate) fn added_to(mut setup: Setup, are_scheduled: bool) -> Setup {
+    pub(crate) fn added_to(mut setup: Setup, kinds: &[Kind]) -> Setup {
         let rng = &mut stream(setup.seed, "nights");
         setup.nodes = setup.nodes.min(rng.random_range(3..=5));
         setup.plain_nodes = rng.random_range(0..=2);
@@ -158,7 +169,12 @@ impl Nights {
         let second = Night::draw(&setup, first.versions, 3, rng);
         let bad_update = rng.random_bool(0.4).then(|| BadUpdate::draw(&setup, first.versions, rng));
         let primary = rng.random_bool(0.3).then(|| rng.random_range(0..setup.nodes));
-        setup.nights = Some(Self { nights: vec![first, second], primary, bad_update, are_scheduled });
+        let are_scheduled = kinds.contains(&Kind::ScheduledNights);
+        let mut plan = Self { nights: vec![first, second], primary, bad_update, are_scheduled, upgrades: None };
+        if kinds.contains(&Kind::ScheduledUpgrades) {
+            upgrades::add_to(&mut plan, &setup);
+        }
+        setup.nights = Some(plan);
         setup
     }
 }
@@ -183,10 +199,12 @@ impl Night {
         Self {
             versions,
             new_versions,
+            release: 0,
             until_ms: rng.random_bool(0.8).then_some(length_ms),
             parallel: rng.random_range(1..=3),
             closure: rng.random_bool(0.1).then(|| one_of(&[Closure::Window, Closure::Approval], rng)),
             troubles,
+            faults: Vec::new(),
             restarts_ms: Vec::from_iter(rng.random_bool(0.4).then(|| rng.random_range(5_000..20_000))),
             leader_dies_ms: rng.random_bool(0.15).then(|| rng.random_range(1_000..length_ms)),
             reaction: one_of(&[Reaction::Ignore, Reaction::Stop, Reaction::Skip], rng),

@@ -11,6 +11,7 @@ mod recovery;
 mod scheduled_nights;
 mod tasks;
 mod unattended;
+mod upgrades;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;

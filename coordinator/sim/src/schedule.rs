@@ -65,6 +65,8 @@ pub enum Kind {
     Nights,
     /// The same, with patches that the cluster starts by itself.
     ScheduledNights,
+    /// Such nights with upgrades of the first group, and with drawn faults.
+    ScheduledUpgrades,
     /// The kinds that the seed chooses.
     Drawn,
 }

@@ -234,7 +234,7 @@ impl Setup {
             schedule: Vec::new(),
         };
         if of_nights.is_some() {
-            return Nights::added_to(setup, only.contains(&Kind::ScheduledNights));
+            return Nights::added_to(setup, only);
         }
         setup.faults_ms += setup.growth.map_or(0, |_| growth::EXTRA_MS);
         setup.schedule = setup.draw_schedule(&kinds);
@@ -258,7 +258,8 @@ impl Setup {
     pub fn limits(&self, group: Group) -> Limits {
         let Self { max_parallel, max_unavailable, .. } = *self;
         let budgets = self.placement.as_ref().map(|placement| placement.budgets);
-        Limits { max_parallel, max_unavailable, min_healthy_ms: group.min_healthy_ms, budgets }
+        let is_by_name = budgets.is_none() && self.nights.is_none();
+        Limits { max_parallel, max_unavailable, min_healthy_ms: group.min_healthy_ms, budgets, is_by_name }
     }
 
     fn draw_commands(&self, group: usize, restarts: bool, rng: &mut StdRng) -> Vec<(u64, Fault)> {
@@ -383,7 +384,7 @@ impl Setup {
         }
     }
 
-    fn draw_fault(&self, kind: Kind, rng: &mut StdRng) -> Fault {
+    pub(crate) fn draw_fault(&self, kind: Kind, rng: &mut StdRng) -> Fault {
         let (peer, node) = (rng.random_range(0..self.peers), rng.random_range(0..self.nodes));
         let for_ms = match rng.random_range(0..4) {
             0 => rng.random_range(50..1_000),
@@ -467,6 +468,7 @@ impl Setup {
             | Kind::KeepGoing
             | Kind::Nights
             | Kind::ScheduledNights
+            | Kind::ScheduledUpgrades
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

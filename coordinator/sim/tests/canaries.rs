@@ -28,7 +28,7 @@ const LONG_SEARCH_SEED_COUNT: u64 = 5;
 const RECORD_COMMAND: &str = "RECORD_SEEDS=1 scripts/test --system canaries";
 const SEEDS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/canary-seeds.txt");
 
-/// The recorded seeds by fault. Canaries run side by side, so the file stays locked until the caller drops it.
+/// The recorded seeds by canary. Canaries run side by side, so the file stays locked until the caller drops it.
 fn lock_and_load_seeds() -> (File, BTreeMap<String, u64>) {
     let file = File::open(SEEDS_FILE).expect("the seeds are in the checkout");
     file.lock().expect("the file can be locked");
@@ -37,25 +37,31 @@ fn lock_and_load_seeds() -> (File, BTreeMap<String, u64>) {
     (file, rows.map(|(fault, seed)| (fault.to_owned(), seed.parse().expect("a seed is a number"))).collect())
 }
 
-fn store_seed(fault: &str, seed: u64) {
+fn store_seed(canary: &str, seed: u64) {
     let (_lock, mut seeds) = lock_and_load_seeds();
-    seeds.insert(fault.to_owned(), seed);
+    seeds.insert(canary.to_owned(), seed);
     seeds.retain(|name, _| ALL.contains(&name.as_str()));
     let rows: String = seeds.iter().map(|(name, seed)| format!("{name} {seed}\n")).collect();
     fs::write(SEEDS_FILE, rows).expect("the checkout is writable");
 }
 
+/// A canary has the name of its fault. Further ones for the same fault add `_under_` and their circumstances.
+fn fault_of(canary: &str) -> &str {
+    canary.split_once("_under_").map_or(canary, |(fault, _)| fault)
+}
+
 /// Runs seeds with these kinds of faults until one reports a violation that contains `expected`, in which `|`
 /// separates alternatives.
-fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
+fn assert_detected(canary: &str, size: &str, kinds: &str, expected: &str) {
+    let fault = fault_of(canary);
     assert!(!expected.split('|').any(str::is_empty), "any violation would pass for {fault}");
     let children = simulator(&["--plant", fault, "--faults", kinds, "--size", size]);
     let is_recording = std::env::var_os("RECORD_SEEDS").is_some_and(|value| value == "1");
-    let first_seed = lock_and_load_seeds().1.get(fault).copied().unwrap_or(1);
+    let first_seed = lock_and_load_seeds().1.get(canary).copied().unwrap_or(1);
     for seed in (first_seed..).take(SEED_COUNT) {
         if seed == first_seed + LONG_SEARCH_SEED_COUNT && !is_recording {
             // `cargo test` would hide what `eprintln!` prints in a test that passes.
-            writeln!(std::io::stderr(), "\nNOTE: the canary {fault} has an outdated seed. Run: {RECORD_COMMAND}")
+            writeln!(std::io::stderr(), "\nNOTE: the canary {canary} has an outdated seed. Run: {RECORD_COMMAND}")
                 .expect("stderr is open");
         }
         let result = children.run(seed, &BTreeSet::new()).expect("the simulator runs");
@@ -66,7 +72,7 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
             .is_some_and(|(_, violation)| expected.split('|').any(|text| violation.contains(text)))
         {
             if is_recording {
-                store_seed(fault, seed);
+                store_seed(canary, seed);
             }
             return;
         }
@@ -74,7 +80,7 @@ fn assert_detected(fault: &str, size: &str, kinds: &str, expected: &str) {
     panic!("none of {SEED_COUNT} seeds from {first_seed} detects {fault} as {expected:?}");
 }
 
-/// Defines one test per planted fault. Each enables the kinds of faults that expose it, so that many seeds detect it
+/// Defines one test per canary. Each enables the kinds of faults that expose it, so that many seeds detect it
 /// and no test depends on the timing of one seed.
 macro_rules! canaries {
     ($(
@@ -154,6 +160,9 @@ canaries! {
     until_ignored in wide under "nights" => "R29",
     suspects_forgotten in wide under "nights" => "R30",
     occurrence_repeated in wide under "scheduled-nights" => "I-77",
+    until_ignored_under_a_schedule in wide under "scheduled-upgrades" => "for a patch outside the window",
+    until_ignored_under_upgrades in wide under "scheduled-upgrades" => "for an upgrade outside the window",
+    suspects_forgotten_under_a_schedule in wide under "scheduled-nights" => "in an earlier night",
     swaps_ungated in quick under "in-place" => "past a hold",
     finalize_ungated in quick under "in-place,service" => "I-69",
     swap_check_kept in quick under "in-place" => "I-68",
@@ -174,7 +183,7 @@ canaries! {
 #[test]
 fn every_planted_fault_has_a_canary() {
     let known: BTreeSet<String> = planted::names().into_iter().collect();
-    let tested: BTreeSet<String> = ALL.iter().map(ToString::to_string).collect();
+    let tested: BTreeSet<String> = ALL.iter().map(|canary| fault_of(canary).to_owned()).collect();
     assert_eq!(tested, known);
 }
 

@@ -342,6 +342,26 @@ fn nights_violate_nothing_and_reach_their_noise() {
     }
 }
 
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn scheduled_upgrades_violate_nothing_and_reach_their_noise() {
+    let campaign = simulate_wide(&["--faults", "scheduled-upgrades", "--iterations", "5"]);
+    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
+    for what in
+        ["groups upgraded", "upgrades that leave members", "starts of a bad release", "idle times after a night"]
+    {
+        assert!(sums.contains(what), "{what}: {sums}");
+    }
+}
+
+/// The planner writes real files and archives.
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn scheduled_upgrades_give_the_same_trace_in_every_process() {
+    let summary = || simulate_wide(&["--faults", "scheduled-upgrades", "--seed", "1"]);
+    assert_eq!(summary(), summary());
+}
+
 /// In the first seed, an aborted step leaves a member that had the target before. In the second, an operator revokes the
 /// token of a node that then finishes its stop.
 #[test]

@@ -87,10 +87,17 @@ patch_like_another_is_refused_a_withdrawn_version_only_on_request() {
     fails 'FAILED_PRECONDITION*m3: no source of this machine offers tool=2' call Task Start "{$request, \"strict\": true}"
 }
 
+expect_plan_to_name_a_held_package() {
+    on m2 apt-mark hold app curl
+    expect 'm2 app' eval "plan | jq -r '.plan.package_plans[] | select(.plan.held | length > 0) | .nodes + .plan.held | join(\" \")'"
+    on m2 apt-mark unhold app curl
+}
+
 start_is_bound_to_its_plan_and_changes_only_versions() {
     local base id rollout
     base=$(rollcall group get app -o json | jq -r .target)
     daemon app 1.2
+    expect_plan_to_name_a_held_package
     id=$(plan | jq -er .plan.plan_id)
     printf '%s\n' '[group]' 'name = "app.default"' '[policy]' 'auto_start = false' '[config]' 'port = 9' | rollcall group apply -f -
     fails 'ABORTED*differ from its plan' start "$id" after-a-change

@@ -270,43 +270,6 @@ expect_run_to_reconfigure_nginx() {
     done
 }
 
-# Publishes a new nginx, and a package of the web servers that asks for a reboot. Then starts the timer's unit twice.
-run_nightly_job() {
-    local machine version nginx rollouts
-    local -A boots
-    version=$(installed_version m4 iproute2)+1 nginx=$(installed_version m4 nginx)
-    publish_copies "$version" 'printf "#!/bin/sh\ntouch /run/reboot-required\n" | install /dev/stdin DEBIAN/postinst' iproute2
-    publish_nginx "$nginx+1"
-    for machine in $ALL; do
-        boots[$machine]=$(boot_id "$machine")
-    done
-    expect active on m1 systemctl is-active nightly-patch.timer
-    on m1 systemctl start nightly-patch || { on m1 journalctl -u nightly-patch -o cat; return 1; }
-    for machine in $WEB; do
-        has_rebooted "$machine" "${boots[$machine]}"
-        expect "$version" installed_version "$machine" iproute2
-        expect "$nginx" installed_version "$machine" nginx
-    done
-    expect "${boots[m1]}" boot_id m1
-    rollouts=$(rollcall rollout list)
-    on m1 systemctl start nightly-patch
-    [ "$rollouts" = "$(rollcall rollout list)" ]
-}
-
-# expect_debians_job_to_return MACHINE: unattended-upgrades installs an update only once the agent is removed.
-expect_debians_job_to_return() {
-    local old
-    install_from_debian "$1" unattended-upgrades
-    old=$(installed_version "$1" nginx)
-    echo 'Unattended-Upgrade::Origins-Pattern { "site=*"; }; APT::Periodic::Unattended-Upgrade "1";' \
-        >"$SITE/$1/etc/apt/apt.conf.d/99test"
-    on "$1" systemctl start apt-daily-upgrade
-    expect "$old" installed_version "$1" nginx
-    on "$1" apt-get -qqy remove rollcall-node
-    on "$1" systemctl start apt-daily-upgrade
-    expect "$old+1" installed_version "$1" nginx
-}
-
 has_rebooted() {
     local now
     now=$(boot_id "$1") && [ "$now" != "$2" ]

@@ -12,7 +12,8 @@ occurrences() {
 # run_occurrence STATUS
 run_occurrence() {
     rollcall schedule start nightly
-    eventually expect "$1 *" occurrences status
+    EVENTUALLY_SECONDS=300 eventually expect_not 'running*' occurrences status
+    expect "$1*" occurrences status || { rollcall schedule list nightly; return 1; }
 }
 
 schedule_begins_late_and_outlasts_the_reboot_of_its_only_peer() {

@@ -89,6 +89,9 @@ pub struct Plan {
     pub using_units: Vec<String>,
     /// The groups whose claimed packages change.
     pub moved_groups: Vec<String>,
+    /// The changed packages that are under `apt-mark hold`.
+    #[serde(default)]
+    pub held: Vec<String>,
     /// Why the changes could not be taken back. Known after the download.
     pub no_way_back: Option<String>,
     /// The downloaded files of the pins and of the packages from the same sources.

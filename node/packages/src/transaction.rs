@@ -234,6 +234,7 @@ impl Transactions {
             Some(change) => change.to.as_ref() == Some(&pin.version),
             None => planner.installed.has(pin),
         };
+        let is_held = |name: &String| planner.installed.0.get(name).is_some_and(|package| package.is_held);
         let plan = Plan {
             restores_other_versions: left.is_some() && !pins.iter().all(ends_at),
             occasion: wish.occasion.clone(),
@@ -242,6 +243,7 @@ impl Transactions {
             shipped_units: self.units_that_scripts_stop(&files)?,
             using_units: Processes::scan()?.users_of(&files, self.manager())?.by_unit.into_keys().collect(),
             moved_groups: moved_groups(&wish.claims, &solved.changes),
+            held: replaced.into_iter().filter(is_held).collect(),
             fingerprint: planner.installed.fingerprint(),
             ..Plan::default()
         };

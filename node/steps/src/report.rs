@@ -221,6 +221,8 @@ pub struct PackagePlan {
     pub moved_groups: Vec<GroupName>,
     /// The other running units that use files of the changed packages.
     pub stale_units: Vec<String>,
+    /// The changed packages that a person holds.
+    pub held: Vec<String>,
 }
 
 /// One package of a [`PackagePlan`].

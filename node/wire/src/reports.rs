@@ -186,7 +186,7 @@ fn prefetch_report(outcome: PrefetchOutcome) -> v1::PrefetchReport {
 #[must_use]
 pub fn package_plan(plan: PackagePlan) -> Option<v1::PackagePlan> {
     let names = |groups: &[GroupName]| groups.iter().map(ToString::to_string).collect();
-    let first_units = |units: Vec<String>| units.into_iter().take(MAX_PLAN_ITEMS).collect();
+    let first = |items: Vec<String>| items.into_iter().take(MAX_PLAN_ITEMS).collect();
     let more_changes = u32::try_from(plan.changes.len().saturating_sub(MAX_PLAN_ITEMS)).unwrap_or(u32::MAX);
     let changes = plan.changes.into_iter().take(MAX_PLAN_ITEMS).map(|change| v1::PackageChange {
         name: change.name,
@@ -196,10 +196,11 @@ pub fn package_plan(plan: PackagePlan) -> Option<v1::PackagePlan> {
     let plan = v1::PackagePlan {
         changes: changes.collect(),
         more_changes,
-        restarted_units: first_units(plan.restarted_units),
+        restarted_units: first(plan.restarted_units),
         affected_groups: names(&plan.affected_groups),
         moved_groups: names(&plan.moved_groups),
-        stale_units: first_units(plan.stale_units),
+        stale_units: first(plan.stale_units),
+        held: first(plan.held),
     };
     (!plan.changes.is_empty()).then_some(plan)
 }

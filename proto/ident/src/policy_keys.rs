@@ -153,6 +153,9 @@ macro_rules! policy_keys {
             /// How long after its last rollout the group is finalized without a command. 0 means never.
             46 finalize_after: Millis = Millis(0), since Finalization else Millis(0),
                 file Duration, api finalize_after_ms: u64;
+            /// Whether a schedule that covers all its members upgrades it.
+            47 scheduled_upgrades: bool = true, since Schedules else true,
+                file bool, api scheduled_upgrades: bool;
         }
     };
 }

@@ -18,7 +18,7 @@ use crate::remote::client::{read_options, schedules};
 /// The `schedule` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ScheduleCommand {
-    /// Create or replace a schedule; it patches with your rights
+    /// Create or replace a schedule; it patches and upgrades with your rights
     #[command(after_help = "\
 Examples:
   rollcall schedule set nightly --start 03:00 --length 3h --time-zone Europe/Berlin
@@ -35,7 +35,7 @@ Examples:
     /// Begin an occurrence now, with the length of the window
     #[command(after_help = "Example:\n  rollcall schedule start nightly")]
     Start(NameArgs),
-    /// Remove a schedule; a patch that it has started goes on
+    /// Remove a schedule; the work that it has started goes on
     #[command(after_help = "Example:\n  rollcall schedule remove nightly")]
     Remove(NameArgs),
 }
@@ -66,6 +66,9 @@ pub struct SetArgs {
     /// How long a machine may have a security update pending, or old package lists, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
     overdue_after: Millis,
+    /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights
+    #[arg(long)]
+    exclusive: bool,
     #[command(flatten)]
     machines: MachineArgs,
     #[command(flatten)]
@@ -107,6 +110,7 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         patch: Some(args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app)),
         parallel: args.machines.parallel.unwrap_or(1),
         overdue_after_ms: args.overdue_after.0,
+        exclusive: args.exclusive,
     });
     let name = args.name.to_string();
     let mut request = v1::SetScheduleRequest { name, spec, options: Some(args.write.for_follow_up().into_wire()) };
@@ -146,7 +150,7 @@ async fn start(args: &NameArgs, app: &App) -> Result<(), Failure> {
 async fn remove(args: &NameArgs, app: &App) -> Result<(), Failure> {
     let response = app.client.call(args.to_request(), async |channel, it| schedules(channel).remove(it).await).await?;
     let line = format!(
-        "schedule {} removed at revision {}; a patch that it has started goes on",
+        "schedule {} removed at revision {}; the work that it has started goes on",
         args.name, response.revision
     );
     app.output.show_change(&Changed { revision: response.revision }, &line)

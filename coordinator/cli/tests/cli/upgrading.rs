@@ -131,6 +131,7 @@ fn members_plans_are_shown_once_each_and_a_refusal_starts_nothing() {
         affected_groups: vec!["db.default".to_owned(), "twin.default".to_owned()],
         moved_groups: vec!["twin.default".to_owned()],
         stale_units: vec!["cron.service".to_owned()],
+        held: Vec::new(),
     };
     for (inventory, plan) in adopted.fake.script().inventories.iter_mut().zip([plain.clone(), wide, plain]) {
         inventory.plan = Some(plan);

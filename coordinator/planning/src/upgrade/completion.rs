@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_proto::v1::{self, UpgradeVerdict};
-use rollcall_upgrades::upgrade::Move;
+use rollcall_upgrades::upgrade::{History, Move};
 use rollcall_upgrades::{NodeTexts, Refusal};
 
 use super::{Planning, Subject, history};
@@ -45,10 +45,14 @@ impl Planning {
             if let Some(query) = self.plan_query(groups_going_back) {
                 let mut answers = cluster.inspect(query).await?;
                 answers.retain(|node| moved.contains(&node.name));
+                // The rollout of a schedule leaves a member that refuses the packages.
+                if self.group.is_scheduled && answers.iter().any(|node| node.inventory.plan.is_some()) {
+                    answers.retain(|node| node.inventory.plan_problem.is_empty());
+                }
                 plan.package_plans = shared_plans(&plan.group, answers, cluster)?;
             }
             if !self.is_version_named {
-                self.check_history_of_moved_groups(&plan.package_plans, cluster).await?;
+                self.check_history_of_other_groups(&plan.package_plans, cluster).await?;
             }
         }
         Ok(v1::UpgradePlan { rollout: Some(rollout), ..plan })
@@ -66,16 +70,18 @@ impl Planning {
         Ok(history.check(&group, &self.choice, target)?)
     }
 
-    async fn check_history_of_moved_groups<C: Cluster>(
+    async fn check_history_of_other_groups<C: Cluster>(
         &self,
         plans: &[v1::SharedPackagePlan],
         cluster: &C,
     ) -> Result<(), C::Error> {
         let (groups, moves) = moves_in(plans);
-        for name in groups {
-            let Some(moved) = Subject::find(&name, cluster).await? else { continue };
-            let (history, _) = history::fetch(&[name], &moved.stored, &self.choice.pins.own.package, cluster).await?;
-            history.check_moved(&self.group.name, &moves, self.choice.manager)?;
+        for name in groups.iter().chain(&self.related_groups) {
+            let Some(other) = Subject::find(name, cluster).await? else { continue };
+            let (history, _) =
+                history::fetch(&[other.name], &other.stored, &self.choice.pins.own.package, cluster).await?;
+            let check = if groups.contains(name) { History::check_moved } else { History::check_related };
+            check(&history, &self.group.name, &moves, self.choice.manager)?;
         }
         Ok(())
     }

@@ -47,7 +47,7 @@ fn releases_in(history: &History) -> BTreeSet<ReleaseIdent> {
 }
 
 pub(super) fn record(rollout: &v1::Rollout, now_ms: u64) -> Option<Record> {
-    let target = bare_release(&rollout.target)?;
+    let target = bare_release(&rollout.target).filter(|_| !rollout.changed_nothing)?;
     // A step on its way back goes to its origin.
     let releases = rollout.steps.iter().flat_map(|step| [&step.from, &step.to]);
     let origins: BTreeSet<_> =
@@ -76,6 +76,7 @@ pub(super) fn record(rollout: &v1::Rollout, now_ms: u64) -> Option<Record> {
         age: age_of(rollout.ended_at, now_ms).unwrap_or_default(),
         reached_by,
         failed_on,
+        left_count: rollout.left_count as usize,
     })
 }
 

@@ -52,6 +52,7 @@ fn group_of(subject: &Subject, nodes: &[v1::Node], answers: &[Inspected]) -> Gro
         target: bare_release(&group.target),
         is_rolling: !group.active_rollout_id.is_empty(),
         skips_away: policy.offline_policy() == "skip",
+        is_scheduled: false,
         members: members.collect(),
     }
 }

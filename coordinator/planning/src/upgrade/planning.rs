@@ -1,6 +1,6 @@
 //! Collects what the choice of versions depends on, and has the library make it.
 
-use rollcall_ident::SettingChange;
+use rollcall_ident::{GroupName, SettingChange};
 use rollcall_proto::v1::{self, Health, UpgradeVerdict};
 use rollcall_release::recipes::{Recipe, RecipeError};
 use rollcall_upgrades::upgrade::{Choice, Decision, Excess, Facts, Group, Hops, Intent, Request, Survey, Wish};
@@ -35,6 +35,7 @@ pub struct Planning {
     pub(super) group: Group,
     pub(super) choice: Choice,
     pub(super) is_version_named: bool,
+    pub(super) related_groups: Vec<GroupName>,
     /// The question to the members about the group's packages.
     pub(super) query: v1::InventoryQuery,
 }
@@ -57,6 +58,7 @@ impl Planning {
 
         let query = query_for(&base, &edits.packages);
         let (answers, group) = members::ask(subject, &query, lists, is_version_named, cluster).await?;
+        let group = Group { is_scheduled: intent.is_scheduled, ..group };
         let survey = group.survey(is_version_named)?;
         survey.notes.iter().for_each(|note| cluster.note(note));
         let current = present.settings.pins(survey.first_package_beside(&present.settings.extra_packages()));
@@ -68,6 +70,8 @@ impl Planning {
         let form = recipe.form(usable_form(&subject.name, &answers, cluster).await?);
 
         let hops = hops_of(&base, &recipe, edits, package);
+        let group = group.without_members_in_trouble(&hops, &current);
+        let survey = group.survey(is_version_named)?;
         let request = Request {
             group: &group,
             survey: &survey,
@@ -89,7 +93,18 @@ impl Planning {
         plan.setting_changes =
             changes.map(|SettingChange { key, from, to }| v1::SettingChange { key, from, to }).collect();
         let excess = decision.excess.or_else(|| excess_of_release(&base, edition.as_ref()));
-        Ok(Self { base, edition, upgrade, excess, plan, group, choice: decision.choice, is_version_named, query })
+        Ok(Self {
+            base,
+            edition,
+            upgrade,
+            excess,
+            plan,
+            group,
+            choice: decision.choice,
+            is_version_named,
+            related_groups: intent.related_groups.clone(),
+            query,
+        })
     }
 
     /// Whether every member runs a release with the chosen versions.

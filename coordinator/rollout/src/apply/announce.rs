@@ -168,6 +168,8 @@ impl Transition<'_> {
             RolloutStatus::AwaitingApproval => Some((NoticeKind::NeedsApproval, approval_facts(rollout))),
             RolloutStatus::AwaitingPromotion => Some((NoticeKind::NeedsApproval, rollout_facts(rollout))),
             RolloutStatus::Running | RolloutStatus::RollingBack => None,
+            // The result of its occurrence tells of it.
+            _ if rollout.upgrade_terms.as_ref().is_some_and(|terms| !terms.outlasts_occurrence) => None,
             // Each node that joins can start a catch-up.
             RolloutStatus::Succeeded | RolloutStatus::Superseded if rollout.kind == RolloutKind::CatchUp => None,
             RolloutStatus::Succeeded

@@ -14,7 +14,9 @@ impl Transition<'_> {
     pub(super) fn check_approver(&self, id: RolloutId) -> Result<(), Rejection> {
         self.expect_second_person(id)?;
         let has_started = |rollout: &Rollout| {
-            rollout.started_by == *self.actor || self.state.delay_author_of(rollout) == Some(self.actor)
+            rollout.started_by == *self.actor
+                || rollout.requested_by() == Some(self.actor)
+                || self.state.delay_author_of(rollout) == Some(self.actor)
         };
         if self.state.rollouts.get(&id).is_some_and(has_started) {
             return Err(Rejection::ApprovalBySamePerson { rollout: id, actor: self.actor.0.clone() });

@@ -33,6 +33,7 @@ impl Transition<'_> {
             AlarmKey::WaitingLocks | AlarmKey::TaskOpenness(_) => {}
             // Its absence makes the schedule read its calendar.
             AlarmKey::Schedule(_) => {}
+            AlarmKey::UpgradeTime(rollout) => self.leave_waiting_members(rollout),
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
             AlarmKey::BringNodeIn(node) => self.end_repair(node),
         }
@@ -57,7 +58,8 @@ impl Transition<'_> {
             // Its absence opens the concern.
             DeadlineKey::Standstill(_) => {}
             // The entry itself wakes the planner.
-            DeadlineKey::FinalizeAfter(_) | DeadlineKey::Downloads(_) => {}
+            DeadlineKey::FinalizeAfter(_) => {}
+            DeadlineKey::Downloads(rollout) | DeadlineKey::PassedOver(rollout) => self.touch_last_members(rollout),
             DeadlineKey::LongLock(node) => self.announce_long_lock(node),
             DeadlineKey::StaleAfter(node) => self.forget_health(node),
             DeadlineKey::LostAfter(node) => self.note_departed(node),
@@ -67,7 +69,8 @@ impl Transition<'_> {
             DeadlineKey::RebootTimeout(rollout, node) => self.give_up_waiting_for(rollout, node),
             DeadlineKey::ProgressDeadline(rollout) => self.time_out_progress(rollout),
             DeadlineKey::IdlePatch(rollout) => self.leave_waiting_machines(rollout),
-            DeadlineKey::Patience(rollout, node) => self.end_delay(rollout, node),
+            DeadlineKey::Patience(task, node) if self.state.tasks.contains_key(&task) => self.end_delay(task, node),
+            DeadlineKey::Patience(rollout, node) => self.end_delay_of_member(rollout, node),
             DeadlineKey::Delay(rollout) => {
                 let now = self.now;
                 let Some(rollout) = self.state.rollouts.get_mut(&rollout) else { return };

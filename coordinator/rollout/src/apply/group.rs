@@ -179,6 +179,7 @@ impl Transition<'_> {
             has_limited_author: false,
             astray: Map::default(),
             not_serving: Map::default(),
+            deferred: Map::default(),
             left_out: Map::default(),
             target: None,
             declined: None,
@@ -200,6 +201,11 @@ impl Transition<'_> {
             return Err(Rejection::GroupHasMembers { group: name.clone(), count: group.members.len() as u64 });
         }
         let policy = group.policy.clone();
+        for id in self.state.suspects.clone().keys() {
+            if self.state.rollouts.get(id).is_some_and(|upgrade| upgrade.group == *name) {
+                self.free_suspects(*id, |_| true, Cause::OrderedBy { actor: self.actor.0.clone() }.into());
+            }
+        }
         self.state.groups.remove(name);
         self.note_alert_lists(name, &policy);
         self.state.access.groups.remove(name);

@@ -62,6 +62,7 @@ impl Transition<'_> {
             mark(&mut group.unprovisioned, now.is_unprovisioned);
             mark(&mut group.voters, now.is_voter);
             mark(&mut group.astray, now.is_astray);
+            mark(&mut group.deferred, now.is_deferred);
             mark(&mut group.not_serving, now.is_not_serving);
             if before.is_unavailable && !now.is_unavailable {
                 group.broken_by_packages.put(id, None);

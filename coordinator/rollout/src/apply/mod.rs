@@ -73,6 +73,8 @@ mod take_back;
 mod task;
 mod turn;
 mod upgrade;
+mod upgrade_suspects;
+mod upgrade_terms;
 mod window;
 
 pub use access::{NewCa, RecoveredAccess};
@@ -178,6 +180,7 @@ impl State {
             }
         };
         transition.fire_deadlines();
+        transition.cut_halted_occurrences_short();
         transition.reconcile();
         transition.follow_drains();
         transition.reconcile_tasks(&surroundings);

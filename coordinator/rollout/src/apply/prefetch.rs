@@ -113,7 +113,8 @@ impl Transition<'_> {
 
     /// Pauses a rollout that needs an operator's go-ahead. `rollout resume` gives it.
     pub(super) fn pause_without_way_back(&mut self, id: RolloutId) {
-        let waiting = self.state.rollouts.get(&id).and_then(|rollout| rollout.waiting.as_ref());
+        let rollout = self.state.rollouts.get(&id).filter(|rollout| !rollout.ends_by_itself());
+        let waiting = rollout.and_then(|rollout| rollout.waiting.as_ref());
         if waiting.is_some_and(|waiting| matches!(waiting.on, WaitingOn::NoWayBack { .. })) {
             self.add_pause_cause(id, PauseCause::NoWayBack);
         }

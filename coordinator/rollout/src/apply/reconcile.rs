@@ -34,12 +34,15 @@ impl Transition<'_> {
             for node in members {
                 self.reconcile_step(id, &group, node);
                 self.skip_if_kept(id, node);
+                self.follow_terms_of_member(id, node);
             }
             self.await_approvals(id);
             self.apply_offline_policy(id, &group);
             self.skip_members_that_are_out(id);
             self.sort_lanes(&group);
             self.begin_next_batch(id);
+            self.free_dependencies_after_repair(id);
+            self.follow_upgrade_terms(id);
             self.follow_alert_watches::<OfGroup>(id);
             self.end_if_complete(id);
             self.note_waiting(id);
@@ -172,6 +175,8 @@ impl Transition<'_> {
                 return;
             }
             match self.policy_of(id).offline_policy {
+                // A schedule's upgrade passes it over.
+                OfflinePolicy::Pause if rollout.ends_by_itself() => return,
                 // No member has gone down for this rollout, and the catch-up swaps this one's hooks when it returns.
                 _ if rollout.has_only_swaps => self.skip_step(id, node, SkipCause::Offline),
                 // Let the steps in flight finish first. A pause would turn them back.
@@ -206,7 +211,10 @@ impl Transition<'_> {
                 None if rollout.kind == RolloutKind::Finalize && rollout.tally.of(Phase::Succeeded) == 0 => {
                     (RolloutStatus::Stopped, Cause::NotFinalized.into())
                 }
-                None => (RolloutStatus::Succeeded, succeeded(rollout).because(kept.as_slice())),
+                None => {
+                    let all_done = succeeded(rollout);
+                    (RolloutStatus::Succeeded, self.conclude_upgrade(id).unwrap_or(all_done).because(kept.as_slice()))
+                }
             };
             self.end_rollout(id, status, why);
         } else if failed > 0 && rollout.queue.is_empty() && rollout.in_flight.is_empty() {
@@ -250,6 +258,9 @@ impl Transition<'_> {
 
     /// Whether the rollout waits for an operator, a point in time or another group.
     fn waits_without_deadline(&self, rollout: &Rollout) -> bool {
+        if rollout.ends_by_itself() && rollout.in_flight.is_empty() && !rollout.is_complete() {
+            return true;
+        }
         let Some(on) = rollout.waiting.as_ref().map(|waiting| &waiting.on) else { return false };
         let is_held = |name| {
             self.state.node_named(name).is_some_and(|node| {
@@ -307,7 +318,7 @@ impl Transition<'_> {
         let way = step.way;
         let (group, name) = self.names_of(id, node);
         self.emit(Event::StepSkipped { rollout: id, group: group.clone(), node, name, cause });
-        if !matches!(cause, SkipCause::NotBegun | SkipCause::Kept) {
+        if !matches!(cause, SkipCause::NotBegun | SkipCause::Kept | SkipCause::LeftForLater) {
             self.waive_soak(node, &group);
         }
         if cause == SkipCause::Operator && way == Way::Forward && !self.is_restart(id) {

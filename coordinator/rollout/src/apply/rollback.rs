@@ -129,6 +129,7 @@ impl Transition<'_> {
 
     /// Applies the policy's `failure_action`.
     pub(super) fn apply_failure_action(&mut self, id: RolloutId, cause: PauseCause, why: Reason) {
+        self.suspect_dependencies(id, &why);
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.is_active()) else { return };
         if rollout.going_back.is_some() {
             return self.add_pause_cause(id, PauseCause::RollbackFailed);

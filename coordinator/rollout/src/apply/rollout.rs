@@ -117,6 +117,9 @@ impl Transition<'_> {
         }
         if kind != RolloutKind::CatchUp {
             self.note_choice(name, target, choice);
+            if self.state.groups[name].releases.get(target).is_some_and(|known| known.is_scheduled) {
+                self.note_release(name, target, |known| known.is_scheduled = false);
+            }
         }
         let (steps, unchanged) = self.steps_towards(name, target, kind);
         let is_installed = |service: &Service| service.release.as_ref().is_some_and(|it| it.bare() == target.bare());
@@ -163,7 +166,7 @@ impl Transition<'_> {
     }
 
     /// Skips the members that an operator has left out. A catch-up for another member must not move them.
-    fn skip_left_out(&mut self, id: RolloutId) {
+    pub(super) fn skip_left_out(&mut self, id: RolloutId) {
         for node in self.state.rollouts[&id].left_out_before.clone() {
             if self.state.rollouts[&id].steps.contains_key(&node) {
                 self.skip_step(id, node, SkipCause::Operator);
@@ -291,6 +294,7 @@ impl Transition<'_> {
         rollout.batch.awaits_promotion = false;
         let (previous, was_settled) = (rollout.previous.clone(), rollout.was_settled);
         let is_restart = rollout.kind.is_restart();
+        let has_changed_nothing = rollout.has_changed_nothing();
         rollout.clear_pause();
         rollout.ended = Some(EndedBy { at: now, why });
         rollout.waiting = None;
@@ -304,6 +308,7 @@ impl Transition<'_> {
         self.stop_watching_sets(id);
         self.drop_resoaks(id);
         self.clear_rollout_timers(id);
+        self.end_upgrade_terms(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
         let keeps_config = keeps_pending_config(self.state, &self.state.rollouts[&id]);
@@ -312,6 +317,7 @@ impl Transition<'_> {
         group.closed = None;
         match status {
             _ if is_restart => {}
+            _ if has_changed_nothing => (group.target, group.settled) = (previous, was_settled),
             RolloutStatus::RolledBack | RolloutStatus::Denied => {
                 group.declined = std::mem::replace(&mut group.target, previous);
                 group.config =
@@ -322,10 +328,12 @@ impl Transition<'_> {
         }
         let kept = group.policy.revision_history_limit as usize;
         self.emit(Event::RolloutEnded { rollout: id, group: name.clone(), status });
-        if !is_restart && !matches!(status, RolloutStatus::Succeeded | RolloutStatus::Superseded) {
+        if has_changed_nothing
+            || !(is_restart || matches!(status, RolloutStatus::Succeeded | RolloutStatus::Superseded))
+        {
             self.withdraw_choice(&name);
         }
-        if matches!(status, RolloutStatus::RolledBack | RolloutStatus::Denied) {
+        if has_changed_nothing || matches!(status, RolloutStatus::RolledBack | RolloutStatus::Denied) {
             self.restore_left_out(id, &name);
             self.decline_replaced_head(&name);
             self.touch_all_members(&name);
@@ -370,16 +378,17 @@ impl Transition<'_> {
         }
     }
 
-    /// BOUND: keeps the group's last `kept` ended rollouts, and any with a step in flight.
+    /// BOUND: keeps the group's last `kept` ended rollouts, and any with a step in flight or with suspect versions.
     pub(super) fn forget_rollouts(&mut self, group: &GroupName, kept: usize) {
-        // Restarts are counted apart, so that they don't displace the rollouts that `undo` needs.
+        // Those that change no release are counted apart, so that they don't displace the rollouts that `undo` needs.
         let (restarts, updates): (Vec<RolloutId>, Vec<RolloutId>) = self
             .state
             .rollouts_of(group)
             .into_iter()
             .filter(|rollout| !rollout.is_active() && rollout.in_flight.is_empty())
+            .filter(|rollout| rollout.upgrade_terms.is_none() || !self.state.suspects.contains_key(&rollout.id))
             .map(|rollout| rollout.id)
-            .partition(|id| self.is_restart(*id));
+            .partition(|id| self.is_restart(*id) || self.state.rollouts[id].has_changed_nothing());
         for id in [restarts, updates].iter().flat_map(|ended| ended.iter().rev().skip(kept)) {
             let target = self.state.rollouts.get(id).map(|rollout| rollout.target.clone());
             self.state.rollouts.remove(id);

@@ -187,7 +187,12 @@ impl Transition<'_> {
     /// Fails the current attempt. Queues the step again if attempts remain, and otherwise applies `failure_action`.
     pub(super) fn fail_step(&mut self, id: RolloutId, node: NodeId, mut failure: StepFailure) {
         failure.detail = self.stored(failure.detail);
-        let max_attempts = self.policy_of(id).max_attempts;
+        if failure.reason != REVOKED && self.set_back_unharmed_member(id, node, &failure) {
+            return;
+        }
+        let rollout = &self.state.rollouts[&id];
+        let is_late = rollout.going_back.is_none() && rollout.upgrade_terms.as_ref().is_some_and(|terms| terms.is_over);
+        let max_attempts = if is_late { 0 } else { self.policy_of(id).max_attempts };
         let is_obsolete = self.is_obsolete(id, node);
         let is_revoked = failure.reason == REVOKED;
         // Another attempt would find the packages installed, and the next member would break its neighbour too.

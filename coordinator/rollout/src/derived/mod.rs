@@ -14,4 +14,5 @@ pub(crate) mod orders;
 pub(crate) mod plan;
 pub(crate) mod remarks;
 pub(crate) mod schedule;
+pub(crate) mod schedule_history;
 pub(crate) mod status;

@@ -6,11 +6,12 @@ use rollcall_ident::{GroupName, Millis, NodeName, WallTime};
 
 use crate::derived::plan::{Stop, loss_of_clients};
 use crate::model::answer::NameList;
+use crate::model::policy::Mode;
 use crate::model::schedule::Schedule;
-use crate::model::state::{Node, SkipCause, State};
+use crate::model::state::{Group, Node, SkipCause, State, member_count};
 use crate::model::task::RebootRule;
 use crate::rules::quorum::nodes_of;
-use crate::rules::schedule::OpenMachines;
+use crate::rules::schedule::{OpenMachines, takes_scheduled_upgrades};
 
 /// BOUND: the sentences of one list.
 const MAX_SENTENCES: usize = 100;
@@ -46,11 +47,25 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         }
         let Some(pending) = &node.pending else { continue };
         for updater in &pending.other_updaters {
-            remarks.add(node, format!("{updater} is active, and bypasses every budget"));
+            let can_stand_back = matches!(updater.as_str(), "unattended-upgrades" | "dnf-automatic");
+            let effect = if can_stand_back && schedule.is_exclusive_on(state, node) {
+                "the agent will block its timer's job"
+            } else if can_stand_back && !schedule.spec.is_exclusive {
+                "bypasses every budget; --exclusive blocks its timer's job"
+            } else {
+                "bypasses every budget"
+            };
+            remarks.add(node, format!("{updater} is active, and {effect}"));
         }
         adopted.extend(pending.package_groups.iter().map(GroupName::as_str));
     }
     let mut sentences = remarks.into_sentences();
+    let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
+    let upgraded: Vec<&str> = upgraded.map(|group| group.name.as_str()).collect();
+    if !upgraded.is_empty() {
+        sentences.push(format!("it upgrades {}", upgraded.join(", ")));
+    }
+    adopted.retain(|group| upgraded.binary_search(group).is_err());
     if !adopted.is_empty() {
         sentences
             .push(format!("it leaves the packages of {} to `rollcall upgrade`", Vec::from_iter(adopted).join(", ")));
@@ -76,10 +91,12 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
             Some(_) | None => {}
         }
         for (group, _) in state.groups_of(node).filter(|(group, _)| group.policy.approval_required) {
-            remarks.add(node, format!("each patch waits for an approval for {}", group.name));
+            remarks.add(node, format!("each patch and upgrade waits for an approval for {}", group.name));
         }
     }
     let mut sentences = remarks.into_sentences();
+    let groups = state.groups.values().filter(|group| takes_scheduled_upgrades(group));
+    sentences.extend(groups.filter_map(|group| obstacle_of_group(state, schedule, group)).take(MAX_SENTENCES));
     if schedule.machines_in(state).next().is_none() {
         sentences.push("it selects no machine".to_owned());
     }
@@ -91,14 +108,37 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
     sentences
 }
 
-/// By the groups' earlier steps or their soaks. It counts no reboot.
+fn obstacle_of_group(state: &State, schedule: &Schedule, group: &Group) -> Option<String> {
+    let Group { name, policy, .. } = group;
+    let lacking = state.members(group).filter(|(node, _)| !schedule.spec.selects(node));
+    let mut lacking: Vec<&NodeName> = lacking.map(|(node, _)| &node.name).collect();
+    if !lacking.is_empty() {
+        lacking.sort();
+        let is_partly_covered =
+            lacking.len() < group.members.len() && !state.schedules.values().any(|other| other.upgrades(state, group));
+        let lacking = NameList::of(lacking.iter().copied(), lacking.len());
+        return is_partly_covered.then(|| format!("it never upgrades {name}, because it does not select {lacking}"));
+    }
+    let has_batches = policy.canary > 0 || !policy.batches.is_empty() || policy.batch_per_domain;
+    if policy.mode == Mode::Manual {
+        Some(format!("each step of an upgrade of {name} waits for `rollcall rollout next`"))
+    } else if has_batches && !policy.auto_promote {
+        Some(format!("each upgrade of {name} waits for `rollcall rollout promote` after its first batch"))
+    } else {
+        None
+    }
+}
+
+/// That of the patch or of the longest upgrade, by the groups' earlier steps or their soaks. It counts no reboot.
 fn time_for_all_turns(state: &State, schedule: &Schedule) -> Millis {
-    let turn_ms = |node: &Node| {
-        state
-            .groups_of(node)
-            .map(|(group, _)| group.typical_step.unwrap_or_default().max(group.policy.min_healthy_time).0)
-            .max()
-    };
-    let total_ms = schedule.machines_in(state).filter_map(turn_ms).fold(0, u64::saturating_add);
-    Millis::from_secs(total_ms / u64::from(schedule.spec.parallel.max(1)) / 1_000)
+    let turn_ms = |group: &Group| group.typical_step.unwrap_or_default().max(group.policy.min_healthy_time).0;
+    let of_machine = |node: &Node| state.groups_of(node).map(|(group, _)| turn_ms(group)).max();
+    let total_ms = schedule.machines_in(state).filter_map(of_machine).fold(0, u64::saturating_add);
+    let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
+    let upgrades_ms = upgraded.map(|group| {
+        let rounds = member_count(group).div_ceil(group.policy.max_parallel.of(member_count(group)).max(1));
+        turn_ms(group).saturating_mul(rounds.into())
+    });
+    let patch_ms = total_ms / u64::from(schedule.spec.parallel.max(1));
+    Millis::from_secs(upgrades_ms.fold(patch_ms, u64::max) / 1_000)
 }

@@ -1,5 +1,5 @@
 //! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
-//! peer's full disk, so it logs the start and the end of each.
+//! peer's full disk, so it logs the start and the end of each. One warning is a problem too: the reminder.
 
 use std::fmt;
 
@@ -8,6 +8,9 @@ use rollcall_ident::GroupName;
 
 /// BOUND: the problems in the state. A further one starts when another has ended.
 pub const MAX_PROBLEMS: usize = 64;
+
+/// The check whose warning is a problem, although nothing is broken. Since feature level 9.
+pub(crate) const REMINDER_CHECK: &str = "unpatched_without_schedule";
 
 /// Names a problem from its start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]

@@ -158,7 +158,7 @@ released! {
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
         guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases,
         down, broken_by_packages, set_members, former_hooks, absences, outage_ended_at, finalized,
-        finalize_tried_for, delay_author, not_serving
+        finalize_tried_for, delay_author, not_serving, deferred
     ]
 }
 
@@ -269,7 +269,7 @@ released! {
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
         watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts, has_only_swaps,
-        is_routine_upgrade,
+        is_routine_upgrade, upgrade_terms, queued_since,
         pause_origins
     ]
 }

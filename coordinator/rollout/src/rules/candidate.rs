@@ -6,6 +6,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, NodeName};
 
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::placement::domain_of;
+use crate::model::schedule::UpgradeTerms;
 use crate::model::state::{
     Group, Node, PackagePlan, Prefetch, Rollout, RolloutKind, Service, State, Step, Urgency, Way,
 };
@@ -44,6 +45,19 @@ impl<'a> Candidate<'a> {
     /// The queued step whose turn it is.
     pub fn first(state: &'a State, rollout: &'a Rollout) -> Option<Self> {
         rollout.next_in_turn().and_then(|(_, node)| Self::new(state, rollout, *node))
+    }
+
+    /// The terms of a schedule's upgrade. They bind neither a rollback nor the retry of a step that has broken its member.
+    pub fn upgrade_terms(&self) -> Option<&'a UpgradeTerms> {
+        let is_bound = self.rollout.going_back.is_none() && !(self.step.is_disturbed && self.step.failures > 0);
+        self.rollout.upgrade_terms.as_deref().filter(|_| is_bound)
+    }
+
+    /// Whether its health before the step says anything: it is connected, has a release, and is not drained.
+    pub fn has_own_checks(&self) -> bool {
+        self.node.session().is_some()
+            && self.service.release.as_ref().is_some_and(|release| !release.is_placeholder())
+            && !self.node.returns_for(&self.group.name)
     }
 
     /// Whether the service is broken. Such a step goes first.

@@ -18,6 +18,7 @@ use rollcall_ident::{ClusterTime, GroupName, NodeId, natural_key};
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
 use crate::model::map::Map;
+use crate::model::problem::REMINDER_CHECK;
 use crate::model::state::{
     DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
     member_count,
@@ -132,7 +133,9 @@ impl<'a> Assessment<'a> {
     pub fn all_open(&self) -> impl Iterator<Item = Concern> {
         let groups = self.state.groups.values();
         let rollouts = self.state.groups.values().filter_map(|group| group.active_rollout);
-        let ended_with_suspects = self.state.suspects.keys().filter(|id| !self.state.open_tasks.contains_key(id));
+        let ended_with_suspects = self.state.suspects.keys().filter(|id| {
+            !self.state.open_tasks.contains_key(id) && !self.state.rollouts.get(id).is_some_and(Rollout::is_active)
+        });
         let rollouts = rollouts.chain(self.state.open_tasks.keys().chain(ended_with_suspects).copied());
         let rollouts = rollouts.map(Subject::Rollout);
         let is_unusual = |node: &&Node| {
@@ -165,7 +168,9 @@ impl<'a> Assessment<'a> {
                 state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
             }
             Subject::Problem(key) => {
-                [state.problems.contains_key(key).then_some((ConcernKind::Problem, ConcernSeverity::Error)), None]
+                let severity =
+                    if key.check == REMINDER_CHECK { ConcernSeverity::Decision } else { ConcernSeverity::Error };
+                [state.problems.contains_key(key).then_some((ConcernKind::Problem, severity)), None]
             }
         };
         let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };

@@ -3,7 +3,7 @@
 use rollcall_ident::{Digest, NodeId, ReleaseIdent};
 
 use crate::model::answer::{NameList, WaitingOn};
-use crate::model::state::{Copies, Group, Phase, Rollout, State, StepSet, Way};
+use crate::model::state::{Copies, DeadlineKey, Group, Phase, Rollout, State, StepSet, Way};
 use crate::rules::candidate::Candidate;
 
 /// Whether the fetched releases let the step begin.
@@ -14,6 +14,9 @@ pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
         return Ok(());
     }
     are_equal(state, group, &rollout.target, &rollout.copies)?;
+    if rollout.upgrade_terms.is_some() {
+        return candidate.upgrade_terms().and_then(|_| lacks_way_back(candidate)).map_or(Ok(()), Err);
+    }
     if rollout.accepts_no_way_back { Ok(()) } else { have_way_back(state, group, &rollout.copies) }
 }
 
@@ -54,9 +57,16 @@ pub(crate) fn copy_of(state: &State, rollout: &Rollout, node: NodeId) -> (Option
 }
 
 /// Before the first grant, every connected member must have the release. After that, only the candidate must.
+///
+/// A schedule's upgrade waits for the others only for a short time, and not for one whose download has failed.
 fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    let is_missing = |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched();
-    let is_first = !candidate.rollout.begun || candidate.rollout.has_only_swaps;
+    let keeps_going = candidate.rollout.upgrade_terms.is_some();
+    let is_passed_over =
+        |other: &Candidate<'_>| keeps_going && other.node.id != candidate.node.id && other.prefetch().is_some();
+    let is_missing =
+        |other: &Candidate<'_>| other.node.session().is_some() && !other.is_fetched() && !is_passed_over(other);
+    let is_first = (!candidate.rollout.begun || candidate.rollout.has_only_swaps)
+        && (!keeps_going || candidate.state.deadline(&DeadlineKey::Downloads(candidate.rollout.id)).is_some());
     let waits_for_all = is_first && candidate.step.way == Way::Forward;
     let mut lacking: Vec<_> = if waits_for_all {
         let fetching = StepSet::Fetching.members(candidate.state, candidate.rollout);

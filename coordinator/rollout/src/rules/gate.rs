@@ -26,7 +26,7 @@ use crate::rules::task_step::{TaskStep, task_has_room};
 use crate::rules::turn_queue::{Prospect, has_no_earlier};
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::waiter::Waiter;
-use crate::rules::{alerts, downgrade, fetched, finalization, package_plans, quorum};
+use crate::rules::{alerts, downgrade, fetched, finalization, package_plans, quorum, upgrade_terms};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -276,6 +276,7 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
         is_within_parallel(candidate)?;
         first_goes_alone(candidate)?;
     }
+    upgrade_terms::allows(candidate)?;
     package_plans::moves_are_approved(candidate)?;
     primaries_go_last(candidate)
 }

@@ -39,6 +39,12 @@ pub(crate) fn package_version_of<'a>(state: &'a State, group: &'a Group, release
     setting.filter(|version| !version.is_empty()).or_else(noted).map(String::as_str)
 }
 
+/// The name of the system package of an adopted group.
+pub(crate) fn system_package_of<'a>(state: &'a State, group: &Group) -> Option<&'a String> {
+    let release = group.target.as_ref().or_else(|| group.adopted_releases().next())?;
+    state.store.get(release)?.settings.get(PACKAGE_SETTING).filter(|package| !package.is_empty())
+}
+
 /// The member's hop to a release, if the pack of that release forbids it.
 pub(crate) fn forbidden_hop<'a>(
     state: &'a State,
@@ -58,6 +64,13 @@ pub(crate) fn forbidden_hop<'a>(
     };
     let by_release = package_version_of(state, group, from).and_then(|from| judge((from, version), false));
     by_release.or_else(|| judge(planned_move(state, service, to, version)?, true))
+}
+
+/// Whether the member would take a one-way hop to a release, by its plan or else by what it runs.
+pub(crate) fn is_one_way_hop(state: &State, group: &Group, service: &Service, to: &ReleaseIdent) -> bool {
+    let Some((rules, version)) = hops_of(state, to).zip(package_version_of(state, group, to)) else { return false };
+    let by_release = || Some((package_version_of(state, group, service.release.as_ref()?)?, version));
+    planned_move(state, service, to, version).or_else(by_release).is_some_and(|(from, to)| rules.is_one_way(from, to))
 }
 
 /// The installed and the new version of the service's package, by the member's plan for a release with this version.

@@ -48,13 +48,18 @@ pub(crate) fn fewest_slow_turns_among_waiting(state: &State, task: &Task) -> Opt
 
 /// A number that changes when a turn gets nearer to commit point B, or when its `drain` hook reports something new.
 pub(crate) fn progress_mark(step: &TaskStep<'_>) -> u64 {
-    let open = &step.state.disruptions[&step.node.id];
+    mark_of_turn(step.state, step.node.id, &[step.step.machine().is_accepted, awaits_round(step)].map(u8::from))
+}
+
+/// The same for any turn. `of_owner` is the progress that only its owner knows of.
+pub(crate) fn mark_of_turn(state: &State, node: NodeId, of_owner: &[u8]) -> u64 {
+    let open = &state.disruptions[&node];
     let is_draining = open.stage == Stage::Drain;
     let mut hasher = blake3::Hasher::new();
     hasher.update(&open.fence.0.to_le_bytes());
-    hasher.update(&[is_draining, step.step.machine().is_accepted, awaits_round(step)].map(u8::from));
+    hasher.update(&[u8::from(is_draining)]).update(of_owner);
     hasher.update(open.awaited.as_ref().map_or("", |hook| hook.group.as_str()).as_bytes());
-    let refusal = refusal_of_hook(step.state, step.node.id).filter(|_| is_draining).unwrap_or_default();
+    let refusal = refusal_of_hook(state, node).filter(|_| is_draining).unwrap_or_default();
     for word in refusal.split_whitespace().filter(|word| !has_time_of_day(word)) {
         hasher.update(word.as_bytes());
     }

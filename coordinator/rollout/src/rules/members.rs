@@ -147,6 +147,7 @@ pub(crate) struct MemberSets {
     pub is_unprovisioned: bool,
     pub is_voter: bool,
     pub is_astray: bool,
+    pub is_deferred: bool,
     pub is_not_serving: bool,
 }
 
@@ -168,6 +169,13 @@ impl MemberSets {
         let is_worse_than = |condition: Condition| {
             is_disrupted && state.has(Feature::OrderedHealth) && (is_open || Condition::of(group, node) > condition)
         };
+        let is_astray = node.session().is_some()
+                && group.target.is_some()
+                && service.release != group.target
+                // A catch-up would skip it, and the next one would start at once.
+                && (!is_set_aside || node.returns_for(&group.name))
+                && !group.left_out.contains_key(&id)
+                && !downgrade::is_kept(state, group, id, service);
         Self {
             is_unavailable,
             is_updater,
@@ -186,13 +194,8 @@ impl MemberSets {
                 && !is_unavailable
                 && !is_open
                 && !service.facts.cannot_serve.is_empty(),
-            is_astray: node.session().is_some()
-                && group.target.is_some()
-                && service.release != group.target
-                // A catch-up would skip it, and the next one would start at once.
-                && (!is_set_aside || node.returns_for(&group.name))
-                && !group.left_out.contains_key(&id)
-                && !downgrade::is_kept(state, group, id, service),
+            is_astray,
+            is_deferred: is_astray && awaits_occurrence(group, node, service),
         }
     }
 
@@ -212,8 +215,18 @@ impl MemberSets {
             is_voter: group.voters.contains_key(&id),
             is_not_serving: group.not_serving.contains_key(&id),
             is_astray: group.astray.contains_key(&id),
+            is_deferred: group.deferred.contains_key(&id),
         }
     }
+}
+
+/// Whether the member's catch-up waits for a schedule. A rollback does not, and neither does a member that runs nothing yet.
+pub(crate) fn awaits_occurrence(group: &Group, node: &Node, service: &Service) -> bool {
+    let Some((from, target)) = service.release.as_ref().zip(group.target.as_ref()) else { return false };
+    group.releases.get(target).is_some_and(|known| known.is_scheduled)
+        && (service.instance.is_some() || !from.is_placeholder())
+        && !downgrade::is_downgrade(group, from, target)
+        && !node.returns_for(&group.name)
 }
 
 /// Any limited key can declare an empty group with any package, so such a group neither grants nor withholds a right.

@@ -1,14 +1,18 @@
 //! Takes stock of a schedule's machines at the end of an occurrence.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{NodeId, NodeName};
 
 use crate::model::answer::NameList;
 use crate::model::map::Map;
-use crate::model::schedule::{LeftMachine, LeftReason, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule};
+use crate::model::schedule::{
+    GroupOutcome, GroupPart, LeftMachine, LeftReason, MAX_RESULTS, MachineMark, MachineOutcome, Occurrence,
+    OccurrenceOutcome, OccurrenceResult, Schedule,
+};
 use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
-use crate::model::task::{JobKind, Task};
+use crate::model::task::{JobKind, Task, summary_of};
+use crate::rules::occurrence_groups::mark_of_member;
 use crate::rules::schedule::OpenMachines;
 
 /// BOUND: the packages and the groups in one result, and the machines with their reasons. The patch has all.
@@ -44,15 +48,16 @@ impl<'a> Stock<'a> {
         let left = self
             .machines
             .iter()
-            .filter_map(|node| Some(LeftMachine { reason: self.why_left(node)?, node: node.name.clone() }));
+            .filter_map(|node| Some(LeftMachine { reason: self.why_unfinished(node)?, node: node.name.clone() }));
         let mut left: Vec<LeftMachine> = left.collect();
         left.sort_by_key(|machine| machine.reason != LeftReason::Failed);
-        let with_dead_source = self.names_where(|node| {
-            self.step_on(node)
-                .and_then(|step| step.machine().plan.as_ref())
-                .is_some_and(|plan| !plan.dead_sources.is_empty())
-        });
+        let with_dead_source = self.names_where(|node| self.has_dead_source(node));
+        let of_groups = || self.occurrence.groups.values().map(|part| part.outcome);
         let outcome = match self.patch.map_or(RolloutStatus::Succeeded, |patch| patch.status) {
+            RolloutStatus::Succeeded if of_groups().any(|outcome| outcome == GroupOutcome::Paused) => {
+                OccurrenceOutcome::Paused
+            }
+            RolloutStatus::Succeeded if of_groups().any(GroupOutcome::is_trouble) => OccurrenceOutcome::Incomplete,
             RolloutStatus::Succeeded if left.is_empty() && with_dead_source.named().is_empty() => {
                 OccurrenceOutcome::Complete
             }
@@ -62,7 +67,10 @@ impl<'a> Stock<'a> {
         };
         let ending = self.patch.and_then(|patch| patch.ended.as_ref());
         let reports = self.machines.iter().filter_map(|node| node.pending.as_deref());
-        let groups: BTreeSet<_> = reports.flat_map(|pending| &pending.groups_with_updates).collect();
+        let mut groups: BTreeSet<_> = reports.flat_map(|pending| &pending.groups_with_updates).collect();
+        groups.retain(|group| !self.occurrence.groups.contains_key(group));
+        let suspects: BTreeMap<_, _> = self.machines.iter().flat_map(|node| self.state.suspects_for(node)).collect();
+        let suspect_versions = suspects.into_values().flat_map(|suspects| suspects.versions.iter().cloned()).collect();
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         OccurrenceResult {
             machine_count: count(self.machines.len()),
@@ -72,6 +80,7 @@ impl<'a> Stock<'a> {
             left_count: count(left.len()),
             left: left.into_iter().take(MAX_LEFT).collect(),
             with_dead_source,
+            suspect_versions: summary_of(&suspect_versions),
             with_security_updates: self.names_where(|node| self.has_security_update(node)),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
@@ -93,18 +102,78 @@ impl<'a> Stock<'a> {
         counts
     }
 
+    /// The schedule's new `marks`.
+    pub fn to_marks(&self) -> Map<NodeId, Vec<MachineMark>> {
+        let marks_of = |node: &Node| {
+            let earlier = self.schedule.marks.get(&node.id).into_iter().flatten().copied();
+            (node.id, [self.mark_of(node)].into_iter().chain(earlier).take(MAX_RESULTS).collect())
+        };
+        self.schedule.machines_in(self.state).map(marks_of).collect()
+    }
+
+    fn mark_of(&self, node: &Node) -> MachineMark {
+        let step = self.step_on(node);
+        let has_gone_bad = self.patch.is_some_and(|patch| {
+            let is_unwell = patch.machines.unwell.contains_key(&node.id);
+            patch.status == RolloutStatus::Paused && (is_unwell || patch.machines.unit_problem_of(node.id).is_some())
+        });
+        let outcome = match self.why_left(node) {
+            _ if has_gone_bad => MachineOutcome::Failed,
+            Some(LeftReason::Failed) => MachineOutcome::Failed,
+            Some(_) if node.out.is_some() => return MachineMark { outcome: MachineOutcome::Out, rollout: None },
+            Some(_) => MachineOutcome::Left,
+            None if self.has_dead_source(node) => MachineOutcome::Unknown,
+            None if step.is_some_and(|step| !step.machine().is_unchanged) => MachineOutcome::Changed,
+            None => MachineOutcome::Unchanged,
+        };
+        let of_patch = MachineMark { outcome, rollout: step.and(self.occurrence.patch) };
+        let of_groups = self.parts_on(node).map(|part| mark_of_member(self.state, part, node).0);
+        of_groups.fold(of_patch, |worst, mark| if mark.outcome < worst.outcome { mark } else { worst })
+    }
+
+    fn parts_on(&self, node: &Node) -> impl Iterator<Item = &'a GroupPart> {
+        node.services.keys().filter_map(|group| self.occurrence.groups.get(group))
+    }
+
+    fn has_dead_source(&self, node: &Node) -> bool {
+        let plan = self.step_on(node).and_then(|step| step.machine().plan.as_ref());
+        plan.is_some_and(|plan| !plan.dead_sources.is_empty())
+    }
+
+    /// A failure, or else the first reason of the patch and the upgrades.
+    fn why_unfinished(&self, node: &Node) -> Option<LeftReason> {
+        let of_groups = self.parts_on(node).filter_map(|part| mark_of_member(self.state, part, node).1);
+        self.why_left(node).into_iter().chain(of_groups).min_by_key(|reason| *reason != LeftReason::Failed)
+    }
+
     fn step_on(&self, node: &Node) -> Option<&'a Step> {
         self.patch?.steps.get(&node.id)
     }
 
-    /// The report may be older than a step that has left nothing out.
+    /// The report may be older than a step that has left out nothing, or only what an upgrade has installed.
     fn has_security_update(&self, node: &Node) -> bool {
+        let is_upgraded = |group: &str| {
+            self.parts_on(node).any(|part| {
+                let is_changed = mark_of_member(self.state, part, node).0.outcome == MachineOutcome::Changed;
+                let has_newest = part.verdict.why.is_empty()
+                    && self.state.groups.get(&part.group).is_some_and(|group| group.policy.upgrade_from.is_empty());
+                part.group.as_str() == group && is_changed && has_newest
+            })
+        };
         let done = self
             .step_on(node)
             .filter(|step| step.phase == Phase::Succeeded)
             .and_then(|step| step.machine().plan.as_ref());
-        node.pending.as_ref().is_some_and(|pending| pending.has_security_update())
-            && done.is_none_or(|plan| !plan.left_out.is_empty())
+        let Some(pending) = node.pending.as_ref().filter(|pending| pending.has_security_update()) else { return false };
+        match done {
+            Some(plan) => {
+                plan.more_left_out_count > 0 || plan.left_out.iter().any(|update| !is_upgraded(&update.detail))
+            }
+            None if self.patch.is_none() && pending.blocked_count == 0 && !pending.groups_with_updates.is_empty() => {
+                !pending.groups_with_updates.iter().all(|group| is_upgraded(group.as_str()))
+            }
+            None => true,
+        }
     }
 
     fn why_left(&self, node: &Node) -> Option<LeftReason> {
@@ -117,13 +186,18 @@ impl<'a> Stock<'a> {
             }
             None if !self.schedule.may_patch(self.state, node) => Some(LeftReason::BeyondRights),
             None if self.patch.is_some() => Some(LeftReason::SelectedLater),
+            None if !self.occurrence.has_asked_machines() => Some(LeftReason::PatchNotStarted),
             None => {
                 let mut patches =
                     self.state.open_tasks().filter(|task| task.is_active() && task.kind == JobKind::Patch);
                 let other =
                     patches.find(|patch| patch.steps.get(&node.id).is_some_and(|step| !step.phase.is_settled()));
                 let absence = self.state.absence_of(node, JobKind::Patch).map(LeftReason::Skipped);
-                absence.or(other.map(|patch| LeftReason::InOtherPatch(patch.id)))
+                if self.occurrence.idle_machines.as_ref().is_some_and(|idle| idle.contains_key(&node.id)) {
+                    other.map(|patch| LeftReason::InOtherPatch(patch.id))
+                } else {
+                    absence.or(Some(LeftReason::SelectedLater))
+                }
             }
         }
     }
@@ -149,5 +223,6 @@ pub(crate) fn is_news(schedule: &Schedule, result: &OccurrenceResult) -> bool {
         run.with_security_updates == result.with_security_updates && run.groups_to_upgrade == result.groups_to_upgrade
     });
     let has_trouble = result.outcome.has_run() && result.outcome != OccurrenceOutcome::Complete;
-    has_trouble || result.patched_count > 0 || (is_pending && !is_known)
+    let has_upgrade = result.groups.iter().any(|part| part.rollout.is_some());
+    has_trouble || has_upgrade || result.patched_count > 0 || (is_pending && !is_known)
 }

@@ -39,16 +39,22 @@ impl Rank {
         } else {
             (hosts_leader, place, label)
         };
+        let trouble = candidate.upgrade_terms().map(|_| candidate.step.machine());
+        let is_passed_over = trouble.is_some_and(|machine| machine.passed_over_for.is_some());
+        let set_back_at = trouble.and_then(|machine| machine.setback.as_ref()).map(|setback| setback.at.0);
         Self {
             is_held: node.hold.is_some()
+                || is_passed_over
+                || set_back_at.is_some()
                 || candidate.is_set_aside()
                 || awaits_confirmation(candidate.state, node)
                 || candidate.can_be_drained().is_err(),
-            is_new: orders_retries_by_role || candidate.step.batch.is_none(),
+            is_new: (orders_retries_by_role || candidate.step.batch.is_none())
+                && (is_passed_over || set_back_at.is_none()),
             urgency: candidate.urgency(),
             is_primary: candidate.is_held_back_as_primary(),
             hosts_leader,
-            place,
+            place: set_back_at.unwrap_or(place),
             label: label.into(),
             name: node.name.clone(),
             node: node.id,

@@ -33,19 +33,27 @@ impl Task {
         self.machines.time == PatchTime::Over || self.open_until().is_some_and(|until| until <= state.now.wall_time)
     }
 
-    /// How long the others wait for a machine. It doubles if they are slow too, so that each finishes in the end.
     pub(crate) fn patience_after(&self, state: &State, doublings: u32) -> Millis {
-        doubled(self.quarter_of_progress_deadline(state).min(LONGEST_PATIENCE), doublings)
+        patience_after(self.progress_deadline(state), doublings)
     }
 
-    /// When a machine tries again after this many setbacks.
     pub(crate) fn delay_after(&self, state: &State, setback_count: u32) -> Millis {
-        doubled(FIRST_DELAY, setback_count - 1).min(LONGEST_DELAY).min(self.quarter_of_progress_deadline(state))
+        delay_after(self.progress_deadline(state), setback_count)
     }
+}
 
-    fn quarter_of_progress_deadline(&self, state: &State) -> Millis {
-        Millis::from_secs((self.progress_deadline(state).0 / 4 / 1_000).max(1))
-    }
+/// How long the others wait for a machine. It doubles if they are slow too, so that each finishes in the end.
+pub(crate) fn patience_after(progress_deadline: Millis, doublings: u32) -> Millis {
+    doubled(quarter_of(progress_deadline).min(LONGEST_PATIENCE), doublings)
+}
+
+/// When a machine tries again after this many setbacks.
+pub(crate) fn delay_after(progress_deadline: Millis, setback_count: u32) -> Millis {
+    doubled(FIRST_DELAY, setback_count - 1).min(LONGEST_DELAY).min(quarter_of(progress_deadline))
+}
+
+fn quarter_of(progress_deadline: Millis) -> Millis {
+    Millis::from_secs((progress_deadline.0 / 4 / 1_000).max(1))
 }
 
 fn doubled(time: Millis, count: u32) -> Millis {

@@ -13,6 +13,9 @@ pub(crate) fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), Waiting
     if !candidate.is_held_back_as_primary() {
         return Ok(());
     }
+    if candidate.upgrade_terms().is_some() {
+        no_replica_may_be_left(candidate)?;
+    }
     // A replica with unknown sets, or one of another group, may be in any set.
     let is_by_set = candidate.group.policy.limits_sets()
         && !has_queued_replica_of_unknown_sets(candidate)
@@ -28,6 +31,29 @@ pub(crate) fn primaries_go_last(candidate: &Candidate<'_>) -> Result<(), Waiting
     }
     let replicas = [false, true].map(|is_new| rollout.queue.range(Rank::of_replicas(is_new, urgency)));
     wait_for(candidate, replicas.into_iter().flatten())
+}
+
+/// In a schedule's upgrade, a primary also waits for the connected replicas that may yet be left for later.
+fn no_replica_may_be_left(primary: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { state, group, rollout, .. } = *primary;
+    let sets_of = |member: &Candidate<'_>| group.layout.sets_of(member.node.id).filter(|_| group.policy.limits_sets());
+    let is_its_replica = |other: &Candidate<'_>| {
+        let both_sets = sets_of(primary).zip(sets_of(other)).filter(|_| !primary.takes_another_primary());
+        !other.step.phase.is_past_b()
+            && other.node.session().is_some()
+            && other.node.out.is_none()
+            && !other.is_own_primary()
+            && !other.takes_another_primary()
+            && both_sets.is_none_or(|(own, others)| own.as_slice().iter().any(|set| others.contains(set)))
+    };
+    let last = rollout.queue.iter().rev().take_while(|(rank, _)| rank.goes_last()).map(|(_, node)| node);
+    let others = rollout.in_flight.values().chain(last).filter_map(|node| Candidate::new(state, rollout, *node));
+    let before: Vec<&NodeName> =
+        others.filter(is_its_replica).take(NameList::MAX_NAMED).map(|replica| &replica.node.name).collect();
+    if before.is_empty() {
+        return Ok(());
+    }
+    Err(WaitingOn::PrimaryLast { before: NameList::of(before.iter().copied(), before.len()) })
 }
 
 /// Checks that the set has no queued replica for which this primary waits.

@@ -15,7 +15,7 @@ use crate::rules::waiter::Waiter;
 /// BOUND: the members that one turn asks in each group.
 const MAX_RECHECKED: usize = 16;
 
-/// The other members on which the turn's budgets rely. A patch that keeps going also asks its own machine before the drain.
+/// The other members on which the turn's budgets rely. Work that keeps going also asks its own machine before the drain.
 pub(crate) fn members_to_recheck(waiter: &Waiter<'_>, is_widening: bool) -> BTreeSet<(NodeId, GroupName)> {
     let (state, node) = (waiter.state(), waiter.node());
     let relies_on_others = |group: &&Group| {
@@ -29,7 +29,12 @@ pub(crate) fn members_to_recheck(waiter: &Waiter<'_>, is_widening: bool) -> BTre
         let asked = closest_members(group, node.id).into_iter().filter(|id| can_be_rechecked(state, group, *id));
         members.extend(asked.map(|id| (id, group.name.clone())));
     }
-    if matches!(waiter, Waiter::Task(step) if step.looks_for_earlier_fault()) && answers_rechecks(node) {
+    let looks_for_earlier_fault = match waiter {
+        Waiter::Task(step) => step.looks_for_earlier_fault(),
+        Waiter::Step(step) => step.upgrade_terms().is_some() && step.step.phase.is_before_a() && step.has_own_checks(),
+        Waiter::Lock(..) => false,
+    };
+    if looks_for_earlier_fault && answers_rechecks(node) {
         let healthy = state.groups_of(node).filter(|(group, service)| {
             service.instance.is_some() && node.health_of(service).is_good(group.policy.on_warning)
         });

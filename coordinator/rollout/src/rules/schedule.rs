@@ -8,8 +8,8 @@ use crate::model::access::{LOCAL_PREFIX, Proof};
 use crate::model::answer::Rejection;
 use crate::model::log::{Actor, Proposal};
 use crate::model::policy::{Freeze, openness};
-use crate::model::schedule::{CLOCK_TOLERANCE, OccurrenceOutcome, Schedule, ScheduleVerb};
-use crate::model::state::{Node, State};
+use crate::model::schedule::{CLOCK_TOLERANCE, GroupOutcome, GroupPart, OccurrenceOutcome, Schedule, ScheduleVerb};
+use crate::model::state::{Group, Node, State};
 use crate::model::task::{Job, JobKind, PatchJob, PatchTerms, StartTask, VersionSets};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -59,6 +59,26 @@ impl Schedule {
         state.authorize_task(self.proof, state.now, JobKind::Patch, [&node.id]).is_ok()
     }
 
+    /// Whether it upgrades the group: that is adopted, has not opted out, and has only members that it selects.
+    #[must_use]
+    pub fn upgrades(&self, state: &State, group: &Group) -> bool {
+        takes_scheduled_upgrades(group) && state.members(group).all(|(node, _)| self.spec.selects(node))
+    }
+
+    /// Whether the group's windows and freezes let it be upgraded before the running occurrence ends.
+    #[must_use]
+    pub fn meets_windows_of(&self, state: &State, group: &GroupName) -> bool {
+        let rest = self.running.iter().map(|running| (state.now.wall_time, running.until)).collect();
+        OpenMachines::during(state, rest, state.freezes.values().collect()).are_open_together(vec![group])
+    }
+
+    /// The groups for which the leader must plan an upgrade. One with another rollout waits for its end.
+    pub fn unplanned_groups<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a GroupPart> {
+        let running = self.running.iter().filter(|running| running.obstacle.is_none());
+        let parts = running.flat_map(|running| running.groups.values());
+        parts.filter(|part| part.outcome == GroupOutcome::Planning && state.active_rollout(&part.group).is_none())
+    }
+
     /// The openings within eight days of `now` that have had no occurrence.
     ///
     /// INVARIANT I-77: each opening has at most one occurrence, whatever the clock does.
@@ -100,9 +120,9 @@ impl Schedule {
 
     /// The revision of the occurrence for which the leader must ask the machines.
     #[must_use]
-    pub fn unplanned_occurrence(&self) -> Option<Revision> {
-        let running = self.running.as_ref()?;
-        (running.patch.is_none() && running.obstacle.is_none()).then_some(running.revision)
+    pub fn unplanned_occurrence(&self, state: &State) -> Option<Revision> {
+        let running = self.running.as_ref().filter(|running| !running.is_over_at(state.now.wall_time))?;
+        (!running.has_asked_machines() && running.obstacle.is_none()).then_some(running.revision)
     }
 
     /// The patch of the running occurrence. It scans the nodes.
@@ -126,6 +146,11 @@ impl Schedule {
     }
 }
 
+pub(crate) fn takes_scheduled_upgrades(group: &Group) -> bool {
+    let is_adopted = group.assignment.as_ref().is_some_and(|assignment| !assignment.adopted.is_empty());
+    is_adopted && group.policy.scheduled_upgrades && !group.members.is_empty()
+}
+
 /// Finds out whether all groups of a machine are open together during some periods. Machines with the same groups share an answer.
 pub(crate) struct OpenMachines<'a> {
     state: &'a State,
@@ -140,18 +165,21 @@ impl<'a> OpenMachines<'a> {
     }
 
     pub fn include(&mut self, node: &'a Node) -> bool {
-        let groups: Vec<&GroupName> = node.services.keys().collect();
+        self.are_open_together(node.services.keys().collect())
+    }
+
+    pub fn are_open_together(&mut self, groups: Vec<&'a GroupName>) -> bool {
         if let Some(answer) = self.answers.get(&groups) {
             return *answer;
         }
-        let answer = self.periods.iter().any(|period| self.is_open_in(node, *period));
+        let answer = self.periods.iter().any(|period| self.is_open_in(&groups, *period));
         self.answers.insert(groups, answer);
         answer
     }
 
-    fn is_open_in(&self, node: &Node, (mut at, until): (WallTime, WallTime)) -> bool {
+    fn is_open_in(&self, groups: &[&GroupName], (mut at, until): (WallTime, WallTime)) -> bool {
         while at < until {
-            let mut of_groups = self.state.groups_of(node).map(|(group, _)| {
+            let mut of_groups = groups.iter().filter_map(|name| self.state.groups.get(name)).map(|group| {
                 openness(group.windows.values(), self.freezes.iter().copied().filter(|it| it.covers(&group.name)), at)
             });
             let Some(closed) = of_groups.find(|group| group.closed.is_some()) else { return true };

@@ -9,7 +9,7 @@ use crate::model::answer::WaitingOn;
 use crate::model::disruption::Cost;
 use crate::model::map::Map;
 use crate::model::placement::shared_domain_of;
-use crate::model::state::{Group, Node, Seniority, member_count};
+use crate::model::state::{Group, Node, Rollout, RolloutOf, Seniority, Step, member_count};
 use crate::rules::candidate::Candidate;
 use crate::rules::task_step::TaskStep;
 use crate::rules::waiter::Waiter;
@@ -48,12 +48,21 @@ pub(crate) fn has_no_earlier(
 }
 
 fn seniority_of(waiter: &Waiter<'_>) -> Option<Seniority> {
-    let (is_repair, rollout) = match waiter {
-        Waiter::Step(step) => (step.is_repair(), step.rollout.id),
-        Waiter::Task(step) => (step.is_repair(), step.task.id),
+    let (is_repair, age) = match waiter {
+        Waiter::Step(step) => (step.is_repair(), age_of(step.rollout, step.step)),
+        Waiter::Task(step) => (step.is_repair(), age_of(step.task, step.step)),
         Waiter::Lock(state, node) => return Some(state.locks.get(&node.id)?.place.as_ref()?.seniority()),
     };
-    Some(Seniority { is_routine: !is_repair, is_lock: false, age: rollout.0, node: waiter.node().id })
+    Some(Seniority { is_routine: !is_repair, is_lock: false, age, node: waiter.node().id })
+}
+
+/// The work of a schedule queues again after each grant, so that its patch and its upgrades can't starve each other.
+fn age_of(work: &Rollout<impl RolloutOf>, step: &Step) -> u64 {
+    match work.queued_since {
+        Some(_) if step.machine().setback.is_some() => u64::MAX,
+        Some(revision) => revision.0,
+        None => work.id.0,
+    }
 }
 
 /// The next steps of the other rollouts in the node's groups, and of the reboots that wait for one of those groups.

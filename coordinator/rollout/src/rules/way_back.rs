@@ -23,6 +23,9 @@ impl<'a> WayBack<'a> {
     pub fn of(state: &'a State, name: &GroupName) -> Result<Self, Rejection> {
         let group = state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
         let is_chosen = |it: &&Rollout| matches!(it.kind, RolloutKind::Update | RolloutKind::Rollback);
+        // A later occurrence only continues an upgrade, and its own rollback leaves the earlier members as they are.
+        let continues = |rollout: &Rollout| rollout.upgrade_terms.is_some() && rollout.is_repair();
+        let is_chosen = |rollout: &&Rollout| is_chosen(rollout) && !continues(rollout);
         let mut chosen: Vec<&Rollout> =
             state.rollouts.values().filter(|it| it.group == *name).filter(is_chosen).collect();
         chosen.sort_by_key(|rollout| std::cmp::Reverse(rollout.start_order()));
@@ -151,7 +154,7 @@ fn was_aborted(rollout: &Rollout) -> bool {
 
 /// Whether its end has left its target as the group's.
 fn has_kept_target(rollout: &Rollout) -> bool {
-    !matches!(rollout.status, RolloutStatus::RolledBack | RolloutStatus::Denied)
+    !matches!(rollout.status, RolloutStatus::RolledBack | RolloutStatus::Denied) && !rollout.has_changed_nothing()
 }
 
 fn has_set_target(group: &Group, rollout: &Rollout) -> bool {

@@ -79,6 +79,7 @@ impl World {
             affected_groups: affected.chain(moved_groups.clone()).collect(),
             moved_groups,
             stale_units: values("stale=").map(str::to_owned).collect(),
+            held: values("held=").map(str::to_owned).collect(),
         };
         self.service(name).fetches.plan = (words != ["nothing"]).then(|| Arc::new(plan));
         self.report_prefetch(name);

@@ -80,6 +80,14 @@ impl Caller {
         Self { from: caller_address(request), permission, deadline: Instant::now() + time }
     }
 
+    /// The caller in whose name the leader acts at `now`, without a request. The state checks the rights at each use.
+    pub fn with_proof(proof: Proof, now: rollcall_ident::WallTime) -> Self {
+        let mut permission = Permission::NONE;
+        permission.proof = proof;
+        permission.checked_at = Some(now);
+        Self { from: None, permission, deadline: Instant::now() + DEFAULT_DEADLINE }
+    }
+
     /// What the caller has proved.
     pub fn proof(&self) -> Proof {
         self.permission.proof

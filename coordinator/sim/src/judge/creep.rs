@@ -30,9 +30,9 @@ impl Creep {
 
     fn installs(&self, name: &str, id: RolloutId) -> Option<Violation> {
         let is_allowed = self.committed.as_ref()?.contains(&(name.to_owned(), id));
-        (!is_allowed).then(|| {
-            Violation::new("R30", format_args!("{id} gives {name} the update that has broken {:?}", self.victims))
-        })
+        let when = if self.victims.iter().all(|(_, patch)| *patch < id) { "an earlier" } else { "this" };
+        let what = format!("{id} gives {name} the update that has broken {:?} in {when} night", self.victims);
+        (!is_allowed).then(|| Violation::new("R30", what))
     }
 }
 

@@ -41,6 +41,8 @@ impl Judge {
     /// Judges the start of a member's stop, or of a command or a reboot on its machine.
     pub fn stops(&self, node: &str, fence: Fence) {
         self.takes(node, fence, Stage::Act);
+        let found = self.lock().occurrences.stops(node, fence);
+        found.into_iter().for_each(|violation| self.report(violation));
     }
 
     fn takes(&self, node: &str, fence: Fence, stage: Stage) {
@@ -130,10 +132,13 @@ impl Judge {
 
     /// Records that a member's hook has succeeded. `ready-to-update` and `drain` each precede a commit point.
     pub fn hook_succeeded(&self, node: &str, fence: Fence, hook: Hook) {
-        let Inner { serving, at_ms, .. } = &mut *self.lock();
+        let Inner { serving, occurrences, at_ms, .. } = &mut *self.lock();
         match hook {
             Hook::ReadyToUpdate => serving[self.group].agrees(node, (fence, Stage::Drain), *at_ms),
-            Hook::Drain => serving[self.group].agrees(node, (fence, Stage::Act), *at_ms),
+            Hook::Drain => {
+                serving[self.group].agrees(node, (fence, Stage::Act), *at_ms);
+                occurrences.drained(node, fence, *at_ms);
+            }
             _ => {}
         }
     }

@@ -8,7 +8,7 @@
 //! `Verdicts` checks that alerts fail the bad releases, and no others. `NightCheck` and `Creep` judge `--keep-going`.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles. [`Stranded`] checks that agents outlast the peers that they have started with.
-//! The judge also holds the run's clock.
+//! `Occurrences` judges a schedule. The judge also holds the run's clock.
 
 mod aftermath;
 mod alerts;
@@ -21,6 +21,7 @@ mod members;
 mod needs;
 mod neighbours;
 mod nights;
+mod occurrences;
 mod permits;
 mod position;
 mod rights;
@@ -117,6 +118,7 @@ struct Inner {
     needs: Needs,
     nights: nights::NightCheck,
     creep: creep::Creep,
+    occurrences: occurrences::Occurrences,
     alerts: AlertCheck,
     states: States,
     writes: Writes,
@@ -155,6 +157,7 @@ impl Judge {
             needs: Needs::new(setup.needs_majority),
             nights: nights::NightCheck::new(setup),
             creep: creep::Creep::default(),
+            occurrences: Default::default(),
             alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
             writes: Writes::default(),
@@ -443,6 +446,7 @@ impl Inner {
             self.versions.iter_mut().for_each(|versions| versions.follow(event, trail::is_operator(actor)));
             counter_of(event).into_iter().for_each(|what| *self.counts.entry(what).or_default() += 1);
             found.extend(self.alerts.follow(event));
+            found.extend(self.occurrences.follow(event, revision));
             // A restore may lose the commit point at which the log recorded the neighbours.
             if self.restored_at.is_none() {
                 found.extend(self.neighbours.iter_mut().filter_map(|neighbours| neighbours.follow(event)));

@@ -248,6 +248,13 @@ impl Judge {
         self.lock().nights.tonight.as_ref().is_some_and(|tonight| tonight.is_over)
     }
 
+    /// Whether any machine has a package that the night updates. Otherwise a schedule need not start a patch.
+    #[must_use]
+    pub fn has_work_in(&self, night: &Night) -> bool {
+        let Inner { nights, jobs, .. } = &*self.lock();
+        (0..nights.machine_count).any(|node| jobs.lacks(&name_of(node), night.new_versions))
+    }
+
     /// Publishes versions, for a patch that asks the machines what they are offered.
     pub fn offer_versions(&self, versions: PackageVersions) {
         self.lock().nights.offered = versions;

@@ -21,7 +21,8 @@ impl Case {
             has_domains: true,
             batch_per_domain: false,
         };
-        let limits = Limits { max_parallel: 1, max_unavailable, min_healthy_ms: 0, budgets: Some(budgets) };
+        let limits =
+            Limits { max_parallel: 1, max_unavailable, min_healthy_ms: 0, budgets: Some(budgets), is_by_name: false };
         let permit = Permit { knew_up_to: Revision(10), ..Permit::default() };
         let case = Self { serving: Serving::new(Some("app.default"), limits), permit };
         ["n1", "n2", "n3"].into_iter().fold(case, |case, node| case.with(node, SERVES, Report::Healthy))

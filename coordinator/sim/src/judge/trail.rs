@@ -29,6 +29,8 @@ pub struct Limits {
     pub min_healthy_ms: u64,
     /// The budgets for sets and domains, in a run whose members have places.
     pub budgets: Option<Budgets>,
+    /// The members go in the order of their names. Places change that, and a schedule passes over members in trouble.
+    pub is_by_name: bool,
 }
 
 /// The model of one group, built from the records read so far.
@@ -393,8 +395,8 @@ impl Trail {
             let others: Vec<_> = others.map(|(name, _)| name).collect();
             return Some(("R4", format!("{what} while {others:?} hold theirs")));
         }
-        // Sets, domains and roles change the order. `PlacementTrail` checks it.
-        let is_by_name = self.placement.is_none();
+        // `PlacementTrail` checks the order with sets, domains and roles.
+        let is_by_name = self.limits.is_by_name;
         if let Some(before) = logged.turn_before(node, &self.members).filter(|_| is_by_name) {
             return Some(("R10", format!("{what} on the way back, before {before}, which was updated after it")));
         }

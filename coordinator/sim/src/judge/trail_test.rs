@@ -19,7 +19,8 @@ struct History {
 
 impl History {
     fn new() -> Self {
-        let limits = Limits { max_parallel: 1, max_unavailable: 1, min_healthy_ms: 1_000, budgets: None };
+        let limits =
+            Limits { max_parallel: 1, max_unavailable: 1, min_healthy_ms: 1_000, budgets: None, is_by_name: true };
         let (trail, witness) = (Trail::new("app.default", limits), Witness::default());
         let mut history = Self { trail, witness, head: ChainHead::default(), now_ms: 0, found: Vec::new() };
         history.entry("coordinator", joined("a", 1));

@@ -54,6 +54,11 @@ impl Versions {
         self.started.entry(node.to_owned()).or_insert(self.group.index_of(release));
     }
 
+    /// A member that has last started a lower version.
+    pub(super) fn member_below(&self, version: usize) -> Option<&String> {
+        self.started.iter().find(|(_, started)| **started < version).map(|(node, _)| node)
+    }
+
     /// Records a swap of hooks, after which the member has the packages of the first release.
     pub(super) fn swaps(&mut self, node: &str) {
         self.started.insert(node.to_owned(), 0);

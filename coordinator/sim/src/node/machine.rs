@@ -35,6 +35,8 @@ pub struct Machine {
     pub system: Option<System>,
     /// The run's bad update, and whether it breaks this machine.
     pub(super) bad_update: Option<(BadUpdate, bool)>,
+    /// In a run with a bad upgrade: whether that breaks this machine.
+    pub(super) is_victim_of_upgrade: Option<bool>,
     /// Its agent is from before tasks.
     pub has_old_agent: bool,
     /// Its agent takes new addresses within a session. Released agents don't.
@@ -88,6 +90,8 @@ impl Machine {
             models[0].is_primary = place.is_primary;
         }
         let bad_update = setup.nights.as_ref().and_then(|nights| nights.bad_update.as_ref());
+        let upgrades = setup.nights.as_ref().and_then(|nights| nights.upgrades.as_ref());
+        let victims = upgrades.map(|upgrades| &upgrades.victims).filter(|victims| !victims.is_empty());
         let has_old_agent = setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1));
         Self {
             name: format!("n{number}"),
@@ -96,6 +100,7 @@ impl Machine {
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
             system: setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults)),
             bad_update: bad_update.map(|update| (update.clone(), update.victims.contains(&(number - 1)))),
+            is_victim_of_upgrade: victims.map(|victims| victims.contains(&(number - 1))),
             has_old_agent,
             follows_peers: !has_old_agent && setup.growth.is_none_or(|growth| number > growth.released_agents),
             configured_peers: addresses_of(0..setup.first_peers()),

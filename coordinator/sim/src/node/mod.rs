@@ -18,6 +18,7 @@ mod session;
 mod system;
 mod tasks;
 mod undrain;
+mod upgrade;
 
 pub use agent::run;
 pub use machine::Machine;

@@ -20,7 +20,7 @@ use crate::nights::{Harm, Noise};
 const LATE_HARM_MS: u64 = 8_000;
 
 impl Agent {
-    /// Says what a patch of the newest versions would do.
+    /// Says what a patch of the newest versions would do, or what an upgrade could install.
     pub(super) fn answer(&self, query: &v1::InventoryQuery) -> v1::Inventory {
         let offered = self.judge.offered_versions();
         let patch = query.patch.as_ref().map(|patch| {
@@ -31,7 +31,9 @@ impl Agent {
             let job = PatchJob { rules: rules.expect("the coordinator sends valid rules"), sets, timeout: Millis(0) };
             rollcall_wire::patch_plan(self.plan(&job))
         });
-        v1::Inventory { number: query.number, managed: true, patch, ..Default::default() }
+        let packages = Vec::from_iter(self.installed_package(query));
+        let platform = PLATFORM.to_owned();
+        v1::Inventory { number: query.number, managed: true, patch, packages, platform, ..Default::default() }
     }
 
     /// Plans and downloads a patch without a turn.
@@ -64,8 +66,9 @@ impl Agent {
     }
 
     /// For how long the machine still has this noise.
-    fn remaining_ms(&self, noise: Noise) -> u64 {
-        let hindrance = self.system(|system| system.hindrance).filter(|(present, _)| *present == noise);
+    pub(super) fn remaining_ms(&self, noise: Noise) -> u64 {
+        let hindrance = self.machine.borrow().system.as_ref().and_then(|system| system.hindrance);
+        let hindrance = hindrance.filter(|(present, _)| *present == noise);
         hindrance.map_or(0, |(_, until_ms)| until_ms.saturating_sub(self.judge.now_ms()))
     }
 

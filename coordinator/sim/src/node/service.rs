@@ -18,6 +18,7 @@ use super::model::Exit;
 use super::{ServiceModel, engine};
 use crate::groups::GROUPS;
 use crate::judge::{HookStart, Judge};
+use crate::nights::Noise;
 use crate::planted::{Planted, is_planted};
 
 /// The time between health samples, outside a step and during verification.
@@ -26,6 +27,9 @@ const VERIFYING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The delay before the supervisor restarts a service that exited.
 const RESTART_AFTER_MS: u64 = 500;
+
+/// The delay after a download that has failed.
+const FETCH_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
 /// The agent's in-memory state for one service. Only `model` survives an agent crash.
 pub(super) struct Service {
@@ -247,16 +251,18 @@ impl Service {
         self.prefetch_requested.notify_one();
     }
 
-    /// Reports that the release is fetched, with its plan.
+    /// Reports that the release is fetched, with its plan, or that the disk is full.
     pub fn report_prefetch(&self, release: &ReleaseIdent, waiter: Option<PrefetchFor>) {
         let swap = self.check_swap(release);
+        let ordered_digest = self.orders.borrow().as_ref().and_then(|orders| orders.prefetch.as_ref()?.digest);
+        let is_full = self.agent.remaining_ms(Noise::FullDisk) > 0;
         let outcome = PrefetchOutcome {
             plan: if swap.is_some() { Default::default() } else { self.package_plan(release) },
             group: self.group.clone(),
             release: release.clone(),
-            failure: String::new(),
+            failure: if is_full { "io".to_owned() } else { String::new() },
             detail: String::new(),
-            digest: Some(Digest([0xab; 32])),
+            digest: ordered_digest.or(Some(Digest([0xab; 32]))),
             rollback: true,
             reboots: self.model.borrow().announced_reboot.as_ref() == Some(release),
             rollout: waiter.map(|waiter| waiter.rollout),
@@ -351,6 +357,7 @@ impl Service {
         self.judge.note(&self.name, format_args!("starts {release} as {}", instance.pid));
         let step = self.state.borrow().step.as_ref().map(|step| (step.opened.rollout, step.opened.fence));
         self.judge.starts(&self.name, release, step);
+        self.suffer_bad_release(release);
         self.process.send_modify(|count| *count += 1);
         instance
     }
@@ -434,7 +441,12 @@ async fn prefetch(service: Rc<Service>) {
         }
         if let Some((release, waiter)) = wanted.filter(|wanted| reported.as_ref() != Some(wanted)) {
             let takes_ms = 50 + service.model.borrow_mut().draw(1_000);
-            sleep(Duration::from_millis(takes_ms)).await;
+            sleep(Duration::from_millis(takes_ms + service.agent.remaining_ms(Noise::SlowMirror))).await;
+            if service.agent.remaining_ms(Noise::FullDisk) > 0 {
+                service.report_prefetch(&release, waiter);
+                sleep(FETCH_AGAIN_AFTER).await;
+                continue;
+            }
             service.model.borrow_mut().prefetched = Some(release.clone());
             service.report_prefetch(&release, waiter);
             reported = Some((release, waiter));

@@ -16,18 +16,19 @@ use crate::nights::{Closure, LONGEST_NIGHT_MS, Night, Nights, Noise, PROGRESS_DE
 use crate::node::PackageVersions;
 use crate::schedule::{Fault, Verb};
 use crate::tasks::{Job, TaskRequest, Terms};
+use crate::upgrades::LONGEST_FAULT_MS;
 
 /// The cluster learns of a change on a machine within this time.
-const REPORT_MS: u64 = 2_000;
+pub(super) const REPORT_MS: u64 = 2_000;
 
 /// What happens at some time of a night.
-#[derive(Clone, Copy)]
-enum Incident {
+pub(super) enum Incident {
     TroubleBegins(Trouble),
     HoldEnds(usize),
     OtherPatchEnds(RolloutId),
     Restart,
     LeaderDies,
+    Fault(Fault),
 }
 
 fn rollout_with(id: RolloutId) -> v1::Rollout {
@@ -47,6 +48,10 @@ impl Operator {
         })
         .await;
         self.control.faults.borrow_mut().extend(plan.primary.map(|node| Fault::ChangeRole { node }));
+        if let Some(upgrades) = &plan.upgrades {
+            self.spend_nights_with_upgrades(plan, upgrades).await;
+            return self.stop_and_repair().await;
+        }
         for night in &plan.nights {
             let window = self.close_group(night.closure).await;
             self.spend_night(night, plan.are_scheduled).await;
@@ -75,6 +80,9 @@ impl Operator {
             }
         };
         let Some(id) = started else {
+            if opens_ms.is_some() && !self.judge.has_work_in(night) {
+                return self.outlast_noise(night, incidents, began_ms).await;
+            }
             return self.judge.report(Violation::new("R28", "a patch that keeps going is refused"));
         };
         self.judge.night_begins(night, id, began_ms);
@@ -90,15 +98,27 @@ impl Operator {
             sleep(POLL_INTERVAL).await;
         }
         self.judge.night_ends();
-        if let Some(opens_ms) = opens_ms {
-            self.expect_one_occurrence(opens_ms).await;
+    }
+
+    /// Causes the incidents at their times, and waits until all noise has ended.
+    pub(super) async fn outlast_noise(&mut self, night: &Night, incidents: Vec<(u64, Incident)>, opens_ms: u64) {
+        for (at_ms, incident) in incidents {
+            self.sleep_until(opens_ms + at_ms).await;
+            self.cause(incident).await;
+        }
+        if !night.faults.is_empty() {
+            sleep(Duration::from_millis(LONGEST_FAULT_MS)).await;
+        }
+        for trouble in &night.troubles {
+            self.sleep_until(opens_ms + trouble.to_ms + REPORT_MS).await;
         }
     }
 
     /// Returns the incidents that are no beginning of a noise, with their times.
-    async fn prepare_night(&mut self, night: &Night) -> Vec<(u64, Incident)> {
+    pub(super) async fn prepare_night(&mut self, night: &Night) -> Vec<(u64, Incident)> {
         let mut incidents: Vec<_> = night.restarts_ms.iter().map(|at_ms| (*at_ms, Incident::Restart)).collect();
         incidents.extend(night.leader_dies_ms.map(|at_ms| (at_ms, Incident::LeaderDies)));
+        incidents.extend(night.faults.iter().map(|(at_ms, fault)| (*at_ms, Incident::Fault(fault.clone()))));
         // A machine that has had no power until now must be back before its next noise.
         sleep(Duration::from_millis(REPORT_MS)).await;
         for trouble in &night.troubles {
@@ -113,7 +133,7 @@ impl Operator {
     }
 
     /// Begins the noise that is older than the patch, and adds the rest to the incidents.
-    async fn begin_noise(&mut self, night: &Night, incidents: &mut Vec<(u64, Incident)>) {
+    pub(super) async fn begin_noise(&mut self, night: &Night, incidents: &mut Vec<(u64, Incident)>) {
         for trouble in &night.troubles {
             match trouble.from_ms {
                 0 => self.begin_trouble(*trouble, REPORT_MS).await,
@@ -129,6 +149,10 @@ impl Operator {
             Incident::TroubleBegins(trouble) => self.begin_trouble(trouble, 0).await,
             Incident::HoldEnds(node) => self.caller.issue_until_known(Verb::Release(node)).await,
             Incident::OtherPatchEnds(id) => self.steer(Verb::Stop, &rollout_with(id)).await,
+            Incident::Fault(fault) => {
+                self.judge.note("op", format_args!("{fault:?}"));
+                self.control.faults.borrow_mut().push(fault);
+            }
             Incident::Restart => {
                 let restart = self.judge.finished_member().map(|node| Fault::RestartService { node });
                 self.control.faults.borrow_mut().extend(restart);
@@ -175,7 +199,7 @@ impl Operator {
     }
 
     /// Returns the id of the window, if it has added one.
-    async fn close_group(&mut self, closure: Option<Closure>) -> String {
+    pub(super) async fn close_group(&mut self, closure: Option<Closure>) -> String {
         let window_id = &std::cell::Cell::new(String::new());
         match closure {
             Some(Closure::Approval) => self.require_approval(true).await,
@@ -197,7 +221,7 @@ impl Operator {
         window_id.take()
     }
 
-    async fn open_group(&mut self, closure: Option<Closure>, window_id: &str) {
+    pub(super) async fn open_group(&mut self, closure: Option<Closure>, window_id: &str) {
         match closure {
             Some(Closure::Approval) => self.require_approval(false).await,
             Some(Closure::Window) => {
@@ -218,9 +242,15 @@ impl Operator {
         self.change_policy(v1::Policy { approval_required: Some(is_required), ..Default::default() }).await;
     }
 
-    async fn stop_and_repair(&mut self) {
+    pub(super) async fn stop_and_repair(&mut self) {
         for task in self.active_tasks().await {
             self.steer(Verb::Stop, &task).await;
+        }
+        if self.setup.nights.as_ref().is_some_and(|plan| plan.upgrades.is_some())
+            && let Some(upgrade) = self.caller.rollout().await
+            && !upgrade.pause_causes.is_empty()
+        {
+            self.steer(Verb::Stop, &upgrade).await;
         }
         self.control.faults.borrow_mut().push(Fault::RepairServices);
     }

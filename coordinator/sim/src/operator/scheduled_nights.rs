@@ -8,7 +8,6 @@ use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use tokio::time::sleep;
 
 use super::{Operator, POLL_INTERVAL};
-use crate::judge::Violation;
 use crate::machines::EPOCH_MS;
 use crate::nights::Night;
 
@@ -36,7 +35,7 @@ impl Operator {
         };
         let options = self.caller.options();
         self.caller.write("set the schedule", options, set).await;
-        sleep(Duration::from_millis((opens_ms - lead_ms).saturating_sub(self.judge.now_ms()))).await;
+        self.sleep_until(opens_ms - lead_ms).await;
         opens_ms
     }
 
@@ -51,14 +50,11 @@ impl Operator {
         None
     }
 
-    pub(super) async fn expect_one_occurrence(&mut self, opens_ms: u64) {
-        let count = self.occurrences_of(opens_ms).await.len();
-        if count > 1 {
-            self.judge.report(Violation::new("I-77", format_args!("one window has had {count} occurrences")));
-        }
+    pub(super) async fn sleep_until(&self, at_ms: u64) {
+        sleep(Duration::from_millis(at_ms.saturating_sub(self.judge.now_ms()))).await;
     }
 
-    async fn occurrences_of(&mut self, opens_ms: u64) -> Vec<v1::Occurrence> {
+    pub(super) async fn occurrences_of(&mut self, opens_ms: u64) -> Vec<v1::Occurrence> {
         let list = |channel| async {
             let request = v1::ListSchedulesRequest { name: NAME.to_owned(), options: None };
             let answer = ScheduleServiceClient::new(channel).list(request).await?.into_inner();

@@ -15,6 +15,8 @@ pub struct Group {
     pub is_rolling: bool,
     /// Whether its rollouts skip members that are away.
     pub skips_away: bool,
+    /// Whether a schedule upgrades it. That rollout leaves the members in trouble for later.
+    pub is_scheduled: bool,
     /// Its members.
     pub members: Vec<Member>,
 }
@@ -91,6 +93,9 @@ impl Group {
                 Ok(inventory) => survey.machines.push(Machine { member, inventory }),
                 Err(_) if member.is_away && may_be_away => {
                     survey.notes.push(format!("warning: {name} is away, so its versions are unknown"));
+                }
+                Err(problem) if has_answer && self.is_scheduled => {
+                    survey.notes.push(format!("warning: {name}: {problem}"))
                 }
                 Err(problem) => problems.add(name, problem.clone()),
             }

@@ -42,6 +42,8 @@ pub struct Record {
     pub reached_by: Vec<String>,
     /// The members whose step has failed, and has not succeeded since.
     pub failed_on: Vec<String>,
+    /// The members that a schedule has left for later.
+    pub left_count: usize,
 }
 
 /// The group whose versions another one takes.
@@ -103,6 +105,13 @@ struct Own<'a> {
     manager: Manager,
 }
 
+impl Record {
+    /// An upgrade that has left half of its members for later proves nothing yet.
+    fn has_reached_group(&self) -> bool {
+        self.status == Status::Succeeded && (self.left_count == 0 || self.left_count < self.reached_by.len())
+    }
+}
+
 impl History {
     /// Refuses what a timer must not decide: to replace a rollout, to finish one that was stopped, or to move to a version
     /// that has failed. The history holds `group` and the groups that it trusts.
@@ -125,7 +134,8 @@ impl History {
         }
         let own_package = Own { package: &choice.pins.own.package, manager: choice.manager };
         let is_new = |moved: &&Move| group.target.as_ref().is_none_or(|current| !self.has(current, moved, own_package));
-        for moved in choice.moves.iter().filter(is_new) {
+        // A schedule would otherwise try the group's own version again each night.
+        for moved in choice.moves.iter().filter(|moved| group.is_scheduled || is_new(moved)) {
             if let Some((record, fate)) = self.failure_of(moved, &group.name, own_package) {
                 let other_group = Some(record.group.clone()).filter(|other| *other != name);
                 let rollout = record.id.clone();
@@ -151,10 +161,27 @@ impl History {
     /// # Errors
     /// The refusal names the rollout.
     pub fn check_moved(&self, group: &str, moves: &[Move], manager: Manager) -> Result<(), Refusal> {
+        self.check_other(group, moves, manager, true)
+    }
+
+    /// The same for a group that only has the same system package. There, only a failure or a rollback counts.
+    ///
+    /// # Errors
+    /// The refusal names the rollout.
+    pub fn check_related(&self, group: &str, moves: &[Move], manager: Manager) -> Result<(), Refusal> {
+        self.check_other(group, moves, manager, false)
+    }
+
+    fn check_other(&self, group: &str, moves: &[Move], manager: Manager, is_moved: bool) -> Result<(), Refusal> {
         let Some((latest, pins)) = self.records.first().zip(self.pins.values().next()) else { return Ok(()) };
         let own = Own { package: &pins.own.package, manager };
-        let failure = |moved: &Move| Some((moved.version.clone(), self.failure_of(moved, &latest.group, own)?));
+        let own_group = if is_moved { &latest.group } else { group };
+        let failure = |moved: &Move| Some((moved.version.clone(), self.failure_of(moved, own_group, own)?));
         let Some((version, (record, fate))) = moves.iter().find_map(failure) else { return Ok(()) };
+        if let (Status::Active(status), false) = (&record.status, record.has_failed) {
+            let Record { id, group, .. } = record.clone();
+            return Err(Refusal::RolloutActive { group, rollout: id, status: status.clone(), version });
+        }
         let other_group = Some(record.group.clone());
         Err(Refusal::VersionFailed { group: group.to_owned(), version, rollout: record.id.clone(), other_group, fate })
     }
@@ -220,8 +247,7 @@ impl History {
         if let Some(trouble) = &source.trouble {
             return Err(unproven(format!("it is not healthy now: {trouble}")));
         }
-        let is_reached =
-            |record: &&Record| record.group == *group && record.is_update && record.status == Status::Succeeded;
+        let is_reached = |record: &&Record| record.group == *group && record.is_update && record.has_reached_group();
         let reached =
             self.records.iter().filter(is_reached).map(|record| (record.target.clone(), self.time_run(record)));
         // From the newest to the oldest. A change of settings does not end a run.
@@ -253,7 +279,7 @@ impl History {
     /// The time since an update that has not finished began to replace the latest versions. Zero if none has reached a member.
     fn since_unfinished_update(&self, group: &str, latest: Option<&Pins>) -> Millis {
         let updates = self.records.iter().filter(|it| it.group == group && it.is_update);
-        let unfinished = updates.take_while(|it| it.status != Status::Succeeded).filter(|it| {
+        let unfinished = updates.take_while(|it| !it.has_reached_group()).filter(|it| {
             !matches!(it.status, Status::Ended(_)) && !it.reached_by.is_empty() && self.pins.get(&it.target) != latest
         });
         unfinished.map(|it| self.since_start.get(&it.id).copied().unwrap_or(it.age)).max().unwrap_or_default()

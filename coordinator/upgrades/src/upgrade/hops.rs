@@ -53,6 +53,10 @@ impl Hops {
         }
     }
 
+    pub(super) fn obstacle_without_consent(&self, from: &str, to: &str) -> Option<String> {
+        self.obstacle(from, to, false).map(|obstacle| self.explain(obstacle, from, to))
+    }
+
     fn explain(&self, obstacle: Obstacle, from: &str, to: &str) -> String {
         let Self { group, package, .. } = self;
         match obstacle {

@@ -13,6 +13,12 @@ pub struct Intent {
     pub min_age: Option<Millis>,
     /// A person sees the plan before it starts, so it may take a one-way hop.
     pub allows_one_way: bool,
+    /// A schedule asks, so members in trouble have no say in the versions.
+    pub is_scheduled: bool,
+    /// It takes no new version, and only brings the group's own to the members that lack them.
+    pub only_catches_up: bool,
+    /// Further groups in which the versions must not have failed.
+    pub related_groups: Vec<GroupName>,
 }
 
 /// Where the versions come from.
@@ -34,6 +40,7 @@ impl Intent {
     pub fn aim(&self, followed: Option<GroupName>, min_age: Millis, changes_settings: bool) -> Aim {
         let min_age = self.min_age.unwrap_or(min_age);
         match (&self.from, &self.to, followed) {
+            _ if self.only_catches_up => Aim::Kept,
             (Some(group), ..) => Aim::ProvenIn(group.clone(), min_age),
             (None, Some(version), _) => Aim::Named(version.trim().to_owned()),
             // The followed group has not tried the newest versions.

@@ -14,6 +14,7 @@ mod hops;
 mod intent;
 mod offers;
 mod order;
+mod trouble;
 mod versions;
 
 pub use base::UnfinishedTarget;

@@ -6,15 +6,17 @@ use rollcall_upgrades::{Form, OldFormCause, Refusal, Successor};
 use crate::support::{Case, named, pins, words};
 
 /// The hop from 2 to 3 is one-way.
-fn decide(case: &Case) -> Result<Decision, Refusal> {
+fn hops() -> Hops {
     let hop =
         |from: &str, to, is_one_way| Hop { from: from.to_owned(), to: words(to), is_one_way, needs_finalize: false };
-    let hops =
-        Hops { package: "web".to_owned(), rules: vec![hop("1", "2", false), hop("2", "3", true)], ..Hops::default() };
+    Hops { package: "web".to_owned(), rules: vec![hop("1", "2", false), hop("2", "3", true)], ..Hops::default() }
+}
+
+fn decide(case: &Case) -> Result<Decision, Refusal> {
     let Case { group, current, packages, wish, form, .. } = case;
     let request =
         Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false, form };
-    Decision::make(&Facts { request, hops: &hops, allows_one_way: true })
+    Decision::make(&Facts { request, hops: &hops(), allows_one_way: true })
 }
 
 fn excess_of(case: &Case) -> Option<Excess> {
@@ -69,4 +71,32 @@ fn upgrade_builds_on_the_hooks_that_run() {
             "{target:?}"
         );
     }
+}
+
+#[test]
+fn member_in_trouble_holds_up_a_person_and_no_schedule() {
+    let troubles: [fn(&mut Case); 5] = [
+        |case| case.disconnect(1),
+        |case| case.inventory(1).packages[0].source_problem = Some("the mirror is down".to_owned()),
+        |case| case.inventory(1).packages.clear(),
+        |case| case.inventory(1).packages[0].version = "1".to_owned(),
+        |case| case.inventory(1).packages[0].version = "2".to_owned(),
+    ];
+    for (index, trouble) in troubles.into_iter().enumerate() {
+        let mut case = Case::new("web=3", &["web 3 3.1", "web 3"]);
+        trouble(&mut case);
+        assert!(case.choose().is_err(), "trouble {index}");
+        case.group.is_scheduled = true;
+        case.group = case.group.without_members_in_trouble(&hops(), &case.current);
+        assert_eq!(decide(&case).unwrap().choice.text(), "web 3.1", "trouble {index}");
+    }
+}
+
+#[test]
+fn schedule_calls_no_group_up_to_date_whose_members_all_lack_their_source() {
+    let mut case = Case::new("web=3", &["web 3"]);
+    case.inventory(0).packages[0].source_problem = Some("the mirror is down".to_owned());
+    case.group.is_scheduled = true;
+    case.group = case.group.without_members_in_trouble(&hops(), &case.current);
+    assert_eq!(decide(&case).unwrap_err().name(), "may_be_behind");
 }

@@ -10,7 +10,7 @@ const HOUR_MS: u64 = 3_600_000;
 
 /// The oldest first, each as `GROUP; FROM; TO; STATUS; HOURS AGO`. A `!` after the status marks a failure. Equal pins give
 /// the same release, unless a `+` after them marks other settings. A sixth field lists the members that have
-/// reached the target, as `+m1`, and those that have failed, as `-m2`.
+/// reached the target, as `+m1`, those that have failed, as `-m2`, and those that were left for later, as `~m3`.
 fn history(lines: &[&str]) -> History {
     let mut history = History::default();
     let mut known: Vec<String> = Vec::new();
@@ -44,6 +44,7 @@ fn history(lines: &[&str]) -> History {
             age: Millis(fields.get(4).map_or(0, |hours| hours.parse::<u64>().unwrap() * HOUR_MS)),
             reached_by: members('+').unwrap_or_else(|| vec!["m1".to_owned()]),
             failed_on: members('-').unwrap_or_default(),
+            left_count: members('~').map_or(0, |left: Vec<String>| left.len()),
         };
         history.records.insert(0, record);
     }
@@ -81,6 +82,16 @@ fn group_that_shares_the_package_is_not_moved_to_a_version_that_failed_there() {
     assert!(refusal.contains("r1 in web.right ended as rolled back"), "{refusal}");
     assert_eq!(check("right; web=1; web=2; rolled back!", "3"), Ok(()));
     assert_eq!(check("right; web=1; web=2; succeeded", "2"), Ok(()));
+    assert!(check("right; web=1; web=2; paused", "2").unwrap_err().starts_with("web.right has the rollout r1"));
+}
+
+#[test]
+fn only_a_failure_counts_in_a_group_that_has_the_same_system_package() {
+    let moves = [Move { package: "web".to_owned(), platform: String::new(), version: "2".to_owned() }];
+    for (status, is_refused) in [("paused!", true), ("rolled back!", true), ("paused", false), ("stopped", false)] {
+        let history = history(&[&format!("right; web=1; web=2; {status}")]);
+        assert_eq!(history.check_related("shop.default", &moves, Manager::Apt).is_err(), is_refused, "{status}");
+    }
 }
 
 #[test]
@@ -212,4 +223,20 @@ fn followed_groups_go_first() {
     followed.sort(&mut groups);
     assert_eq!(groups, ["db.default", "web.test", "web.staging", "web.default"]);
     assert!(followed.are_ordered("web.test", "web.default") && !followed.are_ordered("db.default", "web.test"));
+}
+
+#[test]
+fn scheduled_upgrade_proves_its_version_once_most_members_have_it() {
+    assert_eq!(proven(&["staging; web=1; web=2; succeeded; 30; +m1 ~m2"]), "1");
+    assert_eq!(proven(&["staging; web=1; web=2; succeeded; 30; +m1 +m2 ~m3"]), "2");
+}
+
+#[test]
+fn schedule_does_not_try_the_groups_own_version_again_after_a_failure() {
+    let history = history(&["default; web=1; web=2; succeeded", "default; web=1; web=2; rolled back!"]);
+    let mut case = Case::new("web=2", &["web 2", "web 1 2"]);
+    case.group.target = Some(history.records[0].target.clone());
+    assert_eq!(refusal(&case, &history, &release("2", 99)), "");
+    case.group.is_scheduled = true;
+    assert!(refusal(&case, &history, &release("2", 99)).ends_with("r2 ended as rolled back"));
 }

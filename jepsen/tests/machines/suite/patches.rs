@@ -100,3 +100,10 @@ fn schedule_patches_by_itself_and_says_when_it_cannot() {
     println!("{}", machines.run(". schedules.sh; run_cases apt 'm1 m2' $SCHEDULE_CASES"));
     reader::follow(&machines, &Page::load(SCHEDULES_PAGE));
 }
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn schedule_upgrades_adopted_groups_within_its_rules() {
+    let script = ". scheduled-upgrades.sh; run_cases apt 'm1 m2' $SCHEDULED_UPGRADE_CASES";
+    println!("{}", SystemdMachines::start().run(script));
+}

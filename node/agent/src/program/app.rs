@@ -24,6 +24,7 @@ use crate::host::selinux;
 use crate::program::http;
 use crate::program::installations::report_installations;
 use crate::program::inventory::Inspector;
+use crate::program::other_updaters::block_updaters_on_order;
 use crate::program::pending::PendingReporter;
 use crate::program::session::{Router, Security, run_session};
 use crate::program::shortcomings::log_shortcomings;
@@ -91,6 +92,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         &layout,
     );
     tasks.spawn(pending.run(router.wants_pending(), router.wants_evidence()));
+    tasks.spawn(block_updaters_on_order(router.wants_updaters_blocked()));
     tasks.spawn(report_installations(Arc::clone(&node), router.wants_evidence(), packages));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {

@@ -8,6 +8,7 @@ pub mod init;
 mod installations;
 pub mod inventory;
 pub mod join;
+mod other_updaters;
 pub(crate) mod pending;
 pub mod retire;
 pub mod session;

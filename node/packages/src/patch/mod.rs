@@ -29,6 +29,7 @@ mod restarts;
 mod running;
 mod selection;
 mod snaps;
+mod updater_block;
 mod updaters;
 mod warnings;
 mod wish;
@@ -37,6 +38,7 @@ pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency
 pub(crate) use owed::Owed;
 pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};
 pub use running::{CheckTime, UnitVerdict};
+pub use updater_block::UpdaterBlock;
 pub use updaters::Updater;
 pub use warnings::{Matter, Warning};
 pub use wish::{Adopted, PatchWish, RestartRules};

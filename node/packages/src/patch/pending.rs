@@ -10,6 +10,7 @@ use super::kernels::{BOOT, Kernels};
 use super::outcome::{RebootCause, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
+use super::updater_block::UpdaterBlock;
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
@@ -227,7 +228,7 @@ fn present_owner(manager: &dyn Manager, file: &str) -> Result<Option<String>> {
 /// # Errors
 /// The machine has no package manager.
 pub fn pending_inputs() -> Result<Vec<PathBuf>> {
-    let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from);
+    let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from).chain(UpdaterBlock::files());
     let manager = detect()?;
     Ok(manager.state_paths()?.into_iter().chain([dead_source_mark(&manager.shelves())]).chain(others).collect())
 }

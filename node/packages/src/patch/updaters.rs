@@ -5,6 +5,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::snaps;
+use super::updater_block::UpdaterBlock;
 use crate::error::Result;
 use crate::store::{entries_of, text_of};
 use crate::tool::{read, tool};
@@ -12,6 +13,9 @@ use crate::{needrestart, systemd};
 
 const APT_JOB_FOLDER: &str = "/etc/systemd/system/apt-daily-upgrade.service.d";
 const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
+
+/// With this setting, unattended-upgrades installs without its timer.
+const ON_SHUTDOWN: &str = "Unattended-Upgrade::InstallOnShutdown";
 
 /// Where they are switched on and off.
 pub(super) const SETTINGS: [&str; 7] = [
@@ -54,15 +58,17 @@ impl Updater {
 pub(super) fn active() -> Result<Vec<Updater>> {
     let timers = systemd::running_among(&["apt-daily-upgrade.timer".to_owned(), "dnf*-automatic*.timer".to_owned()])?;
     let runs = |name: &str| timers.iter().any(|timer| timer.strip_suffix(".timer") == Some(name));
+    let works = |name: &str| UpdaterBlock::holds_for(name).map(|is_blocked| runs(name) && !is_blocked);
     let mut active = Vec::new();
     let drop_ins = entries_of(APT_JOB_FOLDER)?.into_iter().filter(|it| it.extension().is_some_and(|end| end == "conf"));
     let stands_back = drop_ins.map(text_of).collect::<Result<Vec<String>>>()?.iter().any(|text| is_skipped(text));
-    if runs("apt-daily-upgrade") && !stands_back && Path::new("/usr/bin/unattended-upgrade").exists() {
-        let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic"]))?;
-        active.extend(upgrades_unattended(&settings).then_some(Updater::UnattendedUpgrades));
+    if Path::new("/usr/bin/unattended-upgrade").exists() {
+        let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic", ON_SHUTDOWN]))?;
+        let is_started = (works("apt-daily-upgrade")? && !stands_back) || is_on(&settings, ON_SHUTDOWN);
+        active.extend((is_started && upgrades_unattended(&settings)).then_some(Updater::UnattendedUpgrades));
     }
-    let has_plain_timer = runs("dnf-automatic") || runs("dnf5-automatic");
-    if runs("dnf-automatic-install") || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE)?)) {
+    let has_plain_timer = works("dnf-automatic")? || works("dnf5-automatic")?;
+    if works("dnf-automatic-install")? || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE)?)) {
         active.push(Updater::DnfAutomatic);
     }
     if Path::new("/usr/sbin/needrestart").exists() {
@@ -92,7 +98,11 @@ fn is_skipped(drop_in: &str) -> bool {
 }
 
 fn applies_updates(settings: &str) -> bool {
-    last_value(settings, "apply_updates").is_some_and(|it| ["yes", "true", "on", "1"].contains(&&*it.to_lowercase()))
+    is_on(settings, "apply_updates")
+}
+
+fn is_on(settings: &str, key: &str) -> bool {
+    last_value(settings, key).is_some_and(|value| ["yes", "true", "on", "1"].contains(&&*value.to_lowercase()))
 }
 
 /// Ubuntu's hook for apt passes `-m u`, which restarts unless a setting says otherwise.

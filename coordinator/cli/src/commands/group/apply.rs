@@ -157,7 +157,9 @@ async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -
         ("finalize_after", policy.finalize_after_ms() > 0),
     ];
     let needs_level_8 = of_level_8.iter().any(|(_, is_used)| *is_used);
+    let needs_level_9 = policy.scheduled_upgrades == Some(false);
     let keys = [
+        ("scheduled_upgrades", needs_level_9),
         ("max_unavailable_per_set", policy.max_unavailable_per_set.as_ref().is_some_and(|limit| limit != "none")),
         ("set_label", !policy.set_label().is_empty()),
         ("failure_domain", !policy.failure_domain().is_empty()),
@@ -180,6 +182,7 @@ async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -
         policy.max_unavailable_per_set.is_some()
             && (!needs_alerts || policy.hold_on_alerts.is_some())
             && (!needs_level_8 || policy.needed_units.is_some())
+            && (!needs_level_9 || policy.scheduled_upgrades.is_some())
     };
     answered.filter(knows_keys).map(drop).ok_or_else(|| Failure::peer_too_old(&used.join(", ")))
 }

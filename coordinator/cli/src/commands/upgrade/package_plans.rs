@@ -28,8 +28,9 @@ struct PackageChangeView {
 
 impl PackagePlanView {
     pub fn of(v1::SharedPackagePlan { nodes, plan }: v1::SharedPackagePlan) -> Self {
-        let v1::PackagePlan { changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units } =
-            plan.unwrap_or_default();
+        let v1::PackagePlan {
+            changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units, ..
+        } = plan.unwrap_or_default();
         let changes = changes.into_iter().map(|change| {
             let [from, to] = [change.from, change.to].map(|version| Some(version).filter(|text| !text.is_empty()));
             PackageChangeView { name: change.name, from, to }

@@ -98,7 +98,7 @@ fn edits_of(args: &UpgradeArgs, base: &Base) -> Result<Edits, Failure> {
 
 fn intent_of(args: &UpgradeArgs) -> Intent {
     let allows_one_way = args.roll.consent.asks_a_person();
-    Intent { to: args.to.clone(), from: args.from.clone(), min_age: args.min_age, allows_one_way }
+    Intent { to: args.to.clone(), from: args.from.clone(), min_age: args.min_age, allows_one_way, ..Intent::default() }
 }
 
 /// The other groups that go to the named version together with this one.
@@ -128,7 +128,7 @@ async fn at_peer(
     table: &mut VersionsTable<'_>,
     app: &App,
 ) -> Result<Planned, Failure> {
-    let Intent { to, from, min_age, allows_one_way } = intent_of(args);
+    let Intent { to, from, min_age, allows_one_way, .. } = intent_of(args);
     let request = v1::UpgradeRequest {
         group: name.to_string(),
         to,

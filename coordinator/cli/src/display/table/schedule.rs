@@ -91,6 +91,7 @@ fn command_line(schedule: &ScheduleView) -> String {
     let mut words = vec![format!("rollcall schedule set {}", schedule.name)];
     words.extend(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
     words.extend(schedule.security.then(|| "--security".to_owned()));
+    words.extend(schedule.exclusive.then(|| "--exclusive".to_owned()));
     words.extend((!schedule.remove_old_kernels).then(|| "--keep-old-kernels".to_owned()));
     escape_controls(&words.join(" ")).to_string()
 }

@@ -140,7 +140,11 @@ fn pending_text(totals: &PendingTotalsView) -> String {
 
 fn rollout_cell(rollout: &RolloutSummaryView) -> Cell {
     let is_blocked = rollout.waiting_on.as_ref().is_some_and(|waiting| waiting.blocked);
-    let status = if is_blocked { "blocked" } else { &rollout.status };
+    let status = match rollout.status.as_str() {
+        _ if is_blocked => "blocked",
+        "succeeded" if rollout.left_count.is_some() => "incomplete",
+        status => status,
+    };
     let words = status.replace('_', " ");
     cell(format!("{} {words} {}/{}", rollout.rollout_id, rollout.steps_done, rollout.steps_total), Tone::of(status))
 }

@@ -188,9 +188,10 @@ impl RolloutView {
         }
     }
 
-    /// The machines that a patch has left for later.
+    /// The machines that a patch or a schedule's upgrade has left for later.
     pub fn left_count(&self) -> u32 {
-        self.task.as_ref().map_or(0, |task| task.left_count)
+        let of_upgrade = || self.steps.iter().map(|step| u32::from(step.left_detail().is_some())).sum();
+        self.task.as_ref().map_or_else(of_upgrade, |task| task.left_count)
     }
 
     /// Whether it is rolling back or has rolled back.

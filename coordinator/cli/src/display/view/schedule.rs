@@ -23,6 +23,7 @@ pub struct ScheduleView {
     pub timeout_ms: Option<u64>,
     pub parallel: u32,
     pub overdue_after_ms: u64,
+    pub exclusive: bool,
     pub set_by: String,
     pub modified_revision: u64,
     /// Why it does nothing until somebody sets it again.
@@ -48,6 +49,17 @@ pub struct OccurrenceView {
     pub left_count: u32,
     /// The first few.
     pub left: Vec<UnfinishedMachineView>,
+    /// The first adopted groups that were not up to date, the worst first.
+    pub groups: Vec<ScheduledGroupView>,
+}
+
+/// What an occurrence has done to an adopted group.
+#[derive(Debug, Serialize)]
+pub struct ScheduledGroupView {
+    pub group: String,
+    pub status: String,
+    pub rollout_id: Option<String>,
+    pub detail: String,
 }
 
 /// A machine that an occurrence has not finished.
@@ -97,6 +109,7 @@ impl From<v1::Schedule> for ScheduleView {
             timeout_ms: Some(patch.timeout_ms).filter(|limit| *limit > 0),
             parallel: spec.parallel,
             overdue_after_ms: spec.overdue_after_ms,
+            exclusive: spec.exclusive,
             set_by: schedule.set_by,
             modified_revision: schedule.modified_revision,
             halted: empty_as_none(schedule.halted),
@@ -110,6 +123,12 @@ impl From<v1::Occurrence> for OccurrenceView {
     fn from(occurrence: v1::Occurrence) -> Self {
         let unfinished =
             |v1::UnfinishedMachine { node, reason, detail }| UnfinishedMachineView { node, reason, detail };
+        let group = |v1::ScheduledGroup { group, status, rollout_id, detail }| ScheduledGroupView {
+            group,
+            status,
+            rollout_id: empty_as_none(rollout_id),
+            detail,
+        };
         Self {
             opens_at: time(occurrence.opens_at.as_ref()),
             until: time(occurrence.until.as_ref()),
@@ -123,6 +142,7 @@ impl From<v1::Occurrence> for OccurrenceView {
             patched_count: occurrence.patched_count,
             left_count: occurrence.left_count,
             left: occurrence.left.into_iter().map(unfinished).collect(),
+            groups: occurrence.groups.into_iter().map(group).collect(),
         }
     }
 }

@@ -77,6 +77,9 @@ pub struct RolloutSummaryView {
     pub waiting_on: Option<WaitingOnView>,
     pub steps_done: u32,
     pub steps_total: u32,
+    /// The members that a schedule's upgrade has left for later, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_count: Option<u32>,
 }
 
 /// A patch, a run or a drain in one line.
@@ -180,6 +183,7 @@ impl RolloutSummaryView {
             waiting_on: WaitingOnView::from_wire(rollout.waiting_on.clone()),
             steps_done: summary.steps_done,
             steps_total: summary.steps_total,
+            left_count: Some(rollout.left_count).filter(|count| *count > 0),
         })
     }
 }

@@ -301,7 +301,7 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         for step in rollout.steps.iter().filter(|step| step.service_killed) {
             app.output.note(&format!("warning: {}: {}", step.node_name, step_note(step)));
         }
-        if rollout.task.is_some() {
+        if rollout.task.is_some() || rollout.left_count() > 0 {
             return task_end::outcome_of_success(rollout, app.output.page());
         }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("out")) {

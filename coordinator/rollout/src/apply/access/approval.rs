@@ -22,7 +22,8 @@ impl State {
         let recorded = self.access().groups.get(&rollout.group).into_iter().flat_map(|group| &group.starters);
         let uploader = self.uploader_of(rollout).map(|uploader| &uploader.0);
         let delay_author = self.delay_author_of(rollout).map(|author| &author.0);
-        recorded.chain([&rollout.started_by.0]).chain(uploader).chain(delay_author).cloned().collect()
+        let requester = rollout.requested_by().map(|requester| &requester.0);
+        recorded.chain([&rollout.started_by.0]).chain(uploader).chain(delay_author).chain(requester).cloned().collect()
     }
 
     /// Who has chosen the delay, if that has started this finalization.

@@ -1,5 +1,6 @@
 //! The commands for schedules. `occurrences.rs` follows their calendars.
 
+mod groups;
 mod occurrences;
 
 use std::collections::BTreeSet;
@@ -34,6 +35,7 @@ impl Transition<'_> {
         match verb {
             ScheduleVerb::Set(spec) => self.set_schedule(name, spec)?,
             ScheduleVerb::Remove => {
+                self.detach_upgrades(name);
                 self.state.schedules.remove(name);
                 self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
                 self.emit_schedule(name, ScheduleChange::ScheduleRemoved);
@@ -45,10 +47,15 @@ impl Transition<'_> {
                 let started = self.start_task(&patch)?;
                 self.running_mut(name).patch = Some(id);
                 self.task_mut(id).machines.requested_by = self.running_mut(name).requested_by.clone();
+                self.task_mut(id).queued_since = Some(self.revision);
                 return Ok(started);
             }
             ScheduleVerb::NoteNoWork { occurrence, planned_nodes } => {
-                self.end_without_work(name, *occurrence, planned_nodes)?
+                self.note_no_work(name, *occurrence, planned_nodes)?
+            }
+            ScheduleVerb::StartUpgrade(planned) => return self.start_scheduled_upgrade(name, planned),
+            ScheduleVerb::NoteGroup { occurrence, group, verdict } => {
+                self.note_group(name, *occurrence, group, verdict)?
             }
             ScheduleVerb::NoteProblem { occurrence, problem } => {
                 self.expect_unplanned(name, *occurrence)?;
@@ -82,6 +89,8 @@ impl Transition<'_> {
             running: None,
             results: Vec::new(),
             left_counts: Map::default(),
+            group_left_counts: Map::default(),
+            marks: Map::default(),
         };
         match self.state.schedules.get(name) {
             Some(earlier) => inherit(&mut schedule, earlier.clone()),
@@ -89,6 +98,7 @@ impl Transition<'_> {
             None => {}
         }
         self.state.schedules.insert(name.clone(), schedule);
+        self.select_groups(name);
         self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
         self.emit_schedule(name, ScheduleChange::ScheduleSet(spec.clone()));
         Ok(())
@@ -113,7 +123,7 @@ impl Transition<'_> {
 
     /// INVARIANT I-77: an occurrence starts at most one patch, however many leaders have planned one.
     fn expect_unplanned(&self, name: &UserName, occurrence: Revision) -> Result<(), ScheduleRejection> {
-        let is_unplanned = self.state.schedules[name].unplanned_occurrence() == Some(occurrence);
+        let is_unplanned = self.state.schedules[name].unplanned_occurrence(self.state) == Some(occurrence);
         if is_unplanned { Ok(()) } else { Err(ScheduleRejection::OccurrenceChanged) }
     }
 
@@ -129,7 +139,7 @@ impl Transition<'_> {
         Ok(StartTask { unplanned_nodes: &patch.nodes - planned_nodes, ..patch })
     }
 
-    fn end_without_work(
+    fn note_no_work(
         &mut self,
         name: &UserName,
         occurrence: Revision,
@@ -141,7 +151,8 @@ impl Transition<'_> {
         {
             return Err(ScheduleRejection::OccurrenceChanged);
         }
-        self.end_with_stock(name);
+        self.running_mut(name).idle_machines = Some(planned_nodes.iter().map(|node| (*node, ())).collect());
+        self.emit_schedule(name, ScheduleChange::NoPatchNeeded);
         Ok(())
     }
 
@@ -173,14 +184,17 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
     }
     // No patch starts in an opening that the schedule no longer has.
     let running = earlier.running.and_then(|running| {
-        if running.requested_by.is_some() || running.patch.is_some() {
+        if running.requested_by.is_some() || running.has_started_work() {
             return Some(running);
         }
         let (_, until) = openings.into_iter().find(|(from, _)| *from == running.opens_at)?;
         Some(Occurrence { until, ..running })
     });
-    schedule.running = running.map(|running| Occurrence { revision: schedule.modified_revision, ..running });
+    schedule.running =
+        running.map(|running| Occurrence { revision: schedule.modified_revision, idle_machines: None, ..running });
     schedule.created_at = schedule.created_at.min(earlier.created_at);
     schedule.results = earlier.results;
     schedule.left_counts = earlier.left_counts;
+    schedule.group_left_counts = earlier.group_left_counts;
+    schedule.marks = earlier.marks;
 }

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use rollcall_ident::{UserName, WallTime};
 
 use crate::apply::Transition;
+use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, Topic};
-use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, ScheduleChange};
+use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule, ScheduleChange};
 use crate::model::state::{AlarmKey, RolloutStatus};
+use crate::rules::occurrence_groups::{group_left_counts, with_groups};
 use crate::rules::occurrence_result::{Stock, is_news};
 use crate::rules::schedule::DAY;
 
@@ -32,14 +34,35 @@ impl Transition<'_> {
             schedule
                 .results
                 .retain(|result| result.outcome != OccurrenceOutcome::Missed || result.occurrence.until <= now);
-            schedule.running.take_if(|running| running.patch.is_none() && now < running.opens_at);
-            let early_patch =
-                schedule.running.as_ref().filter(|running| now < running.opens_at).and_then(|running| running.patch);
-            if let Some(id) = early_patch.filter(|id| self.state.tasks[id].is_active()) {
-                self.leave_waiting_machines(id);
+            schedule.running.take_if(|running| !running.has_started_work() && now < running.opens_at);
+            if schedule.running.as_ref().is_some_and(|running| now < running.opens_at) {
+                self.cut_short(name);
             }
             self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
         }
+    }
+
+    /// Follows the command. INVARIANT I-78: the work of a schedule that has halted begins no further turn.
+    pub(in crate::apply) fn cut_halted_occurrences_short(&mut self) {
+        if self.state.schedules.is_empty() {
+            return;
+        }
+        for (name, schedule) in self.state.schedules.clone().iter() {
+            let is_at_work =
+                schedule.running.as_ref().is_some_and(|running| !running.is_cut_short && running.has_started_work());
+            if is_at_work && schedule.halt_in(self.state).is_some() {
+                self.cut_short(name);
+            }
+        }
+    }
+
+    fn cut_short(&mut self, name: &UserName) {
+        self.running_mut(name).is_cut_short = true;
+        let running = self.running_mut(name).clone();
+        if let Some(id) = running.patch.filter(|id| self.state.tasks[id].is_active()) {
+            self.leave_waiting_machines(id);
+        }
+        running.upgrade_ids().for_each(|id| self.leave_waiting_members(id));
     }
 
     pub(super) fn follow_schedule(&mut self, name: &UserName) {
@@ -80,22 +103,26 @@ impl Transition<'_> {
         let schedule = self.schedule_mut(name);
         schedule.running = Some(occurrence);
         schedule.calendar_read_at = now;
+        self.select_groups(name);
         self.follow_occurrence(name);
     }
 
     fn follow_occurrence(&mut self, name: &UserName) {
+        self.follow_groups(name);
         let now = self.now.wall_time;
         let schedule = &self.state.schedules[name];
         let Some(running) = &schedule.running else { return };
-        if let Some(id) = running.patch {
-            let patch = &self.state.tasks[&id];
-            // A pause outlasts the window, and must not keep the next occurrence from the other machines.
-            if !patch.is_active() || (patch.status == RolloutStatus::Paused && patch.is_out_of_time(self.state)) {
-                self.end_with_stock(name);
-            }
-        } else if running.until <= now {
+        let is_over = running.is_over_at(now);
+        // A pause outlasts the window, and must not keep the next occurrence from the other machines.
+        let is_patching = running.patch.map(|id| &self.state.tasks[&id]).is_some_and(|patch| {
+            patch.is_active() && !(patch.status == RolloutStatus::Paused && patch.is_out_of_time(self.state))
+        });
+        let is_at_work = is_patching || running.groups.values().any(|part| part.outcome.is_open());
+        if !is_at_work && (running.has_asked_machines() || (is_over && running.has_started_work())) {
+            self.end_with_stock(name);
+        } else if !is_at_work && is_over {
             self.end_unstarted(name, running.clone());
-        } else {
+        } else if !is_over {
             let obstacle = schedule.obstacle_at(self.state, now);
             let wakes_at =
                 self.state.openness_of_uncovered().next_edge.map_or(running.until, |edge| edge.min(running.until));
@@ -112,16 +139,24 @@ impl Transition<'_> {
     }
 
     /// Ends the running occurrence, whose machines were asked.
-    pub(super) fn end_with_stock(&mut self, name: &UserName) {
+    fn end_with_stock(&mut self, name: &UserName) {
         let schedule = &self.state.schedules[name];
-        let stock = Stock::of(self.state, schedule, schedule.running.as_ref().expect("the caller has seen it run"));
-        let (result, left_counts) = (stock.to_result(), stock.to_left_counts());
-        self.schedule_mut(name).left_counts = left_counts;
+        let running = schedule.running.as_ref().expect("the caller has seen it run");
+        let stock = Stock::of(self.state, schedule, running);
+        let result = stock.to_result();
+        *self.schedule_mut(name) = Schedule {
+            left_counts: stock.to_left_counts(),
+            group_left_counts: group_left_counts(self.state, schedule, running),
+            marks: stock.to_marks(),
+            ..schedule.clone()
+        };
         self.record_result(name, result);
     }
 
-    fn record_result(&mut self, name: &UserName, result: OccurrenceResult) {
-        let result = Arc::new(result);
+    fn record_result(&mut self, name: &UserName, mut result: OccurrenceResult) {
+        self.detach_upgrades(name);
+        result.occurrence.idle_machines = result.occurrence.idle_machines.map(|_| Map::default());
+        let result = Arc::new(with_groups(result));
         self.emit_schedule(name, ScheduleChange::OccurrenceEnded(result.clone()));
         let schedule = &self.state.schedules[name];
         if is_news(schedule, &result) {

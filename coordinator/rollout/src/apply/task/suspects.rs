@@ -11,9 +11,10 @@ use rollcall_ident::{Feature, GroupName, NodeId, Revision, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason, Rejection, Reply};
+use crate::model::history::Event;
 use crate::model::state::{Phase, RolloutStatus, Step};
 use crate::model::task::{
-    Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskRejection, summary_of,
+    Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskEvent, TaskRejection, summary_of,
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::package_order::is_surely_newer;
@@ -81,9 +82,21 @@ impl Transition<'_> {
     pub(in crate::apply) fn suspect_versions_of(&mut self, id: RolloutId, node: NodeId, why: &Reason) {
         let Some((task, member)) = self.recording_patch(id).zip(self.state.nodes.get(&node)) else { return };
         let received = versions_received(task, member);
-        if received.is_empty() || !task.steps[&node].is_changed_by_patch() || is_planted(Planted::SuspectsForgotten) {
-            return;
+        if task.steps[&node].is_changed_by_patch() {
+            self.add_suspects(id, node, received, why);
         }
+    }
+
+    /// `id` is a patch, or the upgrade of a schedule.
+    pub(in crate::apply) fn add_suspects(
+        &mut self,
+        id: RolloutId,
+        node: NodeId,
+        received: Vec<PatchedVersion>,
+        why: &Reason,
+    ) {
+        let is_recorded = !received.is_empty() && !is_planted(Planted::SuspectsForgotten);
+        let Some(member) = self.state.nodes.get(&node).filter(|_| is_recorded) else { return };
         let groups = self.state.groups_that_trust_machine(member);
         let first = Suspects {
             versions: BTreeSet::new(),
@@ -93,7 +106,7 @@ impl Transition<'_> {
             at: self.now,
             modified_revision: self.revision,
             broken_nodes: BTreeSet::new(),
-            is_undecided: task.is_active(),
+            is_undecided: self.state.status_of(id).is_some_and(RolloutStatus::is_active),
         };
         let mut suspects = self.state.suspects.remove(&id).unwrap_or(first);
         let room = MAX_VERSIONS.saturating_sub(suspects.versions.len());
@@ -101,7 +114,7 @@ impl Transition<'_> {
             received.into_iter().filter(|got| !suspects.versions.contains(got)).take(room).collect();
         let is_news = suspects.broken_nodes.insert(node) || !added.is_empty();
         if !added.is_empty() {
-            self.emit_task(id, TaskChange::Suspected { versions: summary_of(&added) });
+            self.emit_suspects(id, TaskChange::Suspected { versions: summary_of(&added) });
         }
         suspects.groups = suspects.groups.or(&groups);
         suspects.versions.extend(added);
@@ -139,17 +152,25 @@ impl Transition<'_> {
         if let Some(suspects) = self.state.suspects.get_mut(&id) {
             suspects.modified_revision = self.revision;
         }
-        // The concern follows the changes of its patch.
-        self.task_mut(id).modified_revision = self.revision;
+        // The concern follows the changes of its patch or upgrade.
+        match self.state.rollouts.get_mut(&id) {
+            Some(upgrade) => upgrade.modified_revision = self.revision,
+            None => self.task_mut(id).modified_revision = self.revision,
+        }
     }
 
-    fn undecided_suspects(&self, id: RolloutId) -> Option<&Suspects> {
+    /// The words of these events name no kind of work, so an upgrade has those of a patch.
+    fn emit_suspects(&mut self, rollout: RolloutId, change: TaskChange) {
+        self.emit(Event::Task(Box::new(TaskEvent { rollout, kind: JobKind::Patch, change })));
+    }
+
+    pub(in crate::apply) fn undecided_suspects(&self, id: RolloutId) -> Option<&Suspects> {
         let records = Some(&self.state.suspects).filter(|records| !records.is_empty())?;
         records.get(&id).filter(|suspects| suspects.is_undecided)
     }
 
     /// Decides that the patch itself can no longer free its suspect versions.
-    pub(super) fn keep_suspects(&mut self, id: RolloutId) {
+    pub(in crate::apply) fn keep_suspects(&mut self, id: RolloutId) {
         if self.undecided_suspects(id).is_some() {
             self.state.suspects.get_mut(&id).expect("looked up above").is_undecided = false;
             self.note_more_suspects(id);
@@ -189,6 +210,10 @@ impl Transition<'_> {
         }
         let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
         let installed: BTreeSet<PatchedVersion> = succeeded.flat_map(|step| task.versions_received_by(step)).collect();
+        self.free_replaced_suspects(id, &installed);
+    }
+
+    pub(in crate::apply) fn free_replaced_suspects(&mut self, id: RolloutId, installed: &BTreeSet<PatchedVersion>) {
         let is_replaced = |suspect: &PatchedVersion| {
             let lowest = PatchedVersion { version: String::new(), ..suspect.clone() };
             let mut of_package = installed.range(lowest..).take_while(|new| new.name == suspect.name);
@@ -215,7 +240,12 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
-    fn free_suspects(&mut self, id: RolloutId, is_freed: impl Fn(&PatchedVersion) -> bool, why: Reason) {
+    pub(in crate::apply) fn free_suspects(
+        &mut self,
+        id: RolloutId,
+        is_freed: impl Fn(&PatchedVersion) -> bool,
+        why: Reason,
+    ) {
         let suspects = self.state.suspects[&id].clone();
         let (freed, versions): (BTreeSet<_>, BTreeSet<_>) = suspects.versions.into_iter().partition(is_freed);
         if freed.is_empty() {
@@ -223,6 +253,6 @@ impl Transition<'_> {
         }
         self.state.suspects.put(id, (!versions.is_empty()).then_some(Suspects { versions, ..suspects }));
         self.mark_suspects_modified(id);
-        self.emit_task(id, TaskChange::Freed { versions: summary_of(&freed), why });
+        self.emit_suspects(id, TaskChange::Freed { versions: summary_of(&freed), why });
     }
 }

@@ -103,6 +103,8 @@ impl Transition<'_> {
             } else if task.ends_by_itself() {
                 return self.set_back(id, node, Cause::NodeAway.into());
             }
+        } else if self.set_back_absent_member(id, node) {
+            return;
         }
         self.add_pause_cause(id, PauseCause::NodeAway);
     }

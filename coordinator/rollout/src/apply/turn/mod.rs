@@ -43,7 +43,8 @@ use rollcall_ident::{Fence, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::{Reason, Rejection};
 use crate::model::disruption::{Stage, Work};
-use crate::model::state::{AfterTurnBack, LockPhase, Phase, StepFailure};
+use crate::model::state::{AfterTurnBack, LockPhase, OfGroup, Phase, RolloutOf, StepFailure};
+use crate::model::task::OfMachines;
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::gate::Point;
 use crate::rules::turn_rules::{TurnRule, WorkKind};
@@ -108,11 +109,25 @@ impl Transition<'_> {
             // It is the work that the node has missed. Its record keeps the other services drained.
             self.end_drained(node);
         }
+        match work {
+            Work::Step(_, id) => self.queue_again::<OfGroup>(id),
+            Work::Task(id) => self.queue_again::<OfMachines>(id),
+            Work::Command => {}
+        }
         let fence = self.open_disruption(node, work, scope);
         if uses_every_budget {
             self.disruption_mut(node).uses_every_budget = true;
         }
         Ok(fence)
+    }
+
+    /// Puts the work of a schedule behind all that waits now.
+    fn queue_again<Of: RolloutOf>(&mut self, id: RolloutId) {
+        if Of::table(self.state)[&id].queued_since.is_some()
+            && let Some(work) = Of::table_mut(self.state).get_mut(&id)
+        {
+            work.queued_since = Some(self.revision);
+        }
     }
 
     /// Tells the owner how the node's turn has ended.

@@ -20,6 +20,7 @@ mod placement;
 mod problems;
 mod receivers;
 mod releases;
+mod reminder;
 mod rollouts;
 mod schedules;
 
@@ -75,7 +76,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 80] = [
+const CHECKS: [(&str, Check); 81] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -133,6 +134,7 @@ const CHECKS: [(&str, Check); 80] = [
     ("machines_left", schedules::machines_left),
     ("machines_overdue", schedules::machines_overdue),
     ("schedule_needs_person", schedules::schedule_needs_person),
+    ("unpatched_without_schedule", reminder::unpatched_without_schedule),
     ("hosts_no_peer", peers::hosts_no_peer),
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),
     ("peers_share_a_machine", peers::peers_share_a_machine),
@@ -248,7 +250,7 @@ fn of_node(node: &Node) -> String {
 
 /// An error if the problem blocks a rollout, and otherwise a warning.
 fn error_if_blocking(rollout: Option<&Rollout>) -> Severity {
-    if rollout.is_some() { Severity::Error } else { Severity::Warning }
+    if rollout.is_some_and(|rollout| !rollout.ends_by_itself()) { Severity::Error } else { Severity::Warning }
 }
 
 /// Lists the first few names, or returns `None` if there are none.

@@ -1,4 +1,5 @@
-//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them.
+//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder
+//! takes the same way.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use rollcall_ident::{ClusterTime, GroupName, Millis, PeerId};
 
 use super::{Finding, Severity};
 use crate::model::concern::{ConcernSeverity, Subject};
-use crate::model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey};
+use crate::model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK};
 use crate::model::state::State;
 use crate::rules::concerns::concerns;
 use crate::rules::quorum::{nodes_of, possible_loss};
@@ -57,8 +58,9 @@ impl LastingErrors {
     pub fn follow(&mut self, state: &State, now: ClusterTime, findings: &[Finding]) -> ProblemChanges {
         // Without a leader nothing is logged, and `status` says that itself.
         let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
+        let counts = |finding: &Finding| finding.severity == Severity::Error || finding.check == REMINDER_CHECK;
         let errors: Vec<&Finding> =
-            findings.iter().filter(|it| it.severity == Severity::Error && !is_own(it.check)).collect();
+            findings.iter().filter(|finding| counts(finding) && !is_own(finding.check)).collect();
         let is_silent = |subject: &str| errors.iter().any(|it| it.check == "peer_unreachable" && it.subject == subject);
         let is_away = |subject: &str| {
             let node = subject.strip_prefix("node ").and_then(|name| state.node_named(&name.parse().ok()?));

@@ -18,11 +18,22 @@ pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+impl Service {
+    /// Whether this program's pack has newer hooks than the service's release.
+    #[must_use]
+    pub fn has_older_hooks(&self) -> bool {
+        self.facts.pack_revision.is_some_and(|revision| revision < pack_revision(&self.facts.pack))
+    }
+}
+
 pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     let outdated_release = |service: &Service| {
-        let latest = pack_revision(&service.facts.pack);
-        let is_outdated = service.facts.pack_revision.is_some_and(|revision| revision < latest);
-        service.release.as_ref().filter(|_| is_outdated).map(|it| it.bare().to_string()).unwrap_or_default()
+        service
+            .release
+            .as_ref()
+            .filter(|_| service.has_older_hooks())
+            .map(|it| it.bare().to_string())
+            .unwrap_or_default()
     };
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "pack", outdated_release) {

@@ -114,7 +114,7 @@ pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
         }
         let advice = advice_on(context.state, &waiting.on, rollout);
         let text = format!("{}, for {}", waiting.on, context.lasts(waiting.since));
-        found.add(Severity::Error, format!("rollout {}", rollout.id), text, advice);
+        found.add(error_if_blocking(Some(rollout)), format!("rollout {}", rollout.id), text, advice);
     }
 }
 

@@ -1,12 +1,13 @@
 //! The checks of schedules. Their errors last, and so become concerns.
 
-use rollcall_ident::{UserName, WallTime};
+use rollcall_ident::{GroupName, UserName, WallTime};
 
 use super::{Context, Findings, Severity, few};
 use crate::derived::advice::Advice;
 use crate::derived::schedule::schedule_obstacles;
-use crate::model::schedule::{OccurrenceOutcome, Schedule};
+use crate::model::schedule::{GroupOutcome, OccurrenceOutcome, Schedule};
 use crate::model::state::Node;
+use crate::rules::occurrence_groups::times_group_left;
 use crate::rules::occurrence_result::times_left;
 
 fn of_schedule(name: &UserName) -> String {
@@ -54,9 +55,17 @@ pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
 }
 
 pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
-    for (name, schedule) in working(context).filter(|(_, schedule)| !schedule.left_counts.is_empty()) {
-        if let Some(nodes) = machines_where(context, schedule, |node| times_left(schedule, node) >= 2) {
-            let text = format!("two or more occurrences in a row have left {nodes}");
+    let state = context.state;
+    for (name, schedule) in working(context) {
+        let nodes = (!schedule.left_counts.is_empty())
+            .then(|| machines_where(context, schedule, |node| times_left(schedule, node) >= 2));
+        let groups = schedule.group_left_counts.keys().filter_map(|group| state.groups.get(group));
+        let groups = groups
+            .filter(|group| times_group_left(state, schedule, &group.name) >= 2 && schedule.upgrades(state, group));
+        let groups = few(groups.map(|group| group.name.as_str())).map(|groups| format!("the upgrade of {groups}"));
+        let left = Vec::from_iter(nodes.flatten().into_iter().chain(groups)).join(", and ");
+        if !left.is_empty() {
+            let text = format!("two or more occurrences in a row have left {left}");
             found.add(
                 Severity::Error,
                 of_schedule(name),
@@ -91,12 +100,16 @@ pub(super) fn machines_overdue(context: &Context<'_>, found: &mut Findings) {
 
 /// A machine reports only counts. If the last occurrence has finished it, they may all be of excluded packages.
 fn may_only_lack_excluded(schedule: &Schedule, node: &Node) -> bool {
-    let has_other_cause = node
-        .pending
-        .as_ref()
-        .is_some_and(|pending| pending.blocked_count > 0 || !pending.groups_with_updates.is_empty());
-    let is_finished = times_left(schedule, node) == 0 && schedule.results.iter().any(|result| result.outcome.has_run());
-    !schedule.spec.patch.rules.excluded.is_empty() && is_finished && !has_other_cause
+    let last_run = schedule.results.iter().rfind(|result| result.outcome.has_run());
+    let is_withheld = |group: &GroupName| {
+        let mut parts = last_run.into_iter().flat_map(|run| &run.groups);
+        parts.any(|part| part.group == *group && part.outcome == GroupOutcome::Withheld)
+    };
+    let Some(pending) = &node.pending else { return false };
+    let has_other_cause = pending.blocked_count > 0 || !pending.groups_with_updates.iter().all(is_withheld);
+    let is_finished = times_left(schedule, node) == 0 && last_run.is_some();
+    let may_exclude = !schedule.spec.patch.rules.excluded.is_empty() || !pending.groups_with_updates.is_empty();
+    may_exclude && is_finished && !has_other_cause
 }
 
 pub(super) fn schedule_needs_person(context: &Context<'_>, found: &mut Findings) {

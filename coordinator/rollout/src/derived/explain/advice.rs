@@ -178,6 +178,10 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             Advice::manual("put one build into every source under a new timestamp and roll that out")
                 .or(nodes.named().first().map(skip))
         }
+        WaitingOn::NoWayBack { .. } if rollout.ends_by_itself() => wait(&format!(
+            "wait for the end of its window; then `rollcall upgrade {}` lets you accept that",
+            group.name
+        )),
         WaitingOn::NoWayBack { .. } => stop(rollout).or(resume(rollout)),
         WaitingOn::BudgetExhausted { .. }
         | WaitingOn::MajorityNeeded { .. }
@@ -191,7 +195,11 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
-        WaitingOn::Patch(_) => Advice::wait("wait for the patch").into(),
+        WaitingOn::Patch(own) => match own.node() {
+            Some(node) => Advice::manual(format!("remove that cause on {node}; the upgrade tries again by itself"))
+                .or(Advice::wait("at the end of its window, the schedule leaves the member for later")),
+            None => wait("wait for the next occurrence of the schedule"),
+        },
         WaitingOn::HookSwap { node } => {
             AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))
                 .or(skip(node))

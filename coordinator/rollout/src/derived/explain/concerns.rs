@@ -49,7 +49,9 @@ pub(crate) fn outage_advice(state: &State, group: &Group) -> Option<AdviceList> 
 
 fn undo_of_recent_update(state: &State, group: &Group, failed_at: Stamp) -> Option<Advice> {
     let mut own = state.rollouts_of(&group.name).into_iter().rev();
-    let update = own.find(|it| it.kind != RolloutKind::CatchUp && !it.kind.is_restart() && !it.is_repair());
+    let update = own.find(|it| {
+        it.kind != RolloutKind::CatchUp && !it.kind.is_restart() && !it.is_repair() && !it.has_changed_nothing()
+    });
     let update = update.filter(|it| it.kind == RolloutKind::Update)?;
     let is_soon = failed_at.cluster_time.since(update.ended.as_ref()?.at.cluster_time) <= SOON_AFTER_UPDATE;
     let undo = undo_advice(state, group, update).filter(|undo| is_soon && undo.action.is_accepted_by(state))?;

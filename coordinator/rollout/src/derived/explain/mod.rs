@@ -206,6 +206,8 @@ impl Chain<'_> {
                 let is_down = !self.links.is_empty();
                 let by = if has_kept || is_down {
                     Advice::new("see the members below", Action::None)
+                } else if !group.deferred.is_empty() && self.state.quarantined(&group.name, target).is_none() {
+                    Advice::run_line(format!("rollcall upgrade {}", group.name)).when("to go before the schedule,")
                 } else if behind.is_some() && !group.policy.catch_up {
                     start
                 } else {
@@ -250,9 +252,11 @@ impl Chain<'_> {
     fn rollout(&mut self, rollout: &Rollout, depth: u32) {
         let subject = format!("rollout {}", rollout.id);
         if let Some(ended) = &rollout.ended {
-            let text = format!("it has ended, {}: {}", rollout.status, ended.why);
+            let text =
+                format!("it has ended, {}: {}", remains::status_with(rollout.status, rollout.left_count()), ended.why);
             let by = Advice::new("start a new rollout to change the group", Action::None);
             self.link(depth, subject, "ended", text, ended.at, by);
+            self.left_steps("upgrade", rollout, rollout.left_count(), depth + 1);
         } else {
             let on = waiting_on(self.state, rollout);
             let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
@@ -275,6 +279,7 @@ impl Chain<'_> {
             self.causes(&on, rollout, depth + 1);
             self.after_resume(rollout, depth + 1);
         }
+        self.suspects_of(rollout.id, depth + 1);
         let failed = rollout.failed.keys().filter_map(|node| rollout.steps.get(node)).take(MAX_STEPS);
         let open: Vec<&Step> = failed.chain(rollout.steps_in_flight().take(MAX_STEPS)).collect();
         for step in open {

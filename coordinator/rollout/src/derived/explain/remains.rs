@@ -7,7 +7,7 @@ use rollcall_ident::{NodeName, RolloutId};
 use super::{Chain, MAX_STEPS};
 use crate::derived::advice::{Advice, AdviceList};
 use crate::model::answer::NameList;
-use crate::model::state::{Node, RolloutStatus, State, Step};
+use crate::model::state::{Node, Rollout, RolloutOf, RolloutStatus, State, Step};
 use crate::model::task::Task;
 
 /// BOUND: the machines, and the sources, that a message describes.
@@ -21,8 +21,11 @@ pub(crate) fn suspects_advice(rollout: RolloutId) -> AdviceList {
 
 /// Its status for people.
 pub(crate) fn shown_status(task: &Task) -> String {
-    let is_incomplete = task.status == RolloutStatus::Succeeded && task.machines.left_count > 0;
-    if is_incomplete { "incomplete".to_owned() } else { task.status.to_string() }
+    status_with(task.status, task.machines.left_count)
+}
+
+pub(super) fn status_with(status: RolloutStatus, left_count: u32) -> String {
+    if status == RolloutStatus::Succeeded && left_count > 0 { "incomplete".to_owned() } else { status.to_string() }
 }
 
 fn dead_sources_in_words(state: &State, task: &Task) -> Vec<String> {
@@ -55,22 +58,31 @@ pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
 impl Chain<'_> {
     /// Adds the patch's suspect versions, and the first machines that it has left.
     pub(super) fn remains_of(&mut self, task: &Task, depth: u32) {
-        if let Some(suspects) = self.state.suspects.get(&task.id) {
-            let text = format!("--keep-going installs none of its suspect versions: {}", suspects.summary());
-            let advice = if suspects.is_undecided {
-                Advice::wait("a successful retry or resume frees them").into()
-            } else {
-                suspects_advice(task.id)
-            };
-            self.link(depth, format!("rollout {}", task.id), "suspect_versions", text, suspects.at, advice);
-        }
+        self.suspects_of(task.id, depth);
         for text in dead_sources_in_words(self.state, task) {
             let advice = Advice::manual("repair that source, or remove it");
             self.link(depth, format!("rollout {}", task.id), "dead_source", text, task.progress_at, advice);
         }
-        let left = task.steps.values().filter(|step| step.machine().left_for.is_some());
-        for step in left.take(MAX_STEPS.min(task.machines.left_count as usize)) {
-            self.left_step(task, step, depth);
+        self.left_steps("patch", task, task.machines.left_count, depth);
+    }
+
+    pub(super) fn suspects_of(&mut self, id: RolloutId, depth: u32) {
+        if let Some(suspects) = self.state.suspects.get(&id) {
+            let text = format!("--keep-going installs none of its suspect versions: {}", suspects.summary());
+            let advice = if suspects.is_undecided {
+                Advice::wait("a successful retry or resume frees them").into()
+            } else {
+                suspects_advice(id)
+            };
+            self.link(depth, format!("rollout {id}"), "suspect_versions", text, suspects.at, advice);
+        }
+    }
+
+    /// Adds the first machines that a patch or an upgrade has left.
+    pub(super) fn left_steps(&mut self, kind: &str, work: &Rollout<impl RolloutOf>, left_count: u32, depth: u32) {
+        let left = work.steps.values().filter(|step| step.machine().left_for.is_some());
+        for step in left.take(MAX_STEPS.min(left_count as usize)) {
+            self.left_step(kind, work.id, step, depth);
         }
     }
 
@@ -78,13 +90,20 @@ impl Chain<'_> {
     pub(super) fn left_step_of(&mut self, node: &Node, depth: u32) {
         let task = node.left_by_patch.as_ref().and_then(|left| self.state.tasks.get(&left.rollout));
         if let Some((task, step)) = task.and_then(|task| Some((task, task.steps.get(&node.id)?))) {
-            self.left_step(task, step, depth);
+            self.left_step("patch", task.id, step, depth);
         }
     }
 
-    fn left_step(&mut self, task: &Task, step: &Step, depth: u32) {
-        let text = format!("patch {} has left it for later: {}", task.id, step.left_reason().unwrap_or_default());
+    fn left_step(&mut self, kind: &str, id: RolloutId, step: &Step, depth: u32) {
+        let text = format!("{kind} {id} has left it for later: {}", step.left_reason().unwrap_or_default());
         let subject = format!("node {}", self.state.name_of(step.node));
-        self.link(depth, subject, "left_for_later", text, step.phase_since, Advice::wait("the next patch tries again"));
+        self.link(
+            depth,
+            subject,
+            "left_for_later",
+            text,
+            step.phase_since,
+            Advice::wait(format!("the next {kind} tries again")),
+        );
     }
 }

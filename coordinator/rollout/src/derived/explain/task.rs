@@ -100,7 +100,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         }
         WaitingOn::MemberRestarted { .. } => wait(AWAIT_RESOAK),
         WaitingOn::Patch(PatchWait::OutOfTime) => wait("wait for the next patch"),
-        WaitingOn::Patch(PatchWait::Setback { node, .. }) => {
+        WaitingOn::Patch(PatchWait::Setback { node, .. } | PatchWait::BeyondSchedule { node, .. }) => {
             Advice::manual(format!("remove that cause on {node}; the patch tries again by itself")).or(skip(node))
         }
         WaitingOn::Patch(PatchWait::InOtherPatch { node, rollout }) => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
 use crate::model::state::{Group, Node, Rollout, State};
+use crate::rules::exclusive::blocks_changed;
 use crate::rules::gate::is_not_frozen;
 use crate::rules::lock_queue::first_in_queues;
 
@@ -43,6 +44,7 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     nodes.extend(before.locks().changes(after.locks()).map(|(node, ..)| *node));
     // The first of a queue is told what it waits for, which can depend on anything.
     nodes.extend(first_in_queues(before).chain(first_in_queues(after)).map(|node| node.id));
+    nodes.extend(blocks_changed(before, after));
     if before.feature_level != after.feature_level {
         nodes.extend(after.nodes.keys());
     }
@@ -82,6 +84,7 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
         && was.policy == is.policy
         && was.active_rollout == is.active_rollout
         && was.latest_rollout == is.latest_rollout
+        && was.windows == is.windows
         && was.configs == is.configs
         && is_not_frozen(was).is_ok() == is_not_frozen(is).is_ok()
         && was.digests == is.digests

@@ -16,6 +16,7 @@ use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{AfterTurnBack, Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Way};
 use crate::rules::candidate::Candidate;
+use crate::rules::exclusive::blocks_updaters;
 use crate::rules::gate::admit_swap;
 use crate::rules::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::turn_rules::{TurnRule, WorkKind};
@@ -39,6 +40,8 @@ pub struct Orders {
     pub feature_level: u32,
     /// The node's open steps in tasks, oldest first.
     pub tasks: Box<[TaskOrder]>,
+    /// An exclusive schedule can patch the machine, so other updaters must not.
+    pub blocks_updaters: bool,
 }
 
 /// The orders for the whole machine.
@@ -178,6 +181,7 @@ pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
         highest_fence: node.highest_fence,
         feature_level: state.feature_level,
         tasks: task::task_orders(state, node),
+        blocks_updaters: blocks_updaters(state, node),
     })
 }
 

@@ -124,7 +124,7 @@ fn finalization(state: &State, group: &Group) -> Option<Command> {
 
 /// The catch-up for an idle group that has members off target.
 fn catch_up(state: &State, group: &Group) -> Option<Command> {
-    if group.astray.is_empty() {
+    if group.astray.len() == group.deferred.len() {
         return None;
     }
     catch_up_target(state, group).map(|target| Command::StartRollout {

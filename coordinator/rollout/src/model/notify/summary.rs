@@ -19,7 +19,7 @@ impl Notice {
             Topic::Problem(problem) => return problem.key.to_string(),
             Topic::ProblemEnded { problem, .. } => return format!("a problem has ended: {problem}"),
             Topic::Suspects { rollout, versions, .. } => {
-                return format!("patch {rollout} has suspect versions: {versions}");
+                return format!("{rollout} has suspect versions: {versions}");
             }
             Topic::Occurrence { schedule, result } => return format!("schedule {schedule} {}", result.summary()),
             Topic::Agent { node } => return format!("the agent of {node} is dead"),

@@ -5,9 +5,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{GroupName, NodeId, Revision, UserName, WallTime};
 
-use super::{MAX_SCHEDULES, OccurrenceResult, ScheduleSpec};
+use super::{GroupPart, GroupVerdict, MAX_SCHEDULES, OccurrenceResult, PlannedUpgrade, ScheduleSpec};
 use crate::model::answer::Reason;
 use crate::model::log::Command;
 use crate::model::policy::in_words;
@@ -28,7 +28,7 @@ pub struct ScheduleCommand {
 pub enum ScheduleVerb {
     /// Creates or replaces it. It gets the caller's rights.
     Set(Arc<ScheduleSpec>),
-    /// Removes it. A patch that it has started goes on.
+    /// Removes it. The work that it has started goes on.
     Remove,
     /// Begins an occurrence now.
     Start,
@@ -38,6 +38,10 @@ pub enum ScheduleVerb {
     NoteNoWork { occurrence: Revision, planned_nodes: BTreeSet<NodeId> },
     /// The leader could not start the patch, and tries again.
     NoteProblem { occurrence: Revision, problem: String },
+    /// Starts the upgrade of a group, in the name of whoever has set the schedule.
+    StartUpgrade(Box<PlannedUpgrade>),
+    /// The group gets no upgrade, or none yet.
+    NoteGroup { occurrence: Revision, group: GroupName, verdict: GroupVerdict },
 }
 
 impl ScheduleVerb {
@@ -67,6 +71,8 @@ pub enum ScheduleChange {
     OccurrenceBegan { until: WallTime },
     OccurrenceDelayed { problem: String },
     OccurrenceEnded(Arc<OccurrenceResult>),
+    NoPatchNeeded,
+    GroupChecked(GroupPart),
 }
 
 impl fmt::Display for ScheduleEvent {
@@ -78,6 +84,8 @@ impl fmt::Display for ScheduleEvent {
             ScheduleChange::OccurrenceBegan { until } => write!(f, "has begun, and has until {}", in_words(*until)),
             ScheduleChange::OccurrenceDelayed { problem } => write!(f, "can't start its patch yet: {problem}"),
             ScheduleChange::OccurrenceEnded(result) => f.write_str(&result.summary()),
+            ScheduleChange::NoPatchNeeded => f.write_str("has found nothing to patch"),
+            ScheduleChange::GroupChecked(part) => write!(f, "has checked {}, which {part}", part.group),
         }
     }
 }
@@ -103,4 +111,6 @@ pub enum ScheduleRejection {
     ScheduleHalted(UserName),
     #[error("the occurrence has changed since its machines were asked")]
     OccurrenceChanged,
+    #[error("its upgrade brings more than newer versions, so a person must run `rollcall upgrade {0}`")]
+    UpgradeNeedsPerson(GroupName),
 }

@@ -4,17 +4,22 @@
 //! a window opens ─→ occurrence ─the leader has asked the machines→ patch ─it ends, or is paused at the window's end→ result
 //!                       └───────── no machine has work, or the window ends first ────────────────────────────────────┘
 //! ```
+//!
+//! The upgrade of each adopted group takes the same course beside the patch. The result waits for all of them.
 
 mod command;
 mod result;
+mod upgrade;
 
 use std::sync::Arc;
 
 use bincode::record;
-use rollcall_ident::{Millis, NodeId, Revision, RolloutId, UserName, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, UserName, WallTime};
 
 pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
-pub use result::{LeftMachine, LeftReason, OccurrenceOutcome, OccurrenceResult};
+pub use result::{LeftMachine, LeftReason, MachineMark, MachineOutcome, OccurrenceOutcome, OccurrenceResult};
+pub(crate) use upgrade::UpgradeTerms;
+pub use upgrade::{GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade};
 
 use crate::model::access::Proof;
 use crate::model::assignment::Selector;
@@ -46,6 +51,8 @@ pub struct ScheduleSpec {
     pub parallel: u32,
     /// How long a machine may have a security update pending, or old lists, before that is a concern.
     pub overdue_after: Millis,
+    /// The agents block the other updaters.
+    pub is_exclusive: bool,
 }
 
 /// A schedule and its recent past.
@@ -55,7 +62,8 @@ pub struct Schedule {
     pub spec: Arc<ScheduleSpec>,
     /// It acts with the present rights of this caller.
     pub set_by: Actor,
-    pub(crate) proof: Proof,
+    /// What that caller has proved.
+    pub proof: Proof,
     /// When it was last set.
     pub modified_revision: Revision,
     pub(crate) created_at: WallTime,
@@ -71,6 +79,10 @@ pub struct Schedule {
     pub results: Vec<Arc<OccurrenceResult>>,
     /// How many occurrences in a row have left each machine, although it was open to them.
     pub(crate) left_counts: Map<NodeId, u32>,
+    /// The same for the upgrade of each group.
+    pub(crate) group_left_counts: Map<GroupName, u32>,
+    /// What the last occurrences that have run have done to each machine that it selects, the newest first.
+    pub(crate) marks: Map<NodeId, Vec<MachineMark>>,
 }
 
 /// One opening of a schedule's window, or one `schedule start`.
@@ -90,21 +102,27 @@ pub struct Occurrence {
     pub obstacle: Option<OccurrenceOutcome>,
     /// Why the leader's last try has started no patch.
     pub problem: String,
+    /// It needs no patch, because these machines have answered and none had work. In a result, the set is empty.
+    pub(crate) idle_machines: Option<Map<NodeId, ()>>,
+    /// The adopted groups that it upgrades. A result has its own list.
+    pub groups: Map<GroupName, GroupPart>,
+    /// It begins nothing more: the clock that has begun it was wrong, or its schedule has halted.
+    pub(crate) is_cut_short: bool,
 }
 
 record! { ScheduleSpec {
     required: [window, selector, patch, parallel, overdue_after],
-    optional: [],
+    optional: [1 is_exclusive],
 }}
 
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
-    optional: [1 is_restored, 2 running, 3 results, 4 left_counts],
+    optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks],
 }}
 
 record! { Occurrence {
     required: [opens_at, until, revision],
-    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem],
+    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem, 5 idle_machines, 6 groups, 7 is_cut_short],
 }}
 
 impl ScheduleSpec {
@@ -115,7 +133,36 @@ impl ScheduleSpec {
 
 impl Occurrence {
     pub(crate) fn new((opens_at, until): (WallTime, WallTime), revision: Revision) -> Self {
-        Self { opens_at, until, revision, requested_by: None, patch: None, obstacle: None, problem: String::new() }
+        Self {
+            opens_at,
+            until,
+            revision,
+            requested_by: None,
+            patch: None,
+            obstacle: None,
+            problem: String::new(),
+            idle_machines: None,
+            groups: Map::default(),
+            is_cut_short: false,
+        }
+    }
+
+    /// Whether its patch has started, or it needs none.
+    #[must_use]
+    pub fn has_asked_machines(&self) -> bool {
+        self.patch.is_some() || self.idle_machines.is_some()
+    }
+
+    pub(crate) fn upgrade_ids(&self) -> impl Iterator<Item = RolloutId> {
+        self.groups.values().filter_map(|part| part.rollout)
+    }
+
+    pub(crate) fn has_started_work(&self) -> bool {
+        self.patch.is_some() || self.upgrade_ids().next().is_some()
+    }
+
+    pub(crate) fn is_over_at(&self, now: WallTime) -> bool {
+        self.is_cut_short || self.until <= now
     }
 }
 

@@ -5,24 +5,24 @@ use std::fmt;
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, NodeName, RolloutId, WallTime};
 
-use super::Occurrence;
+use super::{GroupOutcome, GroupPart, Occurrence};
 use crate::model::answer::{NameList, Reason};
 use crate::model::policy::in_words;
 use crate::model::state::SkipCause;
 use crate::model::task::LeftStep;
 
-/// BOUND: the machines whose reasons a message has.
+/// BOUND: the machines, and the groups, whose reasons a message has.
 const MAX_DESCRIBED: usize = 5;
 
 /// How an occurrence has ended. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum OccurrenceOutcome {
-    /// Every machine has what the patch could give it.
+    /// Every machine has what the occurrence could give it.
     Complete,
-    /// It has left machines, or some could not read a source.
+    /// It has left machines or groups, or some machines could not read a source.
     Incomplete,
-    /// Its patch is paused.
+    /// Its patch or one of its upgrades is paused.
     Paused,
     /// Its patch was stopped or denied.
     Stopped,
@@ -59,10 +59,45 @@ pub struct OccurrenceResult {
     pub with_dead_source: NameList,
     /// The machines whose last reports have security updates.
     pub with_security_updates: NameList,
-    /// The first adopted groups whose packages have updates.
+    /// The first adopted groups whose packages have updates, and which the schedule does not upgrade.
     pub groups_to_upgrade: Vec<GroupName>,
     /// Why its patch was stopped.
     pub stopped_because: Option<Reason>,
+    /// The first groups of which there is something to say, the worst first.
+    pub groups: Vec<GroupPart>,
+    /// The groups whose upgrades have reached all members.
+    pub upgraded_group_count: u32,
+    /// Those that it has left, or whose upgrades have not.
+    pub left_group_count: u32,
+    /// The first versions that it keeps from its machines because they are suspect, in words.
+    pub suspect_versions: String,
+}
+
+/// What an occurrence has done to a machine, from worst to best. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum MachineOutcome {
+    /// Its step has failed, or it was not well afterwards.
+    Failed,
+    /// It lacks the patch, or the upgrade of one of its groups.
+    Left,
+    /// It could not read a source.
+    Unknown,
+    /// It was out.
+    Out,
+    /// It has got a patch or an upgrade.
+    Changed,
+    /// There was nothing to install.
+    Unchanged,
+}
+
+/// One machine in one occurrence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct MachineMark {
+    /// The worst of what its patch and its upgrades have done.
+    pub outcome: MachineOutcome,
+    /// The work that this is about.
+    pub rollout: Option<RolloutId>,
 }
 
 /// A machine that an occurrence has not finished.
@@ -86,13 +121,16 @@ pub enum LeftReason {
     Unfinished,
     SelectedLater,
     InOtherPatch(RolloutId),
+    NotUpgraded { group: GroupName, step: Option<Box<LeftStep>> },
+    PatchNotStarted,
 }
 
 record! { OccurrenceResult {
     required: [occurrence, outcome, ended_at],
     optional: [
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
-        8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because,
+        8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
+        13 left_group_count, 14 suspect_versions,
     ],
 }}
 
@@ -109,6 +147,10 @@ impl fmt::Display for LeftReason {
         f.write_str(match self {
             Self::LeftForLater(step) => return step.fmt(f),
             Self::InOtherPatch(id) => return write!(f, "the patch {id} has not finished with it"),
+            Self::NotUpgraded { group, step: None } => return write!(f, "it lacks the upgrade of {group}"),
+            Self::NotUpgraded { group, step: Some(step) } => {
+                return write!(f, "it lacks the upgrade of {group}: {step}");
+            }
             Self::BeyondRights => "whoever has set the schedule may not patch it",
             Self::Skipped(SkipCause::AgentTooOld) => "its agent is too old to patch",
             Self::Skipped(SkipCause::Unmanaged) => "its agent accepts no patches",
@@ -117,6 +159,7 @@ impl fmt::Display for LeftReason {
             Self::Skipped(_) => "it was skipped",
             Self::Failed => "its step has failed",
             Self::Unfinished => "the patch has not finished with it",
+            Self::PatchNotStarted => "the patch has not started in time",
             Self::SelectedLater => "the schedule did not cover it when the patch began",
         })
     }
@@ -139,12 +182,32 @@ impl OccurrenceResult {
             with_security_updates: NameList::default(),
             groups_to_upgrade: Vec::new(),
             stopped_because: None,
+            groups: Vec::new(),
+            upgraded_group_count: 0,
+            left_group_count: 0,
+            suspect_versions: String::new(),
         }
     }
 
     /// It completes a sentence about the schedule.
     #[must_use]
     pub fn summary(&self) -> String {
+        let groups = |count| if count == 1 { "1 group".to_owned() } else { format!("{count} groups") };
+        let upgrades = match (self.upgraded_group_count, self.left_group_count) {
+            (0, 0) => return self.summary_of_machines(),
+            (upgraded, 0) => format!("has upgraded {}", groups(upgraded)),
+            (0, left) => format!("has not finished {}", groups(left)),
+            (upgraded, left) => format!("has upgraded {}, and has not finished {left}", groups(upgraded)),
+        };
+        let is_of_upgrade =
+            |left: &LeftMachine| matches!(left.reason, LeftReason::NotUpgraded { .. } | LeftReason::Failed);
+        if self.outcome.has_run() && self.occurrence.idle_machines.is_some() && self.left.iter().all(is_of_upgrade) {
+            return format!("{upgrades}; there was nothing to patch");
+        }
+        format!("{}; it {upgrades}", self.summary_of_machines())
+    }
+
+    fn summary_of_machines(&self) -> String {
         let Self { patched_count, machine_count, left_count, .. } = *self;
         let due = in_words(self.occurrence.opens_at);
         let machines = if machine_count == 1 { "1 machine".to_owned() } else { format!("{machine_count} machines") };
@@ -156,8 +219,13 @@ impl OccurrenceResult {
             OccurrenceOutcome::Complete if patched_count < machine_count => {
                 format!("{work}; the rest had nothing to install")
             }
-            OccurrenceOutcome::Incomplete if left_count == 0 => format!("{work}, and some updates are unknown"),
+            OccurrenceOutcome::Incomplete if left_count == 0 && !self.with_dead_source.named().is_empty() => {
+                format!("{work}, and some updates are unknown")
+            }
             OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete => work,
+            OccurrenceOutcome::Paused if self.groups.iter().any(|part| part.outcome == GroupOutcome::Paused) => {
+                format!("{work}; an upgrade is paused")
+            }
             OccurrenceOutcome::Paused => format!("{work}; its patch is paused"),
             OccurrenceOutcome::Stopped => format!("{work}; its patch was stopped"),
             OccurrenceOutcome::Missed => format!("has missed its occurrence of {due}"),
@@ -170,8 +238,11 @@ impl OccurrenceResult {
     #[must_use]
     pub fn details(&self) -> Vec<String> {
         let mut clauses = Vec::from_iter(self.stopped_because.as_ref().map(ToString::to_string));
-        if self.outcome == OccurrenceOutcome::Missed {
+        if self.outcome == OccurrenceOutcome::Missed
+            || (self.outcome.has_run() && !self.occurrence.has_asked_machines())
+        {
             clauses.push(match self.occurrence.problem.as_str() {
+                "" if self.occurrence.is_cut_short => "it has ended early, before its patch".to_owned(),
                 "" => "no leader has started its patch in time".to_owned(),
                 problem => format!("its patch could not start: {problem}"),
             });
@@ -180,9 +251,13 @@ impl OccurrenceResult {
             let more = if self.has_more_packages { " and more" } else { "" };
             clauses.push(format!("installed: {}{more}", self.packages.join(", ")));
         }
+        clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
         clauses.extend(self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason)));
         if self.left_count as usize > MAX_DESCRIBED {
             clauses.push(format!("{} more were left", self.left_count as usize - MAX_DESCRIBED));
+        }
+        if !self.suspect_versions.is_empty() {
+            clauses.push(format!("suspect versions are left out: {}", self.suspect_versions));
         }
         if !self.with_dead_source.named().is_empty() {
             clauses.push(format!("a source could not be read on {}", self.with_dead_source));

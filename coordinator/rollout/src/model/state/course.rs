@@ -108,6 +108,8 @@ impl<Of: RolloutOf> Rollout<Of> {
             begun: Default::default(),
             has_only_swaps: Default::default(),
             is_routine_upgrade: Default::default(),
+            upgrade_terms: Default::default(),
+            queued_since: Default::default(),
             pause_origins: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),
@@ -168,6 +170,7 @@ impl<Of: RolloutOf> Rollout<Of> {
     #[must_use]
     pub fn ends_by_itself(&self) -> bool {
         Of::terms(&self.machines).are_set()
+            || (self.going_back.is_none() && self.upgrade_terms.as_ref().is_some_and(|terms| !terms.is_over))
     }
 
     /// Whether it waits for the approval of its own group. Until then, no hook of its release runs.

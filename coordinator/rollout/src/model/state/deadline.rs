@@ -56,6 +56,8 @@ pub enum DeadlineKey {
     Downloads(RolloutId),
     /// The step's turn has made no progress, or the delay after its setback ends.
     Patience(RolloutId, NodeId),
+    /// A schedule's upgrade asks the gates again for the members that it has passed over.
+    PassedOver(RolloutId),
 }
 
 impl DeadlineKey {
@@ -85,4 +87,6 @@ pub enum AlarmKey {
     TaskOpenness(RolloutId),
     /// The schedule's window opens or closes, or a freeze does. Since feature level 9.
     Schedule(UserName),
+    /// The time of a schedule's upgrade ends. Since feature level 9.
+    UpgradeTime(RolloutId),
 }

@@ -100,6 +100,8 @@ pub struct Group {
     pub(crate) has_limited_author: bool,
     /// Connected members that don't run the target, and are not skipped, discounted or kept from a downgrade.
     pub astray: Map<NodeId, ()>,
+    /// Those of them whose catch-up waits for an occurrence of a schedule. Since feature level 9.
+    pub deferred: Map<NodeId, ()>,
     /// The available members that report `cannot_serve`. Since feature level 9.
     pub not_serving: Map<NodeId, ()>,
     /// Members that an operator skipped for the current target.

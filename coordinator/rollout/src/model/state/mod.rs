@@ -318,7 +318,7 @@ impl State {
     /// members began with.
     pub(crate) fn earlier_target(&self, group: &Group) -> Option<&ReleaseIdent> {
         let own = self.rollouts_of(&group.name);
-        let updates = || own.iter().copied().filter(|it| !it.kind.is_restart());
+        let updates = || own.iter().copied().filter(|it| !it.kind.is_restart() && !it.has_changed_nothing());
         let reached = updates().rev().filter(|it| it.status == RolloutStatus::Succeeded).map(|it| &it.target);
         // A stopped rollout leaves its target, so no later one is the first.
         let was_stopped = |it: &Rollout| it.status == RolloutStatus::Stopped && self.has(Feature::UndoAfterEarlyStop);

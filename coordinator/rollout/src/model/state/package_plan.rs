@@ -22,6 +22,8 @@ pub struct PackagePlan {
     pub moved_groups: Vec<GroupName>,
     /// The other running units that keep the old files until their next start.
     pub stale_units: Vec<String>,
+    /// The first changed packages that a person holds. Since feature level 9.
+    pub held: Vec<String>,
 }
 
 /// One package of a [`PackagePlan`].

@@ -13,7 +13,8 @@ pub struct Rank {
     /// Nodes that are held or out, can't be drained or await an admin's confirmation go last, so that they don't block the
     /// others.
     pub(crate) is_held: bool,
-    /// False only below level 7, for the retry of a failed step. It then sorts before worse members and before replicas.
+    /// Below level 7, false for the retry of a failed step, which then sorts before worse members and before replicas.
+    /// Also false for the next try after a setback, which is then the first of those that go last.
     pub(crate) is_new: bool,
     /// The worst off go first.
     pub(crate) urgency: Urgency,

@@ -43,7 +43,7 @@ record! { Group {
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
-        42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving,
+        42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving, 46 deferred,
     ],
 }}
 
@@ -54,7 +54,7 @@ record! { ReleaseHistory {
 
 record! { KnownRelease {
     required: [noted_at],
-    optional: [1 was_target, 2 is_one_way, 3 version],
+    optional: [1 was_target, 2 is_one_way, 3 version, 4 is_scheduled],
 }}
 
 record! { Upgrade {
@@ -150,7 +150,7 @@ record! { FetchFacts {
 
 record! { PackagePlan {
     required: [changes],
-    optional: [1 more_change_count, 2 restarted_units, 3 affected_groups, 4 moved_groups, 5 stale_units],
+    optional: [1 more_change_count, 2 restarted_units, 3 affected_groups, 4 moved_groups, 5 stale_units, 6 held],
 }}
 
 macro_rules! rollout_record {
@@ -166,7 +166,7 @@ macro_rules! rollout_record {
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
                 31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
-                37 pause_origins, 38 is_routine_upgrade,
+                37 pause_origins, 38 is_routine_upgrade, 39 upgrade_terms, 40 queued_since,
             ],
         }}
     };

@@ -35,6 +35,8 @@ pub(crate) struct KnownRelease {
     pub is_one_way: bool,
     /// The version of the system package that it installs.
     pub version: Option<PackageVersion>,
+    /// A schedule has made it the group's target, and no person has started it since. Since feature level 9.
+    pub is_scheduled: bool,
 }
 
 /// What a member ran according to the state from which the cluster was restored.

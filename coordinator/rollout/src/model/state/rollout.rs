@@ -18,6 +18,7 @@ use crate::model::answer::{Reason, Waiting};
 use crate::model::log::{Actor, RolloutVerb, Stamp};
 use crate::model::map::Map;
 use crate::model::placement::Lanes;
+use crate::model::schedule::UpgradeTerms;
 
 /// Moves a group to one release, or is a [`Task`](crate::Task). Its target and id never change, and an ended rollout never
 /// restarts.
@@ -107,6 +108,10 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub(crate) has_only_swaps: bool,
     /// It is an upgrade that needs only a patch's rights. Since feature level 9.
     pub(crate) is_routine_upgrade: bool,
+    /// Present in the upgrade of a schedule. Since feature level 9.
+    pub(crate) upgrade_terms: Option<Box<UpgradeTerms>>,
+    /// In the work of a schedule: its latest grant, or its start. It queues behind all earlier work. Since feature level 9.
+    pub(crate) queued_since: Option<Revision>,
     /// What is behind those of its pause causes that can pass by themselves. Since feature level 9.
     pub(crate) pause_origins: BTreeMap<PauseCause, PauseOrigin>,
     /// When it started.

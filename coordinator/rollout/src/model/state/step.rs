@@ -87,7 +87,7 @@ pub struct Step {
     pub timings: Option<StepTimings>,
     /// Its key in [`crate::Rollout::queue`].
     pub(crate) rank: Option<Rank>,
-    /// Present in a task.
+    /// Present in a task. The upgrade of a schedule uses its records of setbacks and waits.
     pub(crate) machine: Option<Box<MachineStep>>,
     /// It has succeeded, and its member has not been well since a turn of other work. Since feature level 8.
     pub(crate) is_down_by_other_work: bool,
@@ -220,7 +220,7 @@ pub enum SkipCause {
     AgentTooOld,
     /// An operator holds the node, and the task is a `run --now`. Since feature level 8.
     Held,
-    /// The time of its patch was over before the machine could take its turn. Since feature level 9.
+    /// The time of its patch or its schedule was over before the machine could take its turn. Since feature level 9.
     LeftForLater,
 }
 

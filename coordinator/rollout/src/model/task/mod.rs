@@ -185,6 +185,8 @@ pub struct MachineStep {
     pub(crate) is_changed: bool,
     /// The patch's versions were chosen without this machine's plan.
     pub(crate) was_unplanned: bool,
+    /// Why the other members of a schedule's upgrade go before it.
+    pub(crate) passed_over_for: Option<WaitingOn>,
 }
 
 record! { StartTask {
@@ -205,7 +207,7 @@ record! { MachineStep {
     optional: [
         1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
         9 place, 10 verified, 11 killed, 12 owes_pause, 13 unit_check, 14 left_for, 15 setback, 16 progress_mark,
-        17 received, 18 was_unplanned, 19 is_changed, 20 progress_at, 21 is_slow,
+        17 received, 18 was_unplanned, 19 is_changed, 20 progress_at, 21 is_slow, 22 passed_over_for,
     ],
 }}
 
@@ -234,6 +236,7 @@ impl Step {
             is_slow: false,
             received: ReceivedVersions::NONE,
             was_unplanned: false,
+            passed_over_for: None,
             is_changed: false,
         };
         self.machine.as_deref().unwrap_or(&OF_GROUP)

@@ -57,7 +57,7 @@ pub struct LeftStep {
     pub(crate) needs_reboot: bool,
 }
 
-/// The waits that only a patch with terms has.
+/// The waits that only a patch with terms and the upgrade of a schedule have.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 #[expect(missing_docs, reason = "the text of each wait says what it is")]
@@ -67,6 +67,7 @@ pub enum PatchWait {
     InOtherPatch { node: NodeName, rollout: RolloutId },
     UnhealthyBefore { node: NodeName, group: GroupName },
     SuspectVersions { rollout: RolloutId },
+    BeyondSchedule { node: NodeName, why: Reason },
 }
 
 record! { PatchTerms {
@@ -90,9 +91,10 @@ impl PatchTerms {
 impl PatchWait {
     pub(crate) fn node(&self) -> Option<&NodeName> {
         match self {
-            Self::Setback { node, .. } | Self::InOtherPatch { node, .. } | Self::UnhealthyBefore { node, .. } => {
-                Some(node)
-            }
+            Self::Setback { node, .. }
+            | Self::InOtherPatch { node, .. }
+            | Self::UnhealthyBefore { node, .. }
+            | Self::BeyondSchedule { node, .. } => Some(node),
             Self::OutOfTime | Self::SuspectVersions { .. } => None,
         }
     }
@@ -109,6 +111,7 @@ impl fmt::Display for PatchWait {
             Self::UnhealthyBefore { node, group } => {
                 write!(f, "{group} on {node}, which is not healthy before its turn")
             }
+            Self::BeyondSchedule { node, why } => write!(f, "{node}, which the schedule may not upgrade: {why}"),
             Self::SuspectVersions { rollout } => write!(f, "a decision about the suspect versions of {rollout}"),
         }
     }
@@ -121,12 +124,13 @@ impl fmt::Display for LeftStep {
         }
         match &self.waited_on {
             WaitingOn::Patch(PatchWait::OutOfTime) => f.write_str("the time was over before its turn"),
-            WaitingOn::Patch(PatchWait::Setback { why, .. }) => why.fmt(f),
+            WaitingOn::Patch(PatchWait::Setback { why, .. } | PatchWait::BeyondSchedule { why, .. }) => why.fmt(f),
             WaitingOn::NodeAway { .. } => f.write_str("it was not connected"),
             WaitingOn::NodeHeld { by, .. } => write!(f, "{by} held it"),
             WaitingOn::MachineNeeded { group, on, .. } if matches!(*on.0, WaitingOn::OutsideWindow { .. }) => {
                 write!(f, "{group} waited on {}", *on.0)
             }
+            WaitingOn::PrefetchFailed { why, .. } => write!(f, "it could not prepare the release ({why})"),
             paused @ WaitingOn::Paused { .. } => write!(f, "the patch was {paused}"),
             other => write!(f, "it waited on {other}"),
         }

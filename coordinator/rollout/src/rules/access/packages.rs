@@ -8,6 +8,7 @@ use rollcall_ident::{ChannelName, Feature, GroupName, ReleaseIdent};
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{KeyHolder, Patterns, Role};
 use crate::model::state::{Group, Node, State};
+use crate::rules::hops::system_package_of;
 use crate::rules::members::has_say;
 
 impl Rules<'_> {
@@ -69,6 +70,18 @@ impl State {
         };
         let others = self.groups.values().filter(|other| other.package == group.package && other.name != group.name);
         others.filter(is_trusted).map(|other| other.name.clone()).collect()
+    }
+
+    /// The groups of other packages that have adopted the same system package, and whose failures count for `group`.
+    #[must_use]
+    pub fn trusted_groups_with_same_system_package(&self, group: &Group) -> Vec<GroupName> {
+        let Some(own) = system_package_of(self, group) else { return Vec::new() };
+        let others = self.groups.values().filter(|other| {
+            other.package != group.package
+                && system_package_of(self, other) == Some(own)
+                && self.trusting_among(&other.name, [group].into_iter()).allow(group.name.as_str())
+        });
+        others.map(|other| other.name.clone()).collect()
     }
 
     /// The groups for which a failure of `release` in `group` counts.

@@ -1,4 +1,4 @@
-//! Who may change a schedule: whoever may patch its machines.
+//! Who may change a schedule: whoever may patch its machines. To set an exclusive one, they need a run's rights there.
 
 use super::authorize::{Rules, Verdict};
 use crate::model::access::AccessRejection;
@@ -9,20 +9,27 @@ impl Rules<'_> {
     pub(super) fn may_change_schedule(&self, ScheduleCommand { name, verb }: &ScheduleCommand) -> Verdict {
         let present = self.state.schedules.get(name);
         let may_take_over = || present.map_or_else(|| self.may_operate([]), |schedule| self.may_take_over(schedule));
+        let is_setter = || present.is_some_and(|schedule| self.has_set(schedule));
         match verb {
-            ScheduleVerb::Set(spec) => self.may_patch_all_of(spec).and_then(|()| may_take_over()),
+            ScheduleVerb::Set(spec) => {
+                let kind = if spec.is_exclusive { JobKind::Run } else { JobKind::Patch };
+                self.may_start_on_all_of(spec, kind).and_then(|()| may_take_over())
+            }
             ScheduleVerb::Remove | ScheduleVerb::Start => may_take_over(),
             // The patch gets only the machines that this caller may patch.
-            ScheduleVerb::StartPatch { .. } if present.is_some_and(|schedule| self.has_set(schedule)) => Ok(()),
-            ScheduleVerb::StartPatch { .. } | ScheduleVerb::NoteNoWork { .. } | ScheduleVerb::NoteProblem { .. } => {
-                Err(AccessRejection::CoordinatorOnly.into())
-            }
+            ScheduleVerb::StartPatch { .. } if is_setter() => Ok(()),
+            ScheduleVerb::StartUpgrade(planned) if is_setter() => self.may_upgrade(&planned.upgrade),
+            ScheduleVerb::StartPatch { .. }
+            | ScheduleVerb::StartUpgrade(_)
+            | ScheduleVerb::NoteGroup { .. }
+            | ScheduleVerb::NoteNoWork { .. }
+            | ScheduleVerb::NoteProblem { .. } => Err(AccessRejection::CoordinatorOnly.into()),
         }
     }
 
     /// Somebody else's schedule without machines may be meant for any group.
     fn may_take_over(&self, schedule: &Schedule) -> Verdict {
-        self.may_patch_all_of(&schedule.spec)?;
+        self.may_start_on_all_of(&schedule.spec, JobKind::Patch)?;
         if self.has_set(schedule) || schedule.machines_in(self.state).next().is_some() {
             Ok(())
         } else {
@@ -34,8 +41,8 @@ impl Rules<'_> {
         self.state.identify(schedule.proof, self.state.now) == Ok(self.identity)
     }
 
-    fn may_patch_all_of(&self, spec: &ScheduleSpec) -> Verdict {
+    fn may_start_on_all_of(&self, spec: &ScheduleSpec, kind: JobKind) -> Verdict {
         let selected = self.state.nodes.values().filter(|node| spec.selects(node));
-        self.may_start_task(JobKind::Patch, selected.map(|node| &node.id))
+        self.may_start_task(kind, selected.map(|node| &node.id))
     }
 }

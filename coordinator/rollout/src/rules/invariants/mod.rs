@@ -272,6 +272,7 @@ fn check_members(state: &State, found: &mut Findings) {
             &group.updated_while_out,
             &group.down,
             &group.not_serving,
+            &group.deferred,
             voters,
             astray,
             left_out,
@@ -330,7 +331,10 @@ fn check_deadlines(state: &State, found: &mut Findings) {
                 let is_needed = || state.blocked_reboots.values().any(|needed| needed == group);
                 state.active_rollout(group).is_some() || is_needed()
             }
-            AlarmKey::ResumeRollout(id) | AlarmKey::PauseRollout(id) | AlarmKey::TaskOpenness(id) => is_active(id),
+            AlarmKey::ResumeRollout(id)
+            | AlarmKey::PauseRollout(id)
+            | AlarmKey::TaskOpenness(id)
+            | AlarmKey::UpgradeTime(id) => is_active(id),
             AlarmKey::Schedule(name) => state.schedules.contains_key(name),
             AlarmKey::WaitingLocks => !state.lock_queues.is_empty(),
             AlarmKey::ReleaseNode(node) => state.nodes.get(node).is_some_and(|node| node.hold.is_some()),
@@ -356,7 +360,8 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::UnitChecks(id)
             | DeadlineKey::IdlePatch(id)
             | DeadlineKey::Downloads(id)
-            | DeadlineKey::Patience(id, _) => state.tasks.get(&id).is_some_and(|task| task.is_active()),
+            | DeadlineKey::PassedOver(id)
+            | DeadlineKey::Patience(id, _) => state.status_of(id).is_some_and(RolloutStatus::is_active),
             DeadlineKey::Resoak(id, node) => state.resoaks.contains_key(&(id, node)),
             DeadlineKey::TaskTimeout(node) => state.task_of(node).is_some(),
             DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),

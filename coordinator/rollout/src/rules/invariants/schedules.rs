@@ -4,10 +4,21 @@ use std::collections::BTreeSet;
 
 use super::Findings;
 use crate::model::schedule::MAX_RESULTS;
-use crate::model::state::State;
+use crate::model::state::{Phase, State};
 use crate::model::task::PatchTerms;
+use crate::rules::candidate::Candidate;
 
 pub(super) fn check_schedules(state: &State, found: &mut Findings) {
+    for rollout in state.rollouts.values().filter(|rollout| rollout.is_active() && rollout.upgrade_terms.is_some()) {
+        for member in rollout.steps.values().filter_map(|step| Candidate::with_step(state, rollout, step)) {
+            let step = member.step;
+            let may_begin = step.phase <= Phase::Draining && step.turn.is_none();
+            let is_late = member.upgrade_terms().is_some_and(|terms| terms.is_out_of_time(state));
+            found.require("I-79", !(may_begin && is_late), || {
+                format!("{} may still upgrade {} after its window", rollout.id, member.node.name)
+            });
+        }
+    }
     for (name, schedule) in state.schedules.iter() {
         let mut openings = BTreeSet::new();
         let is_each_once = schedule.regular_occurrences().all(|occurrence| openings.insert(occurrence.opens_at));

@@ -26,7 +26,7 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
         check_terms(state, task, found);
     }
     for (id, suspects) in state.suspects.iter() {
-        let has_patch = state.tasks.get(id).is_some_and(|task| task.is_active() || !suspects.is_undecided);
+        let has_patch = state.status_of(*id).is_some_and(|status| status.is_active() || !suspects.is_undecided);
         found.require("I-74", has_patch && !suspects.versions.is_empty(), || format!("{id} has an outdated record"));
     }
     for node in state.nodes.values().filter(|node| node.is_drained()) {

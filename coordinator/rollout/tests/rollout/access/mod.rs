@@ -1,6 +1,7 @@
 //! Tests of keys, roles and invitations. Most are scenarios in `tests/access`.
 
 mod assignments;
+mod exclusive;
 mod isolation;
 mod properties;
 pub mod releases;

@@ -10,7 +10,10 @@ use rollcall_rollout::{
 use crate::support::{World, release};
 
 pub fn digest(number: &str) -> Digest {
-    Digest([number.parse().unwrap(); 32])
+    let [high, low] = number.parse::<u16>().unwrap().to_be_bytes();
+    let mut bytes = [low; 32];
+    bytes[0] ^= high;
+    Digest(bytes)
 }
 
 fn archive_of(version: &str) -> Archive {

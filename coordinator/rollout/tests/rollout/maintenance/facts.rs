@@ -54,6 +54,7 @@ impl Fleet {
         match key {
             "contents" => service.fetches.contents = Some(Digest([value.parse().unwrap(); 32])),
             "no_way_back" => service.fetches.no_way_back = value,
+            "plan" => return self.world.plan_packages(name, &Vec::from_iter(value.split(' '))),
             "swap" => service.fetches.is_swap = true,
             "well" => {}
             failure => service.prefetch_failure = Some((failure.to_owned(), value)),

@@ -10,6 +10,7 @@ use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Se
 
 use super::concerns::ConcernTexts;
 use super::course::Course;
+use super::schedule::ScheduleScans;
 use super::task::TaskScans;
 use crate::host::mutex::lock;
 
@@ -56,6 +57,7 @@ pub struct Census {
     nodes: OnceLock<NodeList>,
     pub concern_texts: ConcernTexts,
     pub task_scans: TaskScans,
+    pub schedule_scans: ScheduleScans,
     earlier: Option<Earlier>,
 }
 

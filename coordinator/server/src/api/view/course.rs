@@ -29,7 +29,7 @@ pub struct Progress {
 impl Course {
     pub fn progress(&self, rollout: &Rollout) -> Progress {
         if rollout.going_back.is_none() {
-            let done_count = rollout.tally.of_any(&[Phase::Succeeded, Phase::Skipped]);
+            let done_count = rollout.tally.of_any(&[Phase::Succeeded, Phase::Skipped]) - rollout.left_count() as usize;
             return Progress { done_count, step_count: rollout.steps.len() };
         }
         *self.steps_back.get_or_init(|| {

@@ -18,6 +18,7 @@ mod overview;
 mod pending;
 mod rollout;
 mod sample;
+mod schedule;
 mod task;
 
 use std::sync::Arc;
@@ -167,6 +168,7 @@ impl Context<'_> {
             Query::Rollout(query) => Content::Rollout(self.rollout(query)?),
             Query::Nodes(query) => Content::Nodes(self.nodes(query)?),
             Query::Node(query) => Content::Node(self.node(query)?),
+            Query::Schedule(query) => Content::Schedule(self.schedule(query)?),
             Query::History(_) => Content::History(v1::HistoryView::default()),
         };
         if let Content::Overview(v1::Overview { concerns, .. })

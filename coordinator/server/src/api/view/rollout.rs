@@ -62,6 +62,7 @@ impl Context<'_> {
             range,
             rollouts: of_group.take(ROLLOUTS).map(|it| convert::rollout_head(state, it)).collect(),
             machines: Vec::new(),
+            step: rollout.and_then(|rollout| Some(self.step(rollout, self.chosen_step(rollout, query)?))),
             alerts: rollout.map(|rollout| self.alerts_of_rollout(rollout.id)),
             policy: Some(v1::Policy { inventory: None, ..convert::policy(&group.policy) }),
             channel: group.channel.as_ref().map(ToString::to_string).unwrap_or_default(),
@@ -81,6 +82,14 @@ impl Context<'_> {
             }
         };
         Ok((self.state.groups().get(&name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name)))?, rollout))
+    }
+
+    pub(super) fn chosen_step<'a, Of: RolloutOf>(
+        &self,
+        rollout: &'a Rollout<Of>,
+        query: &v1::RolloutQuery,
+    ) -> Option<&'a Step> {
+        rollout.steps.get(&self.state.node_named(&query.node.parse().ok()?)?.id)
     }
 
     pub(super) fn step(&self, rollout: &Rollout, step: &Step) -> v1::Step {

@@ -105,6 +105,7 @@ impl Context<'_> {
             decisions: self.decisions(task),
             alerts: Some(self.alerts_of_rollout(task.id)),
             machines: machines.into_iter().map(without_failure).collect(),
+            step: self.chosen_step(task, query).map(|step| convert::task_step(state, task, step, self.now)),
             range,
             rollouts: of_its_kind.take(ROLLOUTS).map(|other| self.task_in_brief(other)).collect(),
             ..v1::RolloutView::default()

@@ -106,6 +106,7 @@ fn push(hosted: &mut Hosted, state: &State, node: NodeId) {
             && last.machine == orders.machine
             && last.assignments == orders.assignments
             && last.tasks == orders.tasks
+            && last.blocks_updaters == orders.blocks_updaters
             && last.feature_level == orders.feature_level
     };
     if !hosted.last.as_ref().is_some_and(is_unchanged) {

@@ -315,6 +315,7 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         assignments: orders.assignments.as_deref().map(super::assignment::assignment_orders),
         feature_level: orders.feature_level,
         tasks: orders.tasks.iter().map(task_order).collect(),
+        block_updaters: orders.blocks_updaters,
     }
 }
 

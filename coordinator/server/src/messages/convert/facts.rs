@@ -90,8 +90,9 @@ pub(super) fn first_units(units: Vec<String>) -> Vec<String> {
 }
 
 /// Parses a plan. What is only shown is cut, but no group is left out, because the groups decide the scope of a step.
-fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
-    let v1::PackagePlan { changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units } = plan;
+pub fn package_plan(plan: v1::PackagePlan, feature_level: u32) -> Result<PackagePlan, FieldError> {
+    let v1::PackagePlan { changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units, held } =
+        plan;
     let groups = |field, names: &[String]| -> Result<BTreeSet<GroupName>, FieldError> {
         at_most(field, names.len(), MAX_SERVICES)?;
         names.iter().map(|name| required(field, name)).collect()
@@ -113,6 +114,7 @@ fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
         affected_groups: affected.union(&moved).cloned().collect(),
         moved_groups: moved.into_iter().collect(),
         stale_units: first_units(stale_units),
+        held: if Feature::Schedules.is_in(feature_level) { first_units(held) } else { Vec::new() },
     })
 }
 
@@ -180,7 +182,7 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
         no_way_back: masked(&report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
         is_before_approval: report.before_approval,
         is_swap: report.swaps_hooks && Feature::HookSwaps.is_in(feature_level),
-        plan: plan.map(package_plan).transpose()?.map(Arc::new),
+        plan: plan.map(|plan| package_plan(plan, feature_level)).transpose()?.map(Arc::new),
         ..FetchFacts::default()
     };
     Ok(if facts.rollout.is_some() && Feature::Facts.is_in(feature_level) {
@@ -219,6 +221,13 @@ mod tests {
         };
         let Ok(Report::Fetched(fetched)) = prefetch_report(report, feature_level) else { panic!("it is valid") };
         fetched.facts.plan
+    }
+
+    #[test]
+    fn a_plan_has_its_first_held_packages_from_level_9() {
+        let sent = v1::PackagePlan { held: vec!["redis-server".to_owned(); 60], ..Default::default() };
+        assert!(plan_at(8, sent.clone()).unwrap().held.is_empty());
+        assert_eq!(plan_at(9, sent).unwrap().held, ["redis-server"; 50]);
     }
 
     #[test]

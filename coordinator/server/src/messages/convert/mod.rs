@@ -51,6 +51,7 @@ pub use cluster::{peer, quorum_margin};
 pub use concern::concern;
 pub use event::{audit_head, audit_record, event, events, kind as event_kind};
 pub use explain::explanations;
+pub use facts::package_plan;
 pub use group::{group, group_patch, group_spec, with_defaults};
 pub use job::parse_job;
 pub use lock::locks;

@@ -173,6 +173,7 @@ mod tests {
             upgrade_from: "redis.staging".to_owned(),
             upgrade_min_age: Millis(11),
             finalize_after: Millis(12),
+            scheduled_upgrades: false,
             ..Policy::default_at(1)
         }
     }

@@ -40,6 +40,8 @@ pub fn rollout_head(state: &State, rollout: &Rollout) -> v1::Rollout {
         target: rollout.target.to_string(),
         kind: rollout.kind.to_string(),
         is_repair: rollout.is_repair(),
+        left_count: rollout.left_count(),
+        changed_nothing: rollout.has_changed_nothing(),
         ..any_head(state, rollout)
     }
 }
@@ -113,8 +115,20 @@ pub fn step(state: &State, rollout: &Rollout, step: &Step, on: WaitingOn, now: C
         soaked_ms,
         soak_needed_ms,
         member: service.map(|(node, service)| member(state.groups().get(&rollout.group), node, service)),
+        machine: left_step(step),
         ..any_step(state, step, &on)
     }
+}
+
+/// Why the step was left for later, if it was. A group that can't spare the machine gives its own reason.
+pub(super) fn left_step(step: &Step) -> Option<v1::MachineStep> {
+    let wait = step.machine().left_for.as_ref()?;
+    let name = if let WaitingOn::MachineNeeded { on, .. } = wait { on.name() } else { wait.name() };
+    Some(v1::MachineStep {
+        left_reason: name.to_owned(),
+        left_detail: step.left_reason()?,
+        ..v1::MachineStep::default()
+    })
 }
 
 /// The fields that don't depend on the rollout's subject.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Millis, Revision, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule, ScheduleSpec, State,
-    schedule_effects, schedule_obstacles,
+    GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule,
+    ScheduleSpec, State, machine_results, machines_worst_first, schedule_effects, schedule_obstacles,
 };
 
 use super::agent::missing;
@@ -21,10 +21,17 @@ const DEFAULT_OVERDUE_AFTER: Millis = Millis::from_secs(14 * 24 * 3_600);
 /// BOUND: the machines that a preview names.
 const MAX_MACHINES: usize = 1_000;
 
+/// BOUND: the machines with a history, and the groups of a running occurrence.
+const MAX_HISTORIES: usize = 200;
+const MAX_GROUPS: usize = 32;
+
+/// BOUND: the characters of each sentence in those histories, which must fit into one answer.
+const MAX_DETAIL: usize = 400;
+
 /// # Errors
 /// Names the first invalid field. `apply` validates the window as a whole.
 pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldError> {
-    let v1::ScheduleSpec { window: given, nodes, labels, patch, parallel, overdue_after_ms } =
+    let v1::ScheduleSpec { window: given, nodes, labels, patch, parallel, overdue_after_ms, exclusive } =
         spec.ok_or_else(|| missing("spec"))?;
     let default_rules = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
     let patch = patch.map_or(Ok(PatchJob { rules: default_rules, ..PatchJob::default() }), parse_patch_job)?;
@@ -37,6 +44,7 @@ pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldE
         patch,
         parallel: parallel.max(1),
         overdue_after: if overdue_after_ms == 0 { DEFAULT_OVERDUE_AFTER } else { Millis(overdue_after_ms) },
+        is_exclusive: exclusive,
     })
 }
 
@@ -45,11 +53,12 @@ pub fn all(state: &State, now: WallTime) -> Vec<v1::Schedule> {
     state.schedules().keys().filter_map(|name| named(state, name, now, 1)).collect()
 }
 
-/// The schedule with its last `result_count` results.
+/// The schedule with its last `result_count` results. With more than one, it also has the histories of its worst machines.
 pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize) -> Option<v1::Schedule> {
     let schedule: &Schedule = state.schedules().get(name)?;
     let halt = schedule.halt_in(state);
     let results = schedule.results.iter().rev().take(result_count).map(|result| ended(result));
+    let machines = if result_count > 1 { machines_worst_first(state, schedule) } else { Vec::new() };
     Some(v1::Schedule {
         name: name.to_string(),
         spec: Some(spec(&schedule.spec)),
@@ -58,7 +67,28 @@ pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize)
         next_at: schedule.next_opening(now).filter(|_| halt.is_none()).map(timestamp),
         halted: halt.map(|halt| halt.to_string()).unwrap_or_default(),
         occurrences: schedule.running.iter().map(running).chain(results).collect(),
+        machines: machines.iter().take(MAX_HISTORIES).map(|node| history(state, schedule, node)).collect(),
+        machine_count: u32::try_from(machines.len()).unwrap_or(u32::MAX),
     })
+}
+
+fn history(state: &State, schedule: &Schedule, node: &Node) -> v1::ScheduledMachine {
+    let outcome = |MachineResult { status, rollout, detail }| v1::MachineOutcome {
+        status,
+        rollout_id: rollout.map(|id| id.to_string()).unwrap_or_default(),
+        detail: detail.chars().take(MAX_DETAIL).collect(),
+    };
+    let outcomes = machine_results(state, schedule, node).into_iter().map(outcome).collect();
+    v1::ScheduledMachine { node: node.name.to_string(), outcomes }
+}
+
+fn group(part: &GroupPart) -> v1::ScheduledGroup {
+    v1::ScheduledGroup {
+        group: part.group.to_string(),
+        status: part.outcome.to_string(),
+        rollout_id: part.rollout.map(|id| id.to_string()).unwrap_or_default(),
+        detail: part.to_string(),
+    }
 }
 
 /// `state` is a copy in which the schedule was set.
@@ -78,7 +108,9 @@ pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision
     }
 }
 
-fn spec(ScheduleSpec { window, selector, patch, parallel, overdue_after }: &ScheduleSpec) -> v1::ScheduleSpec {
+fn spec(
+    ScheduleSpec { window, selector, patch, parallel, overdue_after, is_exclusive }: &ScheduleSpec,
+) -> v1::ScheduleSpec {
     let timeout_ms = patch.timeout.map_or(0, |timeout| timeout.0);
     v1::ScheduleSpec {
         window: Some(calendar(window)),
@@ -87,6 +119,7 @@ fn spec(ScheduleSpec { window, selector, patch, parallel, overdue_after }: &Sche
         patch: Some(v1::PatchJob { rules: Some(rules(&patch.rules)), sets: Vec::new(), timeout_ms }),
         parallel: *parallel,
         overdue_after_ms: overdue_after.0,
+        exclusive: *is_exclusive,
     }
 }
 
@@ -95,10 +128,18 @@ fn running(occurrence: &Occurrence) -> v1::Occurrence {
         (Some(id), _) => format!("has started the patch {id}"),
         (None, Some(OccurrenceOutcome::Frozen)) => "waits for the end of a freeze".to_owned(),
         (None, Some(_)) => "waits for somebody to set it again".to_owned(),
+        (None, None) if occurrence.has_asked_machines() => {
+            "has nothing to patch, and waits for its upgrades".to_owned()
+        }
         (None, None) if occurrence.problem.is_empty() => "asks the machines for their updates".to_owned(),
         (None, None) => format!("can't start its patch yet: {}", occurrence.problem),
     };
+    let mut parts: Vec<&GroupPart> = occurrence.groups.values().filter(|part| part.is_notable()).collect();
+    parts.sort_by_key(|part| part.outcome);
+    parts.truncate(MAX_GROUPS);
     v1::Occurrence {
+        details: parts.iter().map(|part| format!("{} {part}", part.group)).collect(),
+        groups: parts.into_iter().map(group).collect(),
         opens_at: Some(timestamp(occurrence.opens_at)),
         until: Some(timestamp(occurrence.until)),
         status: "running".to_owned(),
@@ -124,6 +165,7 @@ fn ended(result: &OccurrenceResult) -> v1::Occurrence {
         patched_count: result.patched_count,
         left_count: result.left_count,
         left: left.collect(),
+        groups: result.groups.iter().map(group).collect(),
         ..running(&result.occurrence)
     }
 }

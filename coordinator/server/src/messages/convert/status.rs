@@ -157,7 +157,8 @@ fn schedule_code(rejection: &ScheduleRejection) -> Code {
         ScheduleRejection::KeyExpires(_) => Code::PermissionDenied,
         ScheduleRejection::TooManySchedules
         | ScheduleRejection::OccurrenceRunning(_)
-        | ScheduleRejection::ScheduleHalted(_) => Code::FailedPrecondition,
+        | ScheduleRejection::ScheduleHalted(_)
+        | ScheduleRejection::UpgradeNeedsPerson(_) => Code::FailedPrecondition,
         ScheduleRejection::OccurrenceChanged => Code::Aborted,
     }
 }

@@ -2,14 +2,12 @@
 
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
-use rollcall_rollout::{
-    JobKind, Phase, State, Step, Task, WaitingOn, task_notes, task_step_waits_on, task_steps_in_order,
-};
+use rollcall_rollout::{JobKind, Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
 
 use super::job::{job_for, job_outline};
 use super::patch::plan;
 use super::preview::note;
-use super::rollout::{any_head, any_step};
+use super::rollout::{any_head, any_step, left_step};
 
 /// Converts a task, with its steps in the order of their turns.
 pub fn task(state: &State, task: &Task, now: ClusterTime) -> v1::Rollout {
@@ -61,10 +59,9 @@ pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v
         exit_code: machine.exit_code,
         unit_problem: task.machines.unit_problem_of(step.node).map(ToString::to_string).unwrap_or_default(),
         skips_hooks: step.skips_hooks,
-        left_reason: machine.left_for.as_ref().map(wait_name).unwrap_or_default().to_owned(),
-        left_detail: step.left_reason().unwrap_or_default(),
         brought_in: task.kind == JobKind::Drain && step.phase == Phase::Succeeded && drained.is_none(),
         primary_of: primaries.map(|(group, _)| group.to_string()).collect(),
+        ..left_step(step).unwrap_or_default()
     };
     let soak = (step.phase == Phase::Verifying).then(|| state.longest_soak(step.node, now)).flatten();
     let (soaked, needed) = soak.unwrap_or_default();
@@ -74,9 +71,4 @@ pub fn task_step(state: &State, task: &Task, step: &Step, now: ClusterTime) -> v
         soak_needed_ms: needed.0,
         ..any_step(state, step, &task_step_waits_on(state, task, step))
     }
-}
-
-/// For a group that can't spare the machine, the name of the group's own reason.
-fn wait_name(wait: &WaitingOn) -> &'static str {
-    if let WaitingOn::MachineNeeded { on, .. } = wait { on.name() } else { wait.name() }
 }

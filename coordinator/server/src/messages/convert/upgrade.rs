@@ -32,6 +32,7 @@ pub fn upgrade_intent(request: &v1::UpgradeRequest) -> Result<(GroupName, Intent
         from: optional("from_group", &request.from_group)?,
         min_age: request.min_age_ms.map(Millis),
         allows_one_way: request.allow_one_way,
+        ..Intent::default()
     };
     match &intent {
         Intent { to: Some(_), from: Some(_), .. } => {

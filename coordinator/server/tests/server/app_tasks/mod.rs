@@ -5,6 +5,7 @@ mod older;
 mod patching;
 mod rights;
 mod running;
+mod schedules;
 
 use std::collections::BTreeMap;
 

@@ -80,7 +80,7 @@ impl PendingReporter {
 }
 
 /// Whether systemd has started this process as root. An agent that somebody tries out leaves the package manager alone.
-fn is_system_service() -> bool {
+pub(super) fn is_system_service() -> bool {
     rustix::process::geteuid().is_root()
         && rustix::process::getppid().is_some_and(rustix::process::Pid::is_init)
         && std::env::var_os("INVOCATION_ID").is_some()

@@ -11,17 +11,18 @@ use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
 use rollcall_proto::v1::peer_message::Kind as In;
 use rollcall_proto::v1::{
-    AgentMessage, AssignmentOrders, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions, Refused,
+    AgentMessage, AssignmentOrders, ClusterStatusRequest, Heartbeat, Hello, Orders, PeerMessage, ReadOptions,
     SessionSecurity, Welcome,
 };
 use rollcall_steps::{Report, ReportReply, TaskOrder, TaskSupport};
-use rollcall_tls::{Connector, TrustError};
+use rollcall_tls::Connector;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tonic::{Code, Streaming};
 
+use super::end::{SessionEnd, WELCOME_LIMIT};
 use super::endpoints::Endpoints;
 use super::log_readers::LogReaders;
 use super::release_list::ReleaseLister;
@@ -32,9 +33,6 @@ use crate::duties::roster::{Services, wait_for_first_samples};
 use crate::host::disk::{Layout, SessionMemory};
 use crate::program::inventory::Inspector;
 use crate::tools::peers::{DialError, dial, endpoint_at};
-
-/// How long to wait for the welcome. Opening a session writes to the log, so it may have to wait for an election.
-const WELCOME_LIMIT: Duration = Duration::from_secs(10);
 
 /// The agent detects a half-open connection within interval plus limit, before the peer declares the session dead. The
 /// interval starts at the last message received. Pings are a large part of what an idle session costs a peer.
@@ -67,67 +65,9 @@ pub struct Router {
     task_support: Option<TaskSupport>,
     wants_pending: watch::Sender<bool>,
     wants_evidence: watch::Sender<bool>,
+    wants_updaters_blocked: watch::Sender<Option<bool>>,
     /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
-}
-
-/// Why a session ended.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum SessionEnd {
-    #[error(transparent)]
-    Dial(#[from] DialError),
-    #[error("refused: {0}")]
-    Denied(String),
-    #[error("the agent has pinned the cluster's CA")]
-    Pinned,
-    #[error("the node's services have changed")]
-    ServicesChanged,
-    #[error("{0}")]
-    Status(Box<tonic::Status>),
-    #[error("no welcome within {WELCOME_LIMIT:?}")]
-    NoWelcome,
-    #[error("refused ({}): {}", .0.reason, .0.message)]
-    Refused(Refused),
-    #[error("the peer has ended the session")]
-    Ended,
-    #[error("the first message was not a welcome")]
-    Protocol,
-    #[error(
-        "the peer belongs to cluster {found}, this node to {own}: correct `endpoints`, or empty the data folder to let it \
-         join there as a new node"
-    )]
-    OtherCluster { own: String, found: String },
-}
-
-impl From<Box<tonic::Status>> for SessionEnd {
-    fn from(status: Box<tonic::Status>) -> Self {
-        match status.code() {
-            Code::Unauthenticated | Code::PermissionDenied => Self::Denied(status.message().to_owned()),
-            _ => Self::Status(status),
-        }
-    }
-}
-
-impl SessionEnd {
-    /// Whether joining with a new invitation could help.
-    pub(super) fn is_about_credentials(&self) -> bool {
-        matches!(
-            self,
-            Self::Denied(_)
-                | Self::Dial(DialError::Untrusted(TrustError::OtherAuthority { .. }))
-                | Self::Refused(Refused { retry: false, .. })
-        )
-    }
-
-    /// Names a refusal by either side, so that each kind is logged once.
-    pub(super) fn refusal_kind(&self) -> Option<String> {
-        match self {
-            Self::Refused(refused) => Some(refused.reason.clone()),
-            Self::Denied(message) => Some(message.clone()),
-            Self::Dial(DialError::Untrusted(error)) => Some(format!("{:?}", std::mem::discriminant(error))),
-            _ => None,
-        }
-    }
 }
 
 impl Router {
@@ -150,6 +90,7 @@ impl Router {
             task_support: None,
             wants_pending,
             wants_evidence: watch::Sender::new(false),
+            wants_updaters_blocked: watch::Sender::new(None),
             revision: 0,
         }
     }
@@ -164,6 +105,16 @@ impl Router {
     #[must_use]
     pub fn wants_evidence(&self) -> watch::Receiver<bool> {
         self.wants_evidence.subscribe()
+    }
+
+    /// Whether the cluster wants other updaters blocked. `None` while that is unknown.
+    #[must_use]
+    pub fn wants_updaters_blocked(&self) -> watch::Receiver<Option<bool>> {
+        self.wants_updaters_blocked.subscribe()
+    }
+
+    pub(super) fn order_updater_block(&self, is_wanted: Option<bool>) {
+        self.wants_updaters_blocked.send_if_modified(|last| std::mem::replace(last, is_wanted) != is_wanted);
     }
 
     /// Waits for a first health sample of every service.
@@ -209,6 +160,7 @@ impl Router {
         }
         self.revision = orders.revision;
         tracing::debug!(revision = orders.revision, "orders");
+        self.order_updater_block(Some(orders.block_updaters && self.assignments.is_managed()));
         let tasks = self.accepted_tasks(orders, node);
         node.sequencer.change(|sequence| {
             sequence.tasks.reports_waits = Feature::PatchRemarks.is_in(orders.feature_level);

@@ -1,6 +1,7 @@
 //! The agent's session with a peer: orders come in, and reports go out through the outbox.
 
 mod client;
+mod end;
 mod endpoints;
 mod file_watch;
 mod log_readers;

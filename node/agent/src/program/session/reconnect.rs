@@ -8,7 +8,8 @@ use rollcall_proto::v1::NodeApplicant;
 use rollcall_tls::{Connector, EnrolError};
 use tokio::time::{sleep, timeout};
 
-use super::client::{Router, Session, SessionEnd};
+use super::client::{Router, Session};
+use super::end::SessionEnd;
 use super::endpoints::Endpoints;
 use super::security::{Blocked, Security};
 use crate::context::node::NodeContext;
@@ -38,8 +39,11 @@ pub async fn run_session(
         let files = sessions.session.security.watch();
         let pause = sessions.attempt().await;
         if pause < REFUSED_PAUSE {
+            sessions.session.router.order_updater_block(None);
             sleep(pause).await;
         } else {
+            // No schedule patches a node that the cluster refuses, such as one that was removed.
+            sessions.session.router.order_updater_block(Some(false));
             let _ = timeout(pause, files.changed()).await;
             sessions.denial_count = 0;
         }

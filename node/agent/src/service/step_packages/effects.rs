@@ -105,6 +105,7 @@ impl ServiceContext {
             restarted_units: restarted.into_iter().collect(),
             affected_groups: restarts.groups.into_iter().collect(),
             moved_groups: plan.moved_groups.iter().filter_map(|group| group.parse().ok()).collect(),
+            held: plan.held.clone(),
         })
     }
 

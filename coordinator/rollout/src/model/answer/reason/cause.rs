@@ -286,6 +286,17 @@ causes! {
     158 TooManySuspects { max: u64 } => "the cluster keeps the suspect versions of only {max} patches";
     159 KilledInPatch => "a service was killed during its stop";
     160 UpdatesNotListed => "it had no plan at the start, so the patch lacks its updates";
+    // The upgrades of schedules
+    161 PackageHeld { name: String } => "its plan changes {name}, which is held";
+    162 PackageExcluded { name: String } => "its plan changes {name}, which the schedule excludes";
+    163 PlanTooLong => "its plan has too many changes to rule out an excluded or suspect package";
+    164 HoldsUnknown => "its agent is older than 0.6, and does not say whether its plan changes a held package";
+    165 NotSelected => "the schedule does not select it, or its group has opted out";
+    166 OneWayHop => "it would take a one-way hop";
+    167 UpgradePaused => "the upgrade was paused";
+    168 CatchUpDeferred => "its catch-up waits for an occurrence of a schedule";
+    169 MovesOtherGroup { group: GroupName } => "its plan also upgrades {group}, which has opted out, follows another group or is not covered";
+    170 UpgradedMemberUnwell { node: NodeName } => "{node} runs these versions, and is not healthy";
 }
 
 fn except(skipped: u64) -> String {

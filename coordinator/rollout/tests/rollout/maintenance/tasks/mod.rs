@@ -5,6 +5,9 @@
 mod host;
 mod keep_going;
 mod properties;
+mod reminder;
+mod schedule_year;
+mod scheduled_upgrades;
 pub mod schedules;
 
 use rollcall_ident::NodeId;

@@ -7,8 +7,8 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{Millis, UserName};
 use rollcall_rollout::{
-    Applied, PatchJob, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb, Selector, schedule_effects,
-    schedule_obstacles,
+    Applied, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb, Selector,
+    machine_results, machines_worst_first, schedule_effects, schedule_obstacles,
 };
 
 use super::super::fleet::Fleet;
@@ -22,7 +22,7 @@ use crate::support::{MIDNIGHT, World};
 
 const NIGHTLY: &str = "schedule set daily 03:00 3h";
 
-const TIMES: &[&str] = &[
+pub const TIMES: &[&str] = &[
     "clock 1h",
     "clock 3h",
     "clock 23h",
@@ -37,8 +37,8 @@ fn nightly() -> UserName {
     "nightly".parse().unwrap()
 }
 
-/// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME]`, `start` or `remove`, or what the
-/// leader has found: `work`, `no-work` or `problem`, each with an optional `unasked=NODE`.
+/// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]`,
+/// `start` or `remove`, or what the leader has found: `work`, `no-work` or `problem`, each with an optional `unasked=NODE`.
 pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let option = |key| words.iter().find_map(|word| word.strip_prefix(key));
     let name = option("name=").map_or_else(nightly, |name| name.parse().unwrap());
@@ -47,14 +47,17 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let occurrence = running.map(|running| running.revision).unwrap_or_default();
     let asked = world.state.nodes().values().filter(|node| Some(node.name.as_str()) != option("unasked="));
     let planned_nodes = asked.map(|node| node.id).collect();
-    let plain: Vec<&str> = words.iter().copied().filter(|word| !word.contains('=')).collect();
+    let plain: Vec<&str> = words.iter().copied().filter(|word| !word.contains('=') && *word != "exclusive").collect();
     match plain[..] {
         ["set", ref window @ ..] => {
             let names = option("nodes=").map(|pattern| pattern.parse().unwrap()).into_iter().collect();
+            let excluded = option("exclude=").into_iter().map(str::to_owned).collect();
+            let rules = PatchRules { excluded, ..PatchRules::default() };
             let spec = ScheduleSpec {
                 window: script::window(window),
                 selector: Selector { names, ..Selector::default() },
-                patch: PatchJob::default(),
+                patch: PatchJob { rules, ..PatchJob::default() },
+                is_exclusive: words.contains(&"exclusive"),
                 parallel: 1,
                 overdue_after: "14d".parse().unwrap(),
             };
@@ -76,7 +79,7 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
         ["problem"] => {
             world.propose(ScheduleVerb::NoteProblem { occurrence, problem: "too many versions".to_owned() }.on(&name))
         }
-        _ => panic!("unknown command {words:?}"),
+        _ => super::scheduled_upgrades::perform(world, &name, &plain, option("unasked=")),
     }
 }
 
@@ -94,6 +97,13 @@ pub fn query(world: &World, query: &str) -> String {
         "last" => {
             schedule.results.last().map(|last| format!("{}; {}", last.summary(), last.details().join("; "))).unwrap()
         }
+        "picture" => {
+            let rows = machines_worst_first(state, schedule).into_iter().map(|node| {
+                let cells = machine_results(state, schedule, node).into_iter().map(|cell| cell.status);
+                format!("{} {}", node.name, Vec::from_iter(cells).join(" "))
+            });
+            Vec::from_iter(rows).join(", ")
+        }
         "next" => format!("[{}]", Millis(schedule.next_opening(world.wall_time()).unwrap().0 - MIDNIGHT)),
         "starter" => state.tasks()[&schedule.running.as_ref().unwrap().patch.unwrap()].started_by.0.clone(),
         "preview" => [schedule_effects(state, schedule), schedule_obstacles(state, schedule, world.wall_time())]
@@ -104,7 +114,7 @@ pub fn query(world: &World, query: &str) -> String {
 }
 
 pub fn logs() -> Vec<Log> {
-    run_file("schedules")
+    [run_file("schedules"), super::scheduled_upgrades::logs()].concat()
 }
 
 fn fleet_after(script: &str) -> Fleet {
@@ -115,7 +125,7 @@ fn fleet_after(script: &str) -> Fleet {
 
 #[test]
 fn scenarios_with_schedules_hold() {
-    logs();
+    run_file("schedules");
 }
 
 #[test]

@@ -6,6 +6,7 @@
 mod host;
 mod plan;
 mod plan_id;
+pub(super) mod scheduled;
 mod staging;
 
 use std::time::Duration;

@@ -1,0 +1,165 @@
+//! The upgrades of schedules.
+
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+use rollcall_ident::{ReleaseIdent, UserName};
+use rollcall_rollout::{
+    Adoption, Applied, AssignmentPatch, Command, GroupOutcome, GroupVerdict, PlannedUpgrade, ScheduleVerb,
+};
+
+use super::super::fleet::Fleet;
+use super::super::properties::{FACTS, FAULTS, HARMLESS, history, perform as try_line};
+use super::super::{Log, SUBSCRIBED, run};
+use super::schedules::TIMES;
+use crate::access::releases;
+use crate::level_change::restored;
+use crate::support::{World, release, shared_machines};
+
+/// The group is adopted, and the window has just opened.
+const EVENING: &str = "needs abcd redis.default; pending a 0; pending b 0; pending c 0; pending d 0; schedule store 1; schedule adopt; schedule set daily 03:00 3h; clock 3h";
+
+/// Noise that no person has to answer, and that fails no step past commit point B.
+const NOISE: &[&str] = &[
+    "leave N",
+    "connect N;claim N",
+    "connect N;claim N",
+    "hold N",
+    "release N",
+    "hook N ready waits",
+    "hook N drain fails",
+    "hook N passes",
+    "fetches N preflight_failed full",
+    "fetches N no_way_back gone",
+    "fetches N well",
+    "says N primary true",
+    "says N primary false",
+    "clock 20s",
+    "clock 2m",
+    "clock 20m",
+];
+
+/// Performs `store VERSION [HOP…]` and `adopt`, or what the leader has found for the group: `upgrade BASE VERSION [excess]`, or
+/// `group OUTCOME [older-hooks]`.
+pub fn perform(world: &mut World, name: &UserName, words: &[&str], unasked: Option<&str>) -> Applied {
+    let schedule = world.state.schedules().get(name).cloned();
+    let occurrence =
+        schedule.as_ref().and_then(|schedule| Some(schedule.running.as_ref()?.revision)).unwrap_or_default();
+    let verdict = |outcome, why: &str| GroupVerdict {
+        outcome,
+        why: why.to_owned(),
+        has_older_hooks: words.contains(&"older-hooks"),
+    };
+    match words {
+        ["store", rest @ ..] => world.propose(releases::command(world, &[&["upload-pack"], rest].concat()).unwrap()),
+        ["adopt"] => {
+            let adoption = Adoption { unit: "redis".to_owned(), release: release("1") };
+            let patch = AssignmentPatch {
+                names: Some(["a".parse().unwrap()].into()),
+                is_systemd: Some(true),
+                unit: Some(adoption.unit.clone()),
+                adopted: [(world.id("a"), adoption)].into(),
+                ..AssignmentPatch::default()
+            };
+            // A group that has had a rollout adopts only a member without a release.
+            world.start_process("a", &ReleaseIdent::PLACEHOLDER.parse().unwrap());
+            let assigned = world.propose(Command::Assign { group: world.group.clone(), patch: patch.into() });
+            world.start_process("a", &release("1"));
+            shared_machines::become_well(world, "a");
+            assigned
+        }
+        ["upgrade", rest @ ..] => {
+            let Some(Command::StartUpgrade(mut upgrade)) = releases::command(world, &[&["copy"], rest].concat()) else {
+                panic!("no upgrade in {words:?}");
+            };
+            upgrade.request = None;
+            let planned = PlannedUpgrade {
+                occurrence,
+                versions: format!("redis {}", upgrade.target.version()),
+                upgrade: *upgrade,
+                unplanned_nodes: unasked.into_iter().map(|node| world.id(node)).collect(),
+                verdict: verdict(GroupOutcome::UpToDate, ""),
+            };
+            world.propose_as(schedule.unwrap().proposal_of_setter(name, ScheduleVerb::StartUpgrade(planned.into())))
+        }
+        ["group", outcome, ..] => {
+            let verdict = match *outcome {
+                "left" => verdict(GroupOutcome::Left, "2 has failed"),
+                "withheld" => verdict(GroupOutcome::Withheld, "redis is held"),
+                "planning" => verdict(GroupOutcome::Planning, "no member answers"),
+                _ => verdict(GroupOutcome::UpToDate, ""),
+            };
+            world.propose(ScheduleVerb::NoteGroup { occurrence, group: world.group.clone(), verdict }.on(name))
+        }
+        _ => panic!("unknown command {words:?}"),
+    }
+}
+
+pub fn logs() -> Vec<Log> {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/scheduled_upgrades.txt");
+    run(&format!("{SUBSCRIBED}; {EVENING}"), &std::fs::read_to_string(path).unwrap())
+}
+
+#[test]
+fn scenarios_with_scheduled_upgrades_hold() {
+    logs();
+}
+
+fn fleet_in_upgrade(patch: &str) -> Fleet {
+    let mut fleet = Fleet::new();
+    fleet.expect(&format!("{SUBSCRIBED}; {EVENING}; schedule {patch}; schedule upgrade 1 4"));
+    fleet
+}
+
+#[test]
+fn fault_that_no_check_has_seen_yet_does_not_count_against_the_version() {
+    let mut fleet = fleet_in_upgrade("no-work");
+    fleet.expect("group max_unavailable=2");
+    fleet.world.service("a").is_flaky = true;
+    fleet.expect("settle; clock 1h; settle; ? release a => 1; ? rollout => running");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: crate::sampled(24), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+
+    /// The judge sees only what the machines run.
+    #[test]
+    fn noise_pauses_no_upgrade_and_what_it_has_held_up_follows_only_in_the_next_night(
+        before in prop::collection::vec((prop::sample::select(NOISE), 0..4_usize), 5),
+        during in prop::collection::vec((prop::sample::select(NOISE), 0..4_usize), 8),
+    ) {
+        let names = ["a", "b", "c", "d"];
+        let mut fleet = fleet_in_upgrade("no-work");
+        fleet.expect("group max_unavailable=2");
+        for (index, (line, node)) in before.iter().chain(&during).enumerate() {
+            try_line(&mut fleet, &line.replace('N', names[*node]));
+            if index >= before.len() {
+                fleet.expect("settle");
+            }
+        }
+        (0..8).for_each(|_| fleet.expect("clock 30m; settle"));
+        fleet.expect("? rollout => succeeded; ? schedule outcomes => not running");
+        let in_the_morning = fleet.query("versions");
+        for name in names {
+            try_line(&mut fleet, &"connect N;claim N;release N;hook N passes;fetches N no_way_back".replace('N', name));
+        }
+        fleet.expect(&format!("settle; clock 1h; settle; ? versions => {in_the_morning}"));
+        let base = if in_the_morning.contains('4') { 4 } else { 1 };
+        fleet.expect(&format!("schedule start; schedule upgrade {base} 4; settle; ? versions => 4 4 4 4"));
+    }
+
+    /// The linter runs after every entry.
+    #[test]
+    fn scheduled_upgrades_keep_the_invariants_under_faults_and_survive_snapshots(
+        lines in history([
+            HARMLESS, FAULTS, FACTS, NOISE, &TIMES[..2],
+            &["schedule start;schedule upgrade 1 4;schedule upgrade 4 5"; 4],
+        ].concat()),
+    ) {
+        let mut fleet = fleet_in_upgrade("work");
+        fleet.expect("fetches abc plan");
+        for line in lines {
+            try_line(&mut fleet, &line);
+        }
+        prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
+    }
+}

@@ -1,0 +1,96 @@
+//! Schedules on the page and in the metrics.
+
+use std::time::Duration;
+
+use rollcall_proto::v1;
+use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
+
+use super::GROUP;
+use super::machine::Setup;
+use crate::app_support::cluster::{Cluster, TestPeer, declare, get};
+use crate::app_support::{eventually, in_time};
+use crate::app_task_views::expect;
+
+const NAME: &str = "nightly";
+const VIEW: &str = "/schedule?name=nightly";
+
+/// Sets a window of one hour that opens in about twelve. Returns the opening, in seconds.
+async fn set(peer: &TestPeer) -> i64 {
+    let hour = in_time(Duration::from_hours(12)).seconds / 3_600;
+    let window = v1::Window { start_time: format!("{:02}:00", hour % 24), length_ms: 3_600_000, ..Default::default() };
+    let spec = Some(v1::ScheduleSpec { window: Some(window), ..Default::default() });
+    let request = v1::SetScheduleRequest { name: NAME.to_owned(), spec, options: None };
+    ScheduleServiceClient::new(peer.channel().await).set(request).await.unwrap();
+    hour * 3_600
+}
+
+fn request() -> v1::ScheduleRequest {
+    v1::ScheduleRequest { name: NAME.to_owned(), options: None }
+}
+
+/// Begins an occurrence, and waits until it has this status.
+async fn run_until(peer: &TestPeer, status: &str) -> v1::Occurrence {
+    let client = ScheduleServiceClient::new(peer.channel().await);
+    client.clone().start(request()).await.unwrap();
+    eventually(status, || async {
+        let listed = client.clone().list(v1::ListSchedulesRequest::default()).await.unwrap().into_inner();
+        listed.schedules[0].occurrences.first().filter(|newest| newest.status == status).cloned()
+    })
+    .await
+}
+
+/// The peer's series on schedules, without their prefix.
+async fn series(peer: &TestPeer) -> Vec<String> {
+    let (_, text) = get(peer, "/metrics").await;
+    text.lines().filter_map(|line| line.strip_prefix("rollcall_schedule_")).map(str::to_owned).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metrics_have_the_last_the_running_and_the_next_occurrence() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    declare(peer, GROUP).await;
+    let _quick = Setup::new(1, GROUP).start(&cluster.addresses()).await;
+    let next: &str = &format!("next_timestamp_seconds{{schedule=\"nightly\"}} {}", set(peer).await);
+    let working = "halted{schedule=\"nightly\"} 0";
+    assert_eq!(series(peer).await, [next, working]);
+
+    let due = run_until(peer, "complete").await.opens_at.unwrap().seconds;
+    let last: &str = &format!("last_timestamp_seconds{{schedule=\"nightly\",status=\"complete\"}} {due}");
+    assert_eq!(series(peer).await, [last, next, working]);
+
+    let _slow = Setup { is_slow: true, ..Setup::new(2, GROUP) }.start(&cluster.addresses()).await;
+    let until = run_until(peer, "running").await.opens_at.unwrap().seconds + 3_600;
+    let running: &str = &format!("window_end_timestamp_seconds{{schedule=\"nightly\"}} {until}");
+    assert_eq!(series(peer).await, [last, running, next, working]);
+
+    ScheduleServiceClient::new(peer.channel().await).remove(request()).await.unwrap();
+    assert_eq!(series(peer).await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_its_reason() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    declare(peer, GROUP).await;
+    let _sound = Setup::new(1, GROUP).start(&cluster.addresses()).await;
+    assert_eq!(get(peer, VIEW).await.0, 404);
+    expect(peer, "/", &[], &["Schedules"]).await;
+    set(peer).await;
+    let first = run_until(peer, "complete").await;
+    let _unmanaged = Setup { is_managed: false, ..Setup::new(10, GROUP) }.start(&cluster.addresses()).await;
+    run_until(peer, "incomplete").await;
+    expect(peer, "/", &[VIEW, "incomplete</span> It has patched 1 of 2 machines", "Next</dt><dd><time"], &[]).await;
+
+    let (_, page) = get(peer, VIEW).await;
+    let statuses = page.split("tabindex=\"-1\" aria-label=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    assert_eq!(Vec::from_iter(statuses), ["complete", "incomplete", "not covered", "left", "changed", "changed"]);
+    let cells = page.split("<a class=\"cell").skip(1).filter_map(|rest| rest.split('"').nth(2));
+    let links: Vec<String> = cells.map(|href| href.trim_start_matches('.').replace("&amp;", "&")).collect();
+
+    let (reasons, anchor) = links[2].split_once('#').unwrap();
+    expect(peer, reasons, &[&format!("id=\"{anchor}\""), "agent accepts no patches"], &["\"row-web-1\""]).await;
+    assert_eq!(links[4], format!("/rollout?id={}&node=web-1", first.rollout_id));
+    expect(peer, &links[4], &["The step of", "libssl3 new → 3.0.2"], &[]).await;
+    expect(peer, &format!("{VIEW}&node=web-1"), &["its step in"], &["row-web-10"]).await;
+}
