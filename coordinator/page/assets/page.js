@@ -137,6 +137,30 @@ async function submit(form) {
   outcome.focus();
 }
 
+/**
+ * Moves the focus through the picture of a schedule.
+ * @param {KeyboardEvent} event
+ */
+function moveInPicture(event) {
+  const cell = event.target instanceof Element && event.target.closest(".picture :is(td, th)");
+  if (!(cell instanceof HTMLTableCellElement) || event.altKey || event.ctrlKey || event.metaKey) return;
+  const row = cell.parentElement;
+  /** @type {Record<string, Element | null | undefined>} */
+  const targets = {
+    ArrowLeft: cell.previousElementSibling,
+    ArrowRight: cell.nextElementSibling,
+    ArrowUp: row?.previousElementSibling?.children[cell.cellIndex],
+    ArrowDown: row?.nextElementSibling?.children[cell.cellIndex],
+    Home: row?.firstElementChild,
+    End: row?.lastElementChild,
+  };
+  const link = targets[event.key]?.querySelector("a");
+  if (!link) return;
+  event.preventDefault();
+  link.focus();
+}
+
+main.addEventListener("keydown", moveInPicture);
 main.addEventListener("submit", (event) => {
   if (event.target instanceof HTMLFormElement && event.target.method === "post") {
     event.preventDefault();

@@ -96,7 +96,9 @@ impl Problem {
     pub fn refusal(reason: &str, text: String) -> Self {
         let kind = match reason {
             "not_initialized" => ProblemKind::NoCluster,
-            "unknown_group" | "unknown_rollout" | "unknown_node" | "no_machine" => ProblemKind::NotFound,
+            "unknown_group" | "unknown_rollout" | "unknown_node" | "unknown_schedule" | "no_machine" => {
+                ProblemKind::NotFound
+            }
             "invalid_argument" | "invalid_time" => ProblemKind::Invalid,
             "role_missing" | "group_not_allowed" | "group_hosts_peer" => ProblemKind::Denied,
             "revision_moved" => ProblemKind::Outdated,

@@ -17,10 +17,12 @@ pub enum ViewName {
     Node,
     History,
     Updates,
+    Schedule,
 }
 
 impl ViewName {
-    pub const ALL: [Self; 6] = [Self::Overview, Self::Rollout, Self::Nodes, Self::Node, Self::History, Self::Updates];
+    pub const ALL: [Self; 7] =
+        [Self::Overview, Self::Rollout, Self::Nodes, Self::Node, Self::History, Self::Updates, Self::Schedule];
 
     /// Relative to the page's base.
     pub fn path(self) -> &'static str {
@@ -31,6 +33,7 @@ impl ViewName {
             Self::Node => "node",
             Self::History => "history",
             Self::Updates => "updates",
+            Self::Schedule => "schedule",
         }
     }
 }
@@ -62,6 +65,14 @@ impl Route {
 
     pub fn of_rollout(id: &str) -> Self {
         Self { id: id.to_owned(), ..Self::to(ViewName::Rollout) }
+    }
+
+    pub fn of_step(rollout_id: &str, node: &str) -> Self {
+        Self { node: node.to_owned(), ..Self::of_rollout(rollout_id) }
+    }
+
+    pub fn of_schedule(name: &str) -> Self {
+        Self { name: name.to_owned(), ..Self::to(ViewName::Schedule) }
     }
 
     pub fn of_node(name: &str) -> Self {
@@ -102,16 +113,24 @@ impl Route {
         Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only })
     }
 
+    /// A peer that does not know a query answers with the overview.
+    pub fn is_answered_by(&self, view: &v1::View) -> bool {
+        self.view == ViewName::Overview || !matches!(view.content, Some(v1::view::Content::Overview(_)))
+    }
+
     pub fn query(&self) -> Result<Query, Problem> {
         let Self { id, group, name, node, rollout, by, standing, condition, kind, .. } = self.clone();
         let from = number("from", &self.from)?;
         Ok(match self.view {
             ViewName::Overview => Query::Overview(v1::OverviewQuery { name, from, ..Default::default() }),
-            ViewName::Rollout => Query::Rollout(v1::RolloutQuery { rollout_id: id, group, by, standing, name, from }),
+            ViewName::Rollout => {
+                Query::Rollout(v1::RolloutQuery { rollout_id: id, group, by, standing, name, from, node })
+            }
             ViewName::Nodes => Query::Nodes(v1::NodesQuery { name, group, condition, from }),
             // The agents' answers are no view. This one only gives the page its frame.
             ViewName::Updates => Query::Nodes(v1::NodesQuery::default()),
             ViewName::Node => Query::Node(v1::NodeQuery { node: name }),
+            ViewName::Schedule => Query::Schedule(v1::ScheduleQuery { name, node, from }),
             ViewName::History => Query::History(v1::HistoryQuery {
                 group,
                 node,
@@ -133,6 +152,14 @@ pub fn number<T: std::str::FromStr + Default>(field: &str, text: &str) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn overview_of_an_older_peer_is_no_answer_for_a_schedule() {
+        let view =
+            v1::View { content: Some(v1::view::Content::Overview(v1::Overview::default())), ..Default::default() };
+        assert!(Route::default().is_answered_by(&view));
+        assert!(!Route::of_schedule("nightly").is_answered_by(&view));
+    }
 
     #[test]
     fn any_filter_survives_its_url() {

@@ -114,6 +114,9 @@ impl Site {
     /// `outcome` is that of an action that has just failed.
     async fn show(&self, route: &Route, outcome: Option<&str>) -> Response {
         match async { self.api.get(self.request(route)?).await }.await {
+            Ok(view) if !route.is_answered_by(&view) => {
+                failed(route, &Problem::new(ProblemKind::Unavailable, live::PEER_TOO_OLD), outcome)
+            }
             Ok(view) => Html(views::document(route, &view, self.has_actions(), outcome)).into_response(),
             Err(problem) => failed(route, &problem, outcome),
         }

@@ -78,6 +78,9 @@ pub fn facts(group: &v1::GroupSummary) -> Markup {
             @if let Some(updated) = group.updated.filter(|_| is_active) {
                 div { dt { "Updated" } dd { (updated) " of " (group.member_count) } }
             }
+            @if let Some(rollout) = group.rollout.as_ref().filter(|rollout| rollout.left_count > 0) {
+                div { dt { "Left for later" } dd { strong { (counted(rollout.left_count, "member")) } } }
+            }
             @if let Some(healthy) = group.healthy { div { dt { "Healthy" } dd { (healthy) " of " (group.member_count) } } }
             @if group.with_updates > 0 { div { dt { "Package updates" } dd { strong { "on " (counted(group.with_updates, "member")) } } } }
             @if group.updates_unknown > 0 { div { dt { "Package updates" } dd { "unknown on " (counted(group.updates_unknown, "member")) } } }

@@ -7,7 +7,7 @@ use super::ahead::followers;
 use super::changes::{MAX_NOTE_BYTES, changes};
 use super::codes::in_words;
 use super::job::job;
-use super::words::{advice, age, badge, group_link, node_link, rollout_link};
+use super::words::{advice, age, badge, group_link, node_link, rollout_link, schedule_link};
 
 /// BOUND: the bytes of a cause. That of an approval can have a whole command.
 const MAX_CAUSE_BYTES: usize = 4_000;
@@ -26,6 +26,7 @@ pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, bu
                 @if !concern.group.is_empty() { (group_link(&concern.group)) " " }
                 @if !concern.rollout_id.is_empty() { (rollout_link(&concern.rollout_id)) " " }
                 @if !concern.node.is_empty() { (node_link(&concern.node)) " " }
+                @if let Some(name) = concern.subject.strip_prefix("schedule ") { (schedule_link(name)) " " }
                 @if concern.since.is_some() { "· for " (age(now, concern.since)) }
             }
             @if !cause.is_empty() { p { strong { "Cause: " } (in_words(cause)) @if cause.len() < concern.cause.len() { "…" } } }

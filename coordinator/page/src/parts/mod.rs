@@ -11,5 +11,6 @@ pub mod events;
 pub mod filters;
 pub mod job;
 pub mod patch;
+pub mod picture;
 pub mod timeline;
 pub mod words;

@@ -68,6 +68,12 @@ pub fn time(at: Option<prost_types::Timestamp>) -> Markup {
     html! { @if let Some(at) = at { time datetime=(at) { (at.strftime("%F %T")) " UTC" } } }
 }
 
+/// A part of a time, by the pattern of `strftime`.
+pub fn in_utc(at: Option<prost_types::Timestamp>, pattern: &str) -> String {
+    let at = at.and_then(|at| jiff::Timestamp::from_second(at.seconds).ok());
+    at.map(|at| at.strftime(pattern).to_string()).unwrap_or_default()
+}
+
 pub fn moment(at: Option<v1::Moment>) -> Markup {
     time(at.and_then(|at| at.wall_time))
 }
@@ -91,12 +97,17 @@ pub fn counted(count: u32, noun: &str) -> String {
 pub fn tone_of(word: &str) -> (&'static str, &'static str) {
     match word {
         "healthy" | "succeeded" | "went_back" | "present" | "leader" => ("good", "✓"),
-        "updating" | "running" | "rolling_back" => ("busy", "▸"),
+        "complete" | "changed" | "upgraded" | "up_to_date" => ("good", "✓"),
+        "unchanged" => ("good", "·"),
+        "updating" | "planning" | "running" | "rolling_back" => ("busy", "▸"),
         "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable"
         | "not_drained" => ("bad", "✕"),
-        "paused" | "held" | "warning" | "unknown" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
+        "paused" | "held" | "warning" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
         "left" | "left_for_later" | "incomplete" => ("warn", "!"),
-        "awaiting_approval" | "awaiting_promotion" | "decision" => ("warn", "?"),
+        "awaiting_approval" | "awaiting_promotion" | "decision" | "unknown" => ("warn", "?"),
+        "missed" | "halted" => ("bad", "⊘"),
+        "frozen" => ("idle", "∗"),
+        "not_covered" => ("idle", "–"),
         _ => ("idle", "○"),
     }
 }
@@ -106,10 +117,10 @@ pub fn badge(word: &str) -> Markup {
     html! { span.badge.(tone) { span aria-hidden="true" { (sign) " " } (spaced(word)) } }
 }
 
-/// A rollout's status, `blocked`, or `incomplete` for a patch that has left machines.
+/// A rollout's status, `blocked`, or `incomplete` for a patch or an upgrade that has left machines.
 pub fn status(rollout: &v1::Rollout) -> String {
-    if rollout.status() == v1::RolloutStatus::Succeeded && rollout.task.as_ref().is_some_and(|task| task.left_count > 0)
-    {
+    let left_count = rollout.task.as_ref().map_or(rollout.left_count, |task| task.left_count);
+    if rollout.status() == v1::RolloutStatus::Succeeded && left_count > 0 {
         return "incomplete".to_owned();
     }
     let is_blocked = rollout.waiting_on.as_ref().is_some_and(|on| on.blocked);
@@ -160,12 +171,17 @@ pub fn rollout_link(id: &str) -> Markup {
     html! { a href=(Route::of_rollout(id).href()) { (id) } }
 }
 
+pub fn schedule_link(name: &str) -> Markup {
+    html! { a href=(Route::of_schedule(name).href()) { (name) } }
+}
+
 /// A subject of `explain` or `doctor`, such as `node redis-1`, as a link if it has a view.
 pub fn subject(subject: &str) -> Markup {
     match subject.split_once(' ').filter(|(_, name)| !name.contains(' ')) {
         Some(("node", name)) => node_link(name),
         Some(("group", name)) => group_link(name),
         Some(("rollout", id)) => rollout_link(id),
+        Some(("schedule", name)) => html! { "schedule " (schedule_link(name)) },
         _ => html! { (plain(subject)) },
     }
 }
@@ -182,6 +198,13 @@ mod tests {
     #[test]
     fn output_keeps_lines_and_loses_colour_codes() {
         assert_eq!(output("\x1b[1;31mred\x1b[0m\r\n\tnext\u{202e}"), "red\n    next\\u{202e}");
+    }
+
+    #[test]
+    fn upgrade_that_has_left_members_is_incomplete() {
+        let ended =
+            |left_count| v1::Rollout { status: v1::RolloutStatus::Succeeded.into(), left_count, ..Default::default() };
+        assert_eq!([status(&ended(0)), status(&ended(1))], ["succeeded", "incomplete"]);
     }
 
     #[test]

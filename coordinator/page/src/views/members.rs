@@ -9,7 +9,7 @@ use crate::parts::bar::standing_label;
 use crate::parts::filters;
 use crate::parts::timeline::phase_badge;
 use crate::parts::words::{badge, brief, node_link, status_in, tone_of, version};
-use crate::route::ViewName;
+use crate::route::{Route, ViewName};
 
 const STANDINGS: [&str; 9] = ["healthy", "updating", "queued", "outdated", "new", "held", "out", "unhealthy", "failed"];
 
@@ -66,7 +66,9 @@ fn tile(row: &v1::MemberRow, group: &v1::GroupSummary) -> Markup {
                 @if member.primary { strong { "primary" } " · " }
                 @if !member.release.is_empty() { (release(member, group)) " · " }
                 (if member.presence == "present" { member.health().short_name() } else { member.presence.clone() })
-                @if !is_said && row.phase() != Phase::Unspecified { " · step " (row.phase().short_name()) }
+                @if let Some(rollout) = group.rollout.as_ref().filter(|_| row.phase() == Phase::Skipped) {
+                    " · " a href=(Route::of_step(&rollout.rollout_id, &member.node_name).href()) { "step skipped" }
+                } @else if !is_said && row.phase() != Phase::Unspecified { " · step " (row.phase().short_name()) }
             }
             @if !is_well && !member.health_detail.is_empty() { p { (brief(&member.health_detail)) } }
             @else if let Some(drift) = drift { p { "drift: " (brief(drift)) } }

@@ -7,6 +7,7 @@ mod node;
 mod nodes;
 mod overview;
 mod rollout;
+mod schedule;
 mod task;
 mod updates;
 
@@ -34,6 +35,7 @@ struct Input<'a> {
 }
 
 /// A drawn view.
+#[derive(Default)]
 struct Drawn {
     title: String,
     /// What a screen reader says when it changes.
@@ -57,7 +59,8 @@ fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
         Some(Content::Nodes(content)) => nodes::draw(&input, content),
         Some(Content::Node(content)) => node::draw(&input, content),
         Some(Content::History(content)) => history::draw(&input, content),
-        None => Drawn { title: String::new(), headline: String::new(), parts: Vec::new() },
+        Some(Content::Schedule(content)) => schedule::draw(&input, content).unwrap_or_default(),
+        None => Drawn::default(),
     };
     let title = if view.cluster_name.is_empty() { title } else { format!("{} · {title}", plain(&view.cluster_name)) };
     let banner = html! {

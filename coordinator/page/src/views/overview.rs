@@ -1,9 +1,9 @@
-//! The overview: what needs a person, the groups, the peers.
+//! The overview: what needs a person, the schedules, the groups, the peers.
 
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::{Drawn, Input, alerts};
+use super::{Drawn, Input, alerts, schedule};
 use crate::parts::chain::{explanation, sentence};
 use crate::parts::codes::in_words;
 use crate::parts::words::{
@@ -35,6 +35,7 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
         ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),
         ("doctor", doctor(input, &findings, overview.doctor.is_some())),
         ("alerts", alerts::holding(input, overview.alerts.as_ref())),
+        ("schedules", schedule::list(&overview.schedules)),
         ("groups", groups(input, overview)),
         ("tasks", tasks(overview)),
         (

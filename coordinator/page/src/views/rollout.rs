@@ -7,9 +7,9 @@ use super::members::members;
 use super::{Drawn, Input, alerts};
 use crate::parts::chain::{causes, explanation};
 use crate::parts::changes::{MAX_NOTE_BYTES, changes};
-use crate::parts::timeline::{failure, timeline, was_cancelled};
+use crate::parts::timeline::{failure, step_badge, summary, timeline, was_cancelled};
 use crate::parts::words::{badge, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in};
-use crate::parts::{ahead, bar, concerns};
+use crate::parts::{ahead, bar, concerns, patch};
 use crate::route::{Route, ViewName};
 
 pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Drawn {
@@ -45,12 +45,26 @@ fn head(input: &Input<'_>, group: &v1::GroupSummary, content: &v1::RolloutView) 
                 @if rollout.source.starts_with("channel") { " · from " (rollout.source) }
                 @if rollout.one_way { " · " strong { "no way back" } }
             }
+            (chosen_step(input, rollout, content))
         }
         @if let Some(latest) = newer {
             p.note.warn { "The group's latest rollout is " (rollout_link(&latest.rollout_id)) ". The members are shown as they are now." }
         }
         (why(input, group))
         div.card #standings { (bar::standings(group)) (bar::facts(group)) }
+    }
+}
+
+/// The step that the address names. The lists below it have only some of a large rollout's steps.
+pub(super) fn chosen_step(input: &Input<'_>, rollout: &v1::Rollout, content: &v1::RolloutView) -> Markup {
+    let Some(step) = &content.step else { return html! {} };
+    html! {
+        div.card #step {
+            p.why { "The step of " (node_link(&step.node_name)) " " (step_badge(&rollout.kind, step)) }
+            p { span.soft { (moment(step.phase_since)) } " " (summary(&rollout.kind, step, input.view.now)) }
+            @if let Some(plan) = step.machine.as_ref().and_then(|machine| machine.plan.as_ref()) { (patch::plan(plan)) }
+            @if !was_cancelled(step) { (failure(&rollout.kind, step)) }
+        }
     }
 }
 

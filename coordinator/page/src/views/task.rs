@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::rollout::{failures, people, steps, why};
+use super::rollout::{chosen_step, failures, people, steps, why};
 use super::{Drawn, Input, alerts};
 use crate::parts::codes::{in_words, meaning};
 use crate::parts::job::job;
@@ -24,6 +24,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Option<Drawn
     let head = html! {
         h1 { (rollout.kind) " " (rollout.rollout_id) " " (badge(&status)) }
         p.soft.subtitle { (plain(crate::title_of(task))) }
+        (chosen_step(input, rollout, content))
         (why(input, summary))
         div.card #standings { (bar::standings(summary)) }
     };

@@ -110,3 +110,17 @@ fn open_page_of_a_removed_peer_goes_on_at_another() {
     });
     run_script("removed-peer", &mut cluster, &setting);
 }
+
+#[test]
+#[ignore = "needs Chromium and Node.js"]
+fn picture_of_a_schedule_is_live_and_works_on_a_phone_and_by_keyboard() {
+    let mut cluster = TracedCluster::with_peers(1);
+    cluster.group("web", "");
+    (0..2).for_each(|_| cluster.add_node(&["web"]));
+    let setting = json!({
+        "cli": cluster.peers.programs.cli().unwrap(),
+        "grpc": cluster.peers.machines[0].grpc,
+        "http": cluster.peers.machines[0].http,
+    });
+    run_script("schedule", &mut cluster, &setting);
+}
