@@ -270,6 +270,7 @@ need_systemd_machines() {
     need_tool pgrep procps
     need_tool systemd-nspawn systemd-container
     need_tool jq jq
+    need_tool python3 python3
     need_tool mmdebstrap mmdebstrap
     [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || want_package debian-archive-keyring
     need_tool dpkg-scanpackages dpkg-dev

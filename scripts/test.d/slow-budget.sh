@@ -18,7 +18,7 @@ TRAILER=Slow-Test
 RECENT_COMMIT_COUNT=50
 
 slow_tests=()
-# A test's seconds, or why CI does not run it: `qemu`, `series` or `old-programs`.
+# A test's seconds, or why CI does not run it: `qemu`, `series`, `long` or `old-programs`.
 declare -A cost_of_test=()
 declare -A listed_files_of_test=()
 # Why a test is in this run, and why one that is not had a claim to the budget.

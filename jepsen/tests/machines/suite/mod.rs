@@ -1,7 +1,9 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
 mod earlier_release;
+mod exclusive;
 mod expectations;
+mod nights;
 mod observer;
 mod patches;
 mod reader;

@@ -34,7 +34,7 @@ fn test_of_row(row: &str) -> &str {
         panic!("{TABLE} has a bad row: {row}")
     };
     assert!(
-        cost.parse::<u32>().is_ok() || ["qemu", "series", "old-programs"].contains(&cost),
+        cost.parse::<u32>().is_ok() || ["qemu", "series", "long", "old-programs"].contains(&cost),
         "{TABLE} has a bad row: {row}"
     );
     test

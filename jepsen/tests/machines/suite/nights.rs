@@ -1,0 +1,26 @@
+//! A schedule through nights with noise, beside unattended-upgrades. `nights.sh` runs them.
+
+use std::env;
+
+use super::tasks::machines_offering;
+
+/// `NIGHTS` replaces the test's nights, and `NIGHTS_SEED` its seed.
+fn run_nights(nights: &str) {
+    let seed: u32 = env::var("NIGHTS_SEED").map_or(1, |seed| seed.parse().expect("NIGHTS_SEED is a number"));
+    let nights = env::var("NIGHTS").unwrap_or_else(|_| nights.to_owned());
+    let machines = machines_offering(&["redis-server", "redis-sentinel", "unattended-upgrades", "libfaketime"]);
+    println!("{}", machines.run(&format!(". nights.sh; run_nights {seed} {nights}")));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn schedule_keeps_up_with_unattended_upgrades_for_thirty_nights() {
+    run_nights("");
+}
+
+/// Each of these nights ends by itself, so the host's speed decides nothing.
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn schedule_keeps_up_with_unattended_upgrades_for_four_nights() {
+    run_nights("redis:returning_leader :calm libvendor:dead_source kernel:new_machine");
+}
