@@ -105,8 +105,17 @@ pub fn next_leaders(state: &State) -> Vec<PeerId> {
     held.map(|first| first.node)
         .or_else(in_task)
         .or_else(locking)
+        .filter(|_| !grants_machine_of_peer(state))
         .map(|node| quorum::successors(state, node.id))
         .unwrap_or_default()
+}
+
+/// That machine's peer could become the leader, and its turn would then be given back. Two rollouts would repeat that for ever.
+fn grants_machine_of_peer(state: &State) -> bool {
+    plan(state).iter().any(|command| {
+        let (Command::GrantToken { node, .. } | Command::GrantLock { node }) = command else { return false };
+        state.hosts.keys().any(|(_, host)| host == node)
+    })
 }
 
 /// The grant for the first step in the queue, if all gates pass.
