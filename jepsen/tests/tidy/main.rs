@@ -52,7 +52,7 @@ const ARROWS: [(&str, &[&str]); 24] = [
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml", "rollcall-upgrades"]),
-    ("rollcall-packages", &[]),
+    ("rollcall-packages", &["rollcall-ident"]),
     ("rollcall-upgrades", &["rollcall-ident"]),
     ("rollcall-planning", &["rollcall-ident", "rollcall-proto", "rollcall-release", "rollcall-upgrades"]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),

@@ -7,19 +7,6 @@ use crate::error::Result;
 use crate::patterns::Patterns;
 use crate::systemd::{self, Properties};
 
-/// These serve one login.
-const SESSIONS: &str = "user@* user-runtime-dir@* ssh@* sshd@* *getty *getty@* autovt@* emergency rescue";
-
-/// A restart of these would end sessions, cut the network, stop guests, repeat the boot's work or kill an installation.
-const NEVER_RESTARTED: &str = "\
-    dbus dbus-broker systemd-logind display-manager gdm gdm3 lightdm sddm xdm \
-    network networking ifup@* systemd-networkd NetworkManager* ModemManager wpa_supplicant* iwd dhcpcd* connman \
-    openvswitch* ovs-vswitchd ovsdb-server firewalld nftables iptables ip6tables netfilter-persistent ufw \
-    openvpn* wg-quick@* strongswan* ipsec tinc* tailscaled zerotier-one frr quagga bird bird6 \
-    docker containerd crio libvirtd libvirt-guests virtlogd virtlockd virtqemud xendomains lxc* lxd* incus* \
-    systemd-nspawn@* iscsid open-iscsi rc-local cloud-init* cloud-config cloud-final \
-    apt-daily apt-daily-upgrade unattended-upgrades packagekit dnf-automatic* dnf5-automatic dnf-makecache";
-
 /// A unit's stop or restart also reaches the units that these properties name.
 const PROPAGATING: [&str; 5] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo"];
 
@@ -42,19 +29,12 @@ const CLOCK_TICK: Duration = Duration::from_millis(10);
 /// Some units, by their real names.
 pub(crate) struct Units {
     known: BTreeMap<String, Properties>,
-    sessions: Patterns,
-    never_restarted: Patterns,
     spared: Patterns,
 }
 
 impl Units {
     fn none(spared: &[String]) -> Result<Self> {
-        Ok(Self {
-            known: BTreeMap::new(),
-            sessions: Patterns::new(SESSIONS.split(' '))?,
-            never_restarted: Patterns::new(NEVER_RESTARTED.split(' '))?,
-            spared: Patterns::new(spared)?,
-        })
+        Ok(Self { known: BTreeMap::new(), spared: Patterns::new(spared)? })
     }
 
     /// Loads these units, and all that restart with them. `spared` are the operator's patterns.
@@ -134,7 +114,7 @@ impl Units {
     }
 
     pub fn is_session(&self, unit: &str) -> bool {
-        self.has_name(unit, |name| self.sessions.matches(name))
+        self.has_name(unit, rollcall_ident::is_login_session)
     }
 
     /// Whether the operator has asked that it keeps running.
@@ -199,8 +179,7 @@ impl Units {
 
     /// Whether the unit itself must not be restarted. A job that is under way would run twice.
     pub fn is_forbidden(&self, unit: &str) -> bool {
-        let is_never_restarted = self.has_name(unit, |name| self.never_restarted.matches(name));
-        is_never_restarted || self.is_job(unit) || self.is_session(unit) || self.is_spared(unit)
+        self.has_name(unit, rollcall_ident::is_only_listed) || self.is_job(unit) || self.is_spared(unit)
     }
 
     /// Whether its restart would be refused, or would reach a unit that must not be restarted or is `protected`.

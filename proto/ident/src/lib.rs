@@ -9,11 +9,13 @@
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod access;
+mod databases;
 mod endpoint;
 mod escape;
 mod feature;
 mod hops;
 mod id;
+mod known_units;
 mod log_filter;
 mod machine;
 mod mask;
@@ -26,6 +28,7 @@ mod packs;
 mod policy_keys;
 mod release;
 mod released;
+mod safeguards;
 mod set_names;
 mod setting_change;
 mod text;
@@ -35,6 +38,7 @@ mod version;
 mod written;
 
 pub use access::{KeyId, Pattern, SecretHash, UserName};
+pub use databases::is_database;
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;
 pub use feature::{FEATURE_LEVEL, Feature};
@@ -42,6 +46,7 @@ pub use hops::{Hop, HopBan, HopRules, series_of};
 pub use id::{
     BootId, ClusterId, ConfigId, Digest, Fence, FreezeId, NodeId, PeerId, Revision, RolloutId, SessionEpoch, WindowId,
 };
+pub use known_units::{is_login_session, is_machine_daemon, is_only_listed};
 pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
 pub use mask::mask_secrets;
@@ -50,8 +55,9 @@ pub use node_pattern::NodePattern;
 pub use order::natural_key;
 pub use package_order::{compare_dpkg_versions, compare_rpm_versions};
 pub use package_version::{ident_version, is_named};
-pub use packs::{PACK_REVISIONS, SHARED_FUNCTIONS, pack_revision};
+pub use packs::{PACK_REVISIONS, SHARED_FUNCTIONS, pack_revision, pack_revisions};
 pub use release::{PackageName, ReleaseIdent};
+pub use safeguards::{Safeguards, Verification};
 pub use set_names::{MAX_SETS, SetNames, SetNamesError};
 pub use setting_change::SettingChange;
 pub use time::{ClusterTime, Millis, WallTime};

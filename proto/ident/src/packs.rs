@@ -10,7 +10,7 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
     (SHARED_FUNCTIONS, 4),
     ("etcd", 4),
     ("galera", 5),
-    ("generic", 4),
+    ("generic", 5),
     ("haproxy", 5),
     ("nginx", 5),
     ("patroni", 4),
@@ -20,9 +20,17 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
     ("redis-sentinel", 5),
 ];
 
+/// The length of [`PACK_REVISIONS`] is part of its released type, so further packs stand here.
+const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 5), ("mariadb", 5), ("redis", 5)];
+
+/// The revisions of the shared functions and of all built-in packs.
+pub fn pack_revisions() -> impl Iterator<Item = (&'static str, u32)> {
+    PACK_REVISIONS.iter().chain(FURTHER_PACK_REVISIONS).copied()
+}
+
 /// The revision of the pack with this name. Of a pack without a name, only [`PACK_REVISION`] is known.
 #[must_use]
 pub fn pack_revision(pack: &str) -> u32 {
     let name = if pack.starts_with("./") { SHARED_FUNCTIONS } else { pack };
-    PACK_REVISIONS.iter().find(|(known, _)| *known == name).map_or(PACK_REVISION, |(_, revision)| *revision)
+    pack_revisions().find(|(known, _)| *known == name).map_or(PACK_REVISION, |(_, revision)| revision)
 }
