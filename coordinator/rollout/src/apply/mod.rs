@@ -182,6 +182,7 @@ impl State {
         transition.fire_deadlines();
         transition.cut_halted_occurrences_short();
         transition.reconcile();
+        transition.follow_shared_versions();
         transition.follow_drains();
         transition.reconcile_tasks(&surroundings);
         transition.follow_schedules();
@@ -271,6 +272,7 @@ impl Transition<'_> {
                 self.apply_group(&released::group_patch(patch, Some(*kill_action)))
             }
             Command::DeleteGroup { group } => self.delete_group(group),
+            Command::DeleteAdoptedGroup { group } => self.delete_adopted_group(group),
             Command::Assign { group, patch } => self.assign(group, patch),
             Command::ApproveAssignment { group } => self.approve_assignment(group),
             Command::CreateChannel { channel } => self.create_channel(channel),

@@ -48,6 +48,7 @@ pub(crate) mod quorum;
 pub(crate) mod recheck;
 pub(crate) mod routine_upgrade;
 pub(crate) mod schedule;
+pub(crate) mod shared_versions;
 pub(crate) mod soak;
 pub(crate) mod start_checks;
 pub(crate) mod step_sets;

@@ -3,6 +3,7 @@
 use rollcall_ident::NodeId;
 
 use crate::model::answer::{Cause, Reason, WaitingOn};
+use crate::model::schedule::SharedVersion;
 use crate::model::state::{DeadlineKey, Phase, Rollout, State};
 use crate::model::task::PatchWait;
 use crate::rules::candidate::Candidate;
@@ -46,6 +47,7 @@ pub(crate) fn has_waiting_work(slow: &Candidate<'_>) -> bool {
     // A primary waits for the slow member in any case.
     let has_replica = rollout.queue.first().is_some_and(|(rank, _)| !rank.goes_last() && !rank.is_primary);
     has_replica
+        || slow.upgrade_terms().is_some_and(|terms| terms.shared_version == Some(SharedVersion::GoesFirst))
         || on_machine.any(|other| other.id != rollout.id && other.ends_by_itself() && !other.queue.is_empty())
         || state.open_tasks().any(|task| {
             task.queued_since.is_some()

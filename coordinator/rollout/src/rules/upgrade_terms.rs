@@ -6,7 +6,7 @@
 use rollcall_ident::Feature;
 
 use crate::model::answer::{Cause, WaitingOn};
-use crate::model::schedule::{ScheduleSpec, UpgradeTerms};
+use crate::model::schedule::{ScheduleSpec, SharedVersion, UpgradeTerms};
 use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State};
 use crate::model::task::PatchWait;
 use crate::model::testing::planted::{Planted, is_planted};
@@ -74,7 +74,11 @@ impl UpgradeTerms {
 /// The gate of the grant and of both commit points.
 pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let Some(terms) = candidate.upgrade_terms() else { return Ok(()) };
-    wait_by_terms(candidate, terms).map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))
+    wait_by_terms(candidate, terms).map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
+    match terms.shared_version {
+        Some(SharedVersion::Awaits(first)) => Err(WaitingOn::FirstAlone { node: candidate.state.name_of(first) }),
+        Some(SharedVersion::GoesFirst | SharedVersion::FailedIn(_)) | None => Ok(()),
+    }
 }
 
 fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<PatchWait> {
@@ -89,6 +93,8 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
         Some(Cause::NotSelected)
     } else if is_one_way_hop(state, group, service, &rollout.target) {
         Some(Cause::OneWayHop)
+    } else if let Some(SharedVersion::FailedIn(other)) = &terms.shared_version {
+        Some(Cause::FailedInOtherGroup { group: other.clone() })
     } else if let Some(unwell) = unwell_since_earlier_upgrade(candidate) {
         Some(Cause::UpgradedMemberUnwell { node: unwell.name.clone() })
     } else {

@@ -5,13 +5,15 @@ use rollcall_ident::{GroupName, Revision, RolloutId, UserName};
 use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::schedule::{
-    GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade, ScheduleChange, ScheduleRejection, UpgradeTerms,
+    GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade, ScheduleChange, ScheduleRejection, SharedVersion,
+    UpgradeTerms,
 };
 use crate::model::state::{AlarmKey, DeadlineKey, RolloutStatus};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::downgrade::is_target;
 use crate::rules::occurrence_groups::{members_behind, outcome_of_upgrade};
 use crate::rules::patch_terms::patience_after;
+use crate::rules::shared_versions::changed_standings;
 
 impl Transition<'_> {
     /// Makes the groups that the schedule upgrades due for a plan, unless the occurrence has started their upgrades.
@@ -103,6 +105,7 @@ impl Transition<'_> {
             outlasts_occurrence: false,
             has_changed_nothing: false,
             dependencies: Default::default(),
+            shared_version: None,
         };
         let policy = self.policy_of(id);
         self.state
@@ -119,6 +122,21 @@ impl Transition<'_> {
         let has_batches = rollout.batch.is_limited() || policy.batch_per_domain;
         if has_batches && !policy.auto_promote && !rollout.unchanged.is_empty() {
             rollout.batch.room = 0;
+        }
+    }
+
+    /// Follows the reconciliation of the groups. The gates then read one field, and search no other groups.
+    pub(in crate::apply) fn follow_shared_versions(&mut self) {
+        loop {
+            let changes = changed_standings(self.state);
+            if changes.is_empty() {
+                return;
+            }
+            for (id, standing) in changes {
+                self.terms_mut(id).shared_version = standing;
+                self.touch_last_members(id);
+            }
+            self.reconcile();
         }
     }
 
@@ -163,7 +181,12 @@ impl Transition<'_> {
         let upgrades = self.state.schedules[name].running.iter().flat_map(|running| running.upgrade_ids());
         let active: Vec<RolloutId> =
             upgrades.filter(|id| self.state.status_of(*id).is_some_and(|status| status.is_active())).collect();
-        active.into_iter().for_each(|id| self.terms_mut(id).outlasts_occurrence = true);
+        for id in active {
+            let terms = self.terms_mut(id);
+            terms.outlasts_occurrence = true;
+            // Nothing would end this wait any more.
+            terms.shared_version.take_if(|standing| !matches!(standing, SharedVersion::FailedIn(_)));
+        }
     }
 
     fn part_mut(&mut self, name: &UserName, group: &GroupName) -> &mut GroupPart {

@@ -18,8 +18,8 @@ use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, UserName, W
 
 pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
 pub use result::{LeftMachine, LeftReason, MachineMark, MachineOutcome, OccurrenceOutcome, OccurrenceResult};
-pub(crate) use upgrade::UpgradeTerms;
 pub use upgrade::{GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade};
+pub(crate) use upgrade::{SharedVersion, UpgradeTerms};
 
 use crate::model::access::Proof;
 use crate::model::assignment::Selector;

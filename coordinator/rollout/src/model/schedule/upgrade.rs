@@ -104,6 +104,18 @@ pub(crate) struct UpgradeTerms {
     pub has_changed_nothing: bool,
     /// What its members have got beside the service's own packages.
     pub dependencies: BTreeSet<PatchedVersion>,
+    pub shared_version: Option<SharedVersion>,
+}
+
+/// How an upgrade stands with those that bring the same version to other groups.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum SharedVersion {
+    /// It has the first turn of all, and others wait for that.
+    GoesFirst,
+    /// This member of another group has that turn.
+    Awaits(NodeId),
+    /// The upgrade of this group has failed.
+    FailedIn(GroupName),
 }
 
 record! { GroupPart {
@@ -113,7 +125,7 @@ record! { GroupPart {
 
 record! { UpgradeTerms {
     required: [spec, until],
-    optional: [1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies],
+    optional: [1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies, 8 shared_version],
 }}
 
 impl GroupOutcome {

@@ -297,6 +297,7 @@ causes! {
     168 CatchUpDeferred => "its catch-up waits for an occurrence of a schedule";
     169 MovesOtherGroup { group: GroupName } => "its plan also upgrades {group}, which has opted out, follows another group or is not covered";
     170 UpgradedMemberUnwell { node: NodeName } => "{node} runs these versions, and is not healthy";
+    171 FailedInOtherGroup { group: GroupName } => "the upgrade of {group} to the same version has failed or was aborted";
 }
 
 fn except(skipped: u64) -> String {
