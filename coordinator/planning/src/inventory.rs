@@ -79,16 +79,21 @@ impl Inspected {
     pub fn sightings(&self) -> Result<Vec<Sighting>, String> {
         self.obstacle_to_assignment().map_or(Ok(()), Err)?;
         let discovery = self.inventory.discovery.clone().ok_or("its agent or its peer is older than 0.5")?;
-        let sighting = |v1::DiscoveredService { unit, package, pack, cluster, problem, ports, group }| Sighting {
+        let sighting = |found: v1::DiscoveredService| Sighting {
             node: self.name.clone(),
-            unit,
-            group,
-            package,
+            // An older agent does not say.
+            is_only_listed: found.only_listed || rollcall_ident::is_only_listed(&found.unit),
+            unit: found.unit,
+            group: found.group,
+            package: found.package,
             // A newer agent may know more packs.
-            pack: Pack::find(&pack).map(|_| pack).unwrap_or_default(),
-            cluster,
-            problem,
-            ports,
+            pack: Pack::find(&found.pack).map(|_| found.pack).unwrap_or_default(),
+            cluster: found.cluster,
+            links: found.links,
+            needed_units: found.needed_units,
+            started_units: found.started_units,
+            problem: found.problem,
+            ports: found.ports,
         };
         Ok(discovery.services.into_iter().map(sighting).collect())
     }

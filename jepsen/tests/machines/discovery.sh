@@ -25,8 +25,8 @@ discover_and_adopt() {
     before=$(process_of redis-server $MEMBERS)
     answers 0 "--nodes m1,m2,m3 --pack redis-cluster" discover
     answers 0 "--nodes m4 --pack redis-cluster" discover
-    answers 0 "--nodes m5 --package redis-server" discover
-    answers 0 "--nodes m1,m2 --package memcached --check 11211" discover
+    answers 0 "--nodes m5 --pack redis " discover
+    answers 0 "--nodes m1,m2 --package memcached --set listen_port=11211" discover
     rollcall --context ben login "$(rollcall invite user ben --role operator | grep -o 'rollcall-user-[^ ]*')"
     rollcall context use default
     answers 1 admin --context ben discover

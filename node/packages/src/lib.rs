@@ -50,7 +50,7 @@ pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};
 pub use platform::platform;
 pub use processes::{StaleUnit, has_pidfds, watch_exit};
-pub use running_services::{RunningService, is_unit_among, owner_of_file, running_services};
+pub use running_services::{RunningService, is_unit_among, owner_of_unit_file, running_services};
 pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, find_stale, survey};
 pub use systemd::was_killed_at_end_of_boot;
 pub use transaction::{Folders, Transactions};

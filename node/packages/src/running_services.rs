@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::Result;
 use crate::manager::detect_if_any;
 use crate::systemd;
+use crate::units::Units;
 
 /// An active service with a main process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +16,8 @@ pub struct RunningService {
     pub user: String,
     /// The path of its unit file.
     pub unit_file: String,
+    /// A patch would not restart it.
+    pub is_only_listed: bool,
 }
 
 /// Whether one of these shell patterns matches the unit's name.
@@ -23,11 +26,11 @@ pub fn is_unit_among(unit: &str, patterns: &[impl AsRef<str>]) -> bool {
     patterns.iter().any(|pattern| glob::Pattern::new(pattern.as_ref()).is_ok_and(|it| it.matches(unit)))
 }
 
-/// Lists them. Without systemd there are none.
+/// Lists them. Without systemd there are none. `spared` are the patterns of the machine's `no_restart`.
 ///
 /// # Errors
 /// systemd can't be asked.
-pub fn running_services() -> Result<Vec<RunningService>> {
+pub fn running_services(spared: &[String]) -> Result<Vec<RunningService>> {
     if !systemd::is_running() {
         return Ok(Vec::new());
     }
@@ -36,16 +39,23 @@ pub fn running_services() -> Result<Vec<RunningService>> {
     let services = units.into_iter().filter_map(|mut unit| {
         let mut property = |name: &str| unit.remove(name).unwrap_or_default();
         let user = if property("DynamicUser") == "yes" { String::new() } else { property("User") };
-        let service = RunningService { name: property("Id"), user, unit_file: property("FragmentPath") };
+        let service =
+            RunningService { name: property("Id"), user, unit_file: property("FragmentPath"), is_only_listed: false };
         (!["", "0"].contains(&property("MainPID").as_str())).then_some(service)
     });
-    Ok(services.collect())
+    let mut services: Vec<RunningService> = services.collect();
+    let known = Units::load(services.iter().map(|service| &service.name), spared)?;
+    services.iter_mut().for_each(|service| service.is_only_listed = known.is_only_listed(&service.name, &[]));
+    Ok(services)
 }
 
-/// The package that has this file, if there is one.
+/// The package that has this unit file, or else the one that ships a unit of that name.
 ///
 /// # Errors
 /// The package manager can't be asked.
-pub fn owner_of_file(path: &str) -> Result<Option<String>> {
-    detect_if_any()?.map_or(Ok(None), |manager| manager.owner_of(path))
+pub fn owner_of_unit_file(path: &str) -> Result<Option<String>> {
+    let Some((manager, (_, name))) = detect_if_any()?.zip(path.rsplit_once('/')) else { return Ok(None) };
+    let template = name.split_once('@').map(|(stem, _)| format!("{stem}@.service"));
+    let shipped = [name.to_owned()].into_iter().chain(template).map(|name| format!("/usr/lib/systemd/system/{name}"));
+    [path.to_owned()].into_iter().chain(shipped).find_map(|file| manager.owner_of(&file).transpose()).transpose()
 }

@@ -14,6 +14,8 @@ check_url=''
 check_port=''
 # The host of check_port, if not the address where the service listens
 check_host=''
+# Healthy if the unit listens on this TCP port; the check does not connect
+listen_port=''
 # Healthy if this command exits with 0
 check_command=''
 # The service's own log file, for `rollcall logs` and for a failed step

@@ -67,7 +67,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use ring::digest::{Context, SHA256};
-    use rollcall_ident::{PACK_REVISIONS, SHARED_FUNCTIONS, pack_revision};
+    use rollcall_ident::{SHARED_FUNCTIONS, pack_revision, pack_revisions};
 
     use super::*;
 
@@ -86,9 +86,18 @@ mod tests {
     }
 
     #[test]
+    fn peers_know_the_units_of_the_packs_that_hold_data() {
+        for rules in crate::recipes::Pack::all().map(|pack| pack.adoption_rules()) {
+            for unit in &rules.units {
+                assert_eq!(rollcall_ident::is_database(&unit.replace("[1-9][0-9]", "17")), rules.holds_data, "{unit}");
+            }
+        }
+    }
+
+    #[test]
     fn changed_pack_has_a_new_revision() {
         let packs: BTreeMap<_, _> = built_in_packs().chain([SHARED_FUNCTIONS]).map(|it| (it, digest_of(it))).collect();
-        assert!(packs.keys().eq(BTreeMap::from(PACK_REVISIONS).keys()));
+        assert!(packs.keys().eq(BTreeMap::from_iter(pack_revisions()).keys()));
         let lines: String =
             packs.iter().map(|(pack, digest)| format!("{pack} {} {digest}\n", pack_revision(pack))).collect();
         assert!(

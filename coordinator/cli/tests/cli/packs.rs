@@ -29,7 +29,9 @@ fn every_listed_pack_is_written_with_its_listed_defaults() {
     let list: Value = serde_json::from_slice(&rollcall().args(["pack", "-o", "json"]).unwrap().stdout).unwrap();
     let packs = list["items"].as_array().unwrap();
     let names: Vec<_> = packs.iter().map(|pack| pack["name"].as_str().unwrap()).collect();
-    assert_eq!(names, rollcall_ident::PACK_REVISIONS.map(|(name, _)| name)[1..]);
+    let mut with_revisions: Vec<_> = rollcall_ident::pack_revisions().skip(1).map(|(name, _)| name).collect();
+    with_revisions.sort_unstable();
+    assert_eq!(names, with_revisions);
     for (name, listed) in names.iter().zip(packs) {
         let depot = tempfile::tempdir().unwrap();
         let ident = stdout(&pack(depot.path(), name, "acme/db/1.0", &[]));

@@ -1,26 +1,26 @@
-//! Sorts the services that the nodes have found into clusters, and says how each is adopted.
+//! Says what becomes of each service that the nodes have found: how it is adopted, or why it is not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One running unit of one node.
+use rollcall_ident::is_machine_daemon;
+
+use super::grouping::{Partners, Sighting, partners_among};
+
+/// The pack for any package.
+const GENERIC: &str = "generic";
+
+/// Linux chooses a port from here on for a server that asks for any, so it changes with a restart.
+const FIRST_EPHEMERAL_PORT: u32 = 32768;
+
+/// A group that exists.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sighting {
-    /// The node's name.
-    pub node: String,
-    /// The unit.
-    pub unit: String,
-    /// The group that has it, or empty.
-    pub group: String,
-    /// The package with its unit file, or empty.
-    pub package: String,
-    /// The pack that has recognized it or can't tell, or empty.
-    pub pack: String,
-    /// What all members of its cluster say, or empty.
-    pub cluster: String,
-    /// Why the pack can't tell.
-    pub problem: String,
-    /// The TCP ports on which it listens.
-    pub ports: Vec<u32>,
+pub struct ExistingGroup {
+    /// Its full name.
+    pub name: String,
+    /// Its pack, if a member has reported one.
+    pub pack: Option<String>,
+    /// The units that its members were adopted with.
+    pub units: BTreeSet<String>,
 }
 
 /// Units of no group that belong together.
@@ -28,83 +28,213 @@ pub struct Sighting {
 pub struct Cluster {
     /// Its members, in the order of their nodes.
     pub members: Vec<Sighting>,
-    /// The arguments of `rollcall adopt`, or why it needs a person.
-    pub adoption: Result<Vec<String>, String>,
+    /// The arguments of `rollcall adopt`, or why there are none.
+    pub adoption: Result<Vec<String>, NotAdopted>,
 }
 
-/// The clusters with members that no group has. `taken` are the names of the groups, of which new ones get none.
+/// Why `discover` does not adopt some units.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NotAdopted {
+    /// A group would tie unrelated machines to one budget.
+    #[error("it is a usual daemon of every machine")]
+    MachineDaemon,
+    /// The upgrade of a group would restart it.
+    #[error("a patch only lists it, but an upgrade would restart it")]
+    OnlyListed,
+    /// This other unit decides where it runs.
+    #[error("{0} starts and stops it")]
+    StartedBy(String),
+    /// The user has said so.
+    #[error("--exclude names it")]
+    Excluded,
+    /// Its cluster or its group is unknown.
+    #[error("{0}")]
+    Unknown(String),
+    /// No single command can adopt it.
+    #[error("{0}")]
+    Unsupported(String),
+}
+
+impl NotAdopted {
+    /// The name of the reason, if it needs no person.
+    #[must_use]
+    pub fn left_to_patch(&self) -> Option<&'static str> {
+        match self {
+            Self::MachineDaemon => Some("machine_daemon"),
+            Self::OnlyListed => Some("only_listed"),
+            Self::StartedBy(_) => Some("started_by_other"),
+            Self::Excluded => Some("excluded"),
+            Self::Unknown(_) | Self::Unsupported(_) => None,
+        }
+    }
+}
+
+impl Cluster {
+    /// What `--exclude` compares with: its units, packages, pack and group.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let of_members = self.members.iter().flat_map(|member| [&member.unit, &member.package, &member.pack]);
+        let names = of_members.chain(self.adoption.iter().map(|arguments| &arguments[0]));
+        let names = names.filter(|name| !name.is_empty());
+        names.flat_map(|name| [name.as_str(), name.trim_end_matches(".service").trim_end_matches(".default")])
+    }
+}
+
+/// The clusters with members that no group has. It never splits or merges the existing groups.
 #[must_use]
-pub fn clusters_among(sightings: &[Sighting], taken: &BTreeSet<String>) -> Vec<Cluster> {
-    let mut by_cluster = BTreeMap::<_, Vec<&Sighting>>::new();
-    for sighting in sightings {
-        let unit = if sighting.cluster.is_empty() { sighting.unit.as_str() } else { "" };
-        let key = (sighting.pack.is_empty(), &sighting.pack, &sighting.cluster, unit, &sighting.problem);
-        by_cluster.entry(key).or_default().push(sighting);
-    }
-    let mut taken = taken.clone();
-    let clusters = by_cluster.into_values().filter_map(|all| {
-        let members: Vec<Sighting> = all.iter().filter(|it| it.group.is_empty()).map(|it| (*it).clone()).collect();
-        // A new member shares the budget of the cluster's other members.
-        let group = all.iter().find(|it| !it.group.is_empty() && !it.cluster.is_empty()).map(|it| it.group.as_str());
-        (!members.is_empty())
-            .then(|| Cluster { adoption: adoption_of(&members, group, sightings, &mut taken), members })
-    });
-    clusters.collect()
-}
-
-fn adoption_of(
-    members: &[Sighting],
-    group: Option<&str>,
-    all: &[Sighting],
-    taken: &mut BTreeSet<String>,
-) -> Result<Vec<String>, String> {
-    let first = &members[0];
-    let nodes: Vec<&str> = members.iter().map(|member| member.node.as_str()).collect();
-    if !first.problem.is_empty() {
-        return Err(format!("the pack {} can't tell its cluster: {}", first.pack, first.problem));
-    } else if nodes.iter().collect::<BTreeSet<_>>().len() < nodes.len() {
-        return Err("a machine has several of its members, but a group has one on each machine".to_owned());
-    } else if first.pack.is_empty() && first.package.is_empty() {
-        return Err("no package has its unit; see `rollcall deploy --help`".to_owned());
-    }
-    let is_unsure = |it: &&Sighting| it.pack == first.pack && !it.group.is_empty() && !it.problem.is_empty();
-    if let Some(other) = all.iter().find(is_unsure).filter(|_| group.is_none() && !first.cluster.is_empty()) {
-        return Err(format!(
-            "it may belong to {}, whose member {} can't tell: {}",
-            other.group, other.node, other.problem
-        ));
-    }
-    let name = group.map_or_else(|| free_name(first, taken), str::to_owned);
-    let mut arguments = vec![name, "--nodes".to_owned(), nodes.join(",")];
-    let mut add = |option: &str, value: &str| arguments.extend([option.to_owned(), value.to_owned()]);
-    match (group, first.pack.as_str()) {
-        (Some(_), _) => {}
-        (None, "") => {
-            add("--package", &first.package);
-            let is_common = |port: &&u32| members.iter().all(|member| member.ports.contains(port));
-            first.ports.iter().find(is_common).into_iter().for_each(|port| add("--check", &port.to_string()));
-        }
-        (None, pack) => add("--pack", pack),
-    }
-    let has_twin = |member: &Sighting| {
-        all.iter().any(|it| it.node == member.node && it.unit != member.unit && it.package == member.package)
+pub fn clusters_among(sightings: &[Sighting], groups: &[ExistingGroup]) -> Vec<Cluster> {
+    let mut estate = Estate::of(sightings, groups);
+    let (started, others): (Vec<_>, Vec<_>) =
+        sightings.iter().partition(|sighting| sighting.group.is_empty() && estate.starter_of(sighting).is_some());
+    let all = partners_among(others.into_iter()).into_iter().chain(partners_among(started.into_iter()));
+    let cluster = |partners: Partners<'_>| Cluster {
+        adoption: estate.adoption_of(&partners),
+        members: partners.members.into_iter().cloned().collect(),
     };
-    if first.pack.is_empty() || members.iter().any(has_twin) {
-        if members.iter().any(|member| member.unit != first.unit) {
-            return Err("its units have different names; adopt its machines one by one, with --unit".to_owned());
-        }
-        add("--unit", &first.unit);
-    }
-    Ok(arguments)
+    all.map(cluster).collect()
 }
 
-/// `redis` for the pack `redis-cluster`, and `redis-2` if that is taken.
-fn free_name(sighting: &Sighting, taken: &mut BTreeSet<String>) -> String {
-    let source = if sighting.pack.is_empty() { &sighting.unit } else { &sighting.pack };
-    let stem = source.split(|it: char| !it.is_ascii_alphanumeric()).find(|word| !word.is_empty()).unwrap_or("service");
-    let numbered = (2..).map(|number| format!("{stem}-{number}"));
-    let mut names = [stem.to_owned()].into_iter().chain(numbered).map(|name| name.to_ascii_lowercase());
-    names.find(|name| taken.insert(format!("{name}.default"))).expect("there are enough numbers")
+/// All that was found, and the groups.
+struct Estate<'a> {
+    groups: &'a [ExistingGroup],
+    by_node: BTreeMap<&'a str, Vec<&'a Sighting>>,
+    by_group: BTreeMap<&'a str, Vec<&'a Sighting>>,
+    /// The last number of a new group's name, by its stem.
+    last_numbers: BTreeMap<String, u32>,
+}
+
+impl<'a> Estate<'a> {
+    fn of(sightings: &'a [Sighting], groups: &'a [ExistingGroup]) -> Self {
+        let by_group = groups.iter().map(|group| (group.name.as_str(), Vec::new())).collect();
+        let mut estate = Self { groups, by_node: BTreeMap::new(), by_group, last_numbers: BTreeMap::new() };
+        for sighting in sightings {
+            estate.by_node.entry(&sighting.node).or_default().push(sighting);
+            estate.by_group.entry(&sighting.group).or_default().push(sighting);
+        }
+        estate
+    }
+
+    fn neighbours_of(&self, sighting: &Sighting) -> impl Iterator<Item = &'a Sighting> {
+        self.by_node[sighting.node.as_str()].iter().copied().filter(|other| other.unit != sighting.unit)
+    }
+
+    fn starter_of(&self, sighting: &Sighting) -> Option<&'a Sighting> {
+        self.neighbours_of(sighting).find(|other| other.started_units.contains(&sighting.unit))
+    }
+
+    fn adoption_of(&mut self, partners: &Partners<'_>) -> Result<Vec<String>, NotAdopted> {
+        let members = &partners.members[..];
+        let first = members[0];
+        self.check_adoptable(members)?;
+        let nodes = members.iter().map(|member| member.node.as_str()).collect::<Vec<_>>().join(",");
+        let group = self.group_for(partners).map_err(|doubt| {
+            NotAdopted::Unknown(format!("{doubt}; to choose its group, run `rollcall adopt GROUP --nodes {nodes}`"))
+        })?;
+        let name = group.clone().unwrap_or_else(|| self.free_name(first));
+        let mut arguments = vec![name, "--nodes".to_owned(), nodes];
+        let mut add = |option: &str, value: &str| arguments.extend([option.to_owned(), value.to_owned()]);
+        match (&group, first.pack.as_str()) {
+            (Some(_), _) => {}
+            (None, "") => {
+                add("--package", &first.package);
+                lasting_port(members).into_iter().for_each(|port| add("--set", &format!("listen_port={port}")));
+            }
+            (None, pack) => add("--pack", pack),
+        }
+        let has_twin = |member: &&Sighting| self.neighbours_of(member).any(|other| other.package == member.package);
+        if first.pack.is_empty() || members.iter().any(has_twin) {
+            if members.iter().any(|member| member.unit != first.unit) {
+                let why = "its units have different names; adopt its machines one by one, with --unit";
+                return Err(NotAdopted::Unsupported(why.to_owned()));
+            }
+            add("--unit", &first.unit);
+        }
+        // An operator may have removed a unit that the earlier members need.
+        let known = group.map(|group| needed_units(&self.by_group[group.as_str()])).unwrap_or_default();
+        needed_units(members).difference(&known).for_each(|unit| add("--needs", unit));
+        Ok(arguments)
+    }
+
+    fn check_adoptable(&self, members: &[&Sighting]) -> Result<(), NotAdopted> {
+        let first = members[0];
+        let unsupported = |why: &str| Err(NotAdopted::Unsupported(why.to_owned()));
+        if let Some(starter) = self.starter_of(first) {
+            Err(NotAdopted::StartedBy(starter.unit.clone()))
+        } else if is_machine_daemon(&first.unit) {
+            Err(NotAdopted::MachineDaemon)
+        } else if members.iter().all(|member| member.is_only_listed) {
+            Err(NotAdopted::OnlyListed)
+        } else if let Some(Sighting { node, .. }) = members.iter().find(|member| member.is_only_listed) {
+            unsupported(&format!("on {node}, {}; adopt it yourself to agree to that", NotAdopted::OnlyListed))
+        } else if !first.problem.is_empty() {
+            Err(NotAdopted::Unknown(format!("the pack {} can't tell its cluster: {}", first.pack, first.problem)))
+        } else if members.iter().map(|member| &member.node).collect::<BTreeSet<_>>().len() < members.len() {
+            unsupported("a machine has several of its members, but a group has one on each machine")
+        } else if first.pack.is_empty() && first.package.is_empty() {
+            unsupported("no package has its unit; see `rollcall deploy --help`")
+        } else {
+            Ok(())
+        }
+    }
+
+    /// The group whose budget they must share, or why that is unknown. A new group would go down beside it.
+    fn group_for(&self, partners: &Partners<'_>) -> Result<Option<String>, String> {
+        let first = partners.members[0];
+        let has_unit =
+            |group: &&ExistingGroup| partners.members.iter().any(|member| group.units.contains(&member.unit));
+        let may_fit = |group: &&ExistingGroup| {
+            group.pack.as_ref().is_none_or(|pack| pack == GENERIC || *pack == first.pack || pack.starts_with("./"))
+        };
+        let alike = self.groups.iter().filter(has_unit).filter(may_fit);
+        let mut names = partners.groups.clone();
+        if first.pack.is_empty() {
+            names.extend(alike.clone().map(|group| group.name.as_str()));
+        }
+        let is_generic = |group: &ExistingGroup| group.pack.as_deref() == Some(GENERIC);
+        match Vec::from_iter(names)[..] {
+            [] => alike.clone().find_map(|group| self.doubt_about(&group.name)).map_or(Ok(None), Err),
+            // A user's pack may count on one cluster in its group.
+            [name] if first.is_recognized() || alike.clone().all(is_generic) => Ok(Some(name.to_owned())),
+            ref several => Err(format!("it may belong to {}", several.join(" or "))),
+        }
+    }
+
+    /// Why it is unknown which cluster a group is.
+    fn doubt_about(&self, group: &str) -> Option<String> {
+        let members = &self.by_group[group];
+        match members.iter().find(|member| !member.problem.is_empty()) {
+            Some(Sighting { node, problem, .. }) => {
+                Some(format!("it may belong to {group}, whose member {node} can't tell: {problem}"))
+            }
+            None => {
+                members.is_empty().then(|| format!("it may belong to {group}, whose members are down or do not answer"))
+            }
+        }
+    }
+
+    /// `redis` for the pack `redis-cluster`, and `redis-2` if that is taken.
+    fn free_name(&mut self, sighting: &Sighting) -> String {
+        let source = if sighting.pack.is_empty() { &sighting.unit } else { &sighting.pack };
+        let mut words = source.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let stem = words.find(|word| !word.is_empty()).unwrap_or("service").to_ascii_lowercase();
+        let number = self.last_numbers.entry(stem.clone()).or_default();
+        loop {
+            *number += 1;
+            let name = if *number == 1 { stem.clone() } else { format!("{stem}-{number}") };
+            if !self.by_group.contains_key(format!("{name}.default").as_str()) {
+                return name;
+            }
+        }
+    }
+}
+
+fn needed_units<'a>(members: &[&'a Sighting]) -> BTreeSet<&'a String> {
+    members.iter().flat_map(|member| member.needed_units.iter().chain(&member.started_units)).collect()
+}
+
+/// A port on which all members listen, also after a restart.
+fn lasting_port(members: &[&Sighting]) -> Option<u32> {
+    let is_common = |port: &u32| members.iter().all(|member| member.ports.contains(port));
+    members[0].ports.iter().copied().filter(is_common).find(|port| members.len() > 1 || *port < FIRST_EPHEMERAL_PORT)
 }
 
 /// The pack for `adopt` without one. Of several packs that every node has, the group's name chooses.

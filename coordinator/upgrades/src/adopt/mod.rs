@@ -2,12 +2,14 @@
 
 mod account;
 mod discovery;
+mod grouping;
 mod placement;
 mod platforms;
 mod search;
 
 pub use account::Proposed;
-pub use discovery::{Cluster, Sighting, clusters_among, pack_for};
+pub use discovery::{Cluster, ExistingGroup, NotAdopted, clusters_among, pack_for};
+pub use grouping::Sighting;
 pub use placement::{CatchUp, Effect, Placement};
 pub use platforms::pins_across_platforms;
 pub use search::{Adoptee, Finding, Search};

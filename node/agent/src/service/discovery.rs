@@ -30,6 +30,10 @@ const LIMIT: Duration = Duration::from_secs(20);
 const OF_THE_SYSTEM: [&str; 7] =
     ["ssh.service", "ssh@*", "sshd.service", "sshd@*", "rollcall-*", "systemd-*", "rpc*.service"];
 
+/// BOUND: the words in one list of a `detect`, and the characters of a word.
+const MAX_WORDS: usize = 2000;
+const MAX_WORD_LENGTH: usize = 255;
+
 /// The exit code with which `detect` says that the unit is not the service of its pack.
 const OTHER_SERVICE: i32 = 1;
 
@@ -42,11 +46,16 @@ struct Rules {
     helper_units: Vec<String>,
     #[serde(default)]
     holds_data: bool,
+    /// The packs that must all have said no.
+    #[serde(default)]
+    yields_to: Vec<String>,
 }
 
 static PACKS: LazyLock<Vec<(&str, Rules)>> = LazyLock::new(|| {
     let rules_of = |name| toml::from_str(built_in_text(&format!("{name}/adopt.toml"))).expect("a pack has valid rules");
-    built_in_packs().map(|name| (name, rules_of(name))).collect()
+    let mut packs: Vec<(&str, Rules)> = built_in_packs().map(|name| (name, rules_of(name))).collect();
+    packs.sort_by_key(|(_, rules)| !rules.yields_to.is_empty());
+    packs
 });
 
 /// A running unit.
@@ -60,12 +69,27 @@ pub struct Discovered {
     pub package: String,
     /// The pack that has recognized it or can't tell, or empty.
     pub pack: String,
-    /// What all members of its cluster say, or empty.
-    pub cluster: String,
+    /// What that pack says.
+    pub detection: Detection,
     /// Why that pack can't tell.
     pub problem: String,
     /// The TCP ports on which it listens.
     pub ports: BTreeSet<u16>,
+    /// A patch would not restart it.
+    pub is_only_listed: bool,
+}
+
+/// What `detect` says of a unit that it recognizes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Detection {
+    /// What all members of its cluster say, or empty.
+    pub cluster: String,
+    /// Units that share one of these belong together.
+    pub links: Vec<String>,
+    /// The other units that it needs.
+    pub needed_units: Vec<String>,
+    /// Those that it starts and stops itself.
+    pub started_units: Vec<String>,
 }
 
 /// Whether a pack for a database knows units of this name.
@@ -83,7 +107,7 @@ pub async fn discover(
     scratch: &Path,
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Vec<Discovered>, String> {
-    let services: Vec<RunningService> = ask(Question::RunningServices, LIMIT).await?;
+    let services: Vec<RunningService> = ask(Question::RunningServices(node.spared_units.clone()), LIMIT).await?;
     let runs_here = |rules: &&Rules| services.iter().any(|service| is_unit_among(&service.name, &rules.units));
     let helpers: Vec<&String> =
         PACKS.iter().map(|(_, rules)| rules).filter(runs_here).flat_map(|it| &it.helper_units).collect();
@@ -95,11 +119,7 @@ pub async fn discover(
         }
         let state = bus.peek(&service.name).await.map_err(|error| format!("{}: {error}", service.name))?;
         let addresses = listening_addresses(state.main_pid);
-        let packs: Vec<&str> = PACKS
-            .iter()
-            .filter(|(_, rules)| is_unit_among(&service.name, &rules.units))
-            .map(|(name, _)| *name)
-            .collect();
+        let packs: Vec<_> = PACKS.iter().filter(|(_, rules)| is_unit_among(&service.name, &rules.units)).collect();
         let group = node.group_of(&state).map(|group| group.to_string()).unwrap_or_default();
         if packs.is_empty() && (!group.is_empty() || addresses.iter().all(|it| it.ip().is_loopback())) {
             continue;
@@ -107,15 +127,19 @@ pub async fn discover(
         let package: Option<String> = ask(Question::OwnerOf(service.unit_file.clone()), LIMIT).await?;
         let ports = addresses.iter().map(std::net::SocketAddr::port).collect();
         let (unit, package) = (service.name.clone(), package.unwrap_or_default());
-        let mut found = Discovered { unit, group, package, ports, ..Discovered::default() };
-        for pack in packs {
+        let is_only_listed = service.is_only_listed;
+        let mut found = Discovered { unit, group, package, ports, is_only_listed, ..Discovered::default() };
+        for (pack, rules) in packs {
+            if rules.yields_to.contains(&found.pack) {
+                continue;
+            }
             match detect(pack, node, scratch, &service, &state).await {
                 Ok(None) => {}
-                Ok(Some(cluster)) => {
-                    found = Discovered { pack: pack.to_owned(), cluster, problem: String::new(), ..found };
+                Ok(Some(detection)) => {
+                    found = Discovered { pack: (*pack).to_owned(), detection, problem: String::new(), ..found };
                     break;
                 }
-                Err(problem) => (found.pack, found.problem) = (pack.to_owned(), mask_secrets(&problem)),
+                Err(problem) => (found.pack, found.problem) = ((*pack).to_owned(), mask_secrets(&problem)),
             }
         }
         all.push(found);
@@ -123,7 +147,7 @@ pub async fn discover(
     Ok(all)
 }
 
-/// The unit's cluster, or `None` if it is not the pack's service. The hook runs as the server's user if the pack's other
+/// `None` if the unit is not the pack's service. The hook runs as the server's user if the pack's other
 /// hooks do.
 async fn detect(
     pack: &str,
@@ -131,7 +155,7 @@ async fn detect(
     scratch: &Path,
     service: &RunningService,
     state: &UnitState,
-) -> Result<Option<String>, String> {
+) -> Result<Option<Detection>, String> {
     let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
     let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
     let of_unit = || Account::find_by_name_or_id(&service.user).filter(|account| account.uid != 0);
@@ -164,8 +188,17 @@ async fn detect(
     let (path, log, user) = (folder.join("hooks/detect"), folder.join("log"), Ok(user));
     let (hook, folder, token) = (Hook::Detect, folder.to_owned(), new_token());
     let end = HookRun { hook, path, folder, environment, timeout: LIMIT, user, log, token, worker: None }.run().await;
+    let words = |key: &str| {
+        let all = end.output.status_lines.get(key).unwrap_or_default().split_whitespace();
+        all.take(MAX_WORDS).map(|word| word.chars().take(MAX_WORD_LENGTH).collect()).collect()
+    };
     match end.exit {
-        Exit::Code(0) => Ok(Some(end.output.status("cluster").unwrap_or_default().chars().take(200).collect())),
+        Exit::Code(0) => Ok(Some(Detection {
+            cluster: end.output.status("cluster").unwrap_or_default().chars().take(200).collect(),
+            links: words("links"),
+            needed_units: words("needs"),
+            started_units: words("starts"),
+        })),
         Exit::Code(OTHER_SERVICE) => Ok(None),
         _ => Err(end.last_line().map_or_else(|| end.summary(hook), str::to_owned)),
     }

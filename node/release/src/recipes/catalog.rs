@@ -71,6 +71,9 @@ pub struct AdoptionRules {
     /// The agents leave these units out of a discovery.
     #[serde(default, rename = "helper_units")]
     _helper_units: Vec<String>,
+    /// The agents ask this pack only if all of those have said no.
+    #[serde(default)]
+    pub yields_to: Vec<String>,
     /// The service is a database or a broker, which a restart without hooks can harm.
     #[serde(default)]
     pub holds_data: bool,

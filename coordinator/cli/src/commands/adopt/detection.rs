@@ -45,9 +45,9 @@ pub(super) async fn warn_of_better_pack(args: &AdoptArgs, request: &v1::AssignRe
     let adopted = sightings.filter(|it| units.contains(&(&it.node, &it.unit)));
     let warning = |it: Sighting| {
         let pack = Pack::find(&it.pack).ok().filter(holds_data)?;
-        let (verb, name) = (if it.problem.is_empty() { "belongs" } else { "may belong" }, &pack.name);
+        let (verb, name) = (if it.problem.is_empty() { "needs" } else { "may need" }, &pack.name);
         let text = format!(
-            "{} {verb} to a cluster of {}, and a restart without its hooks can lose data or the quorum; use --pack {name}",
+            "{} {verb} the pack for {}, because a restart without its hooks can lose data or the quorum; use --pack {name}",
             it.unit,
             pack.service()
         );

@@ -9,7 +9,7 @@ mod view;
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
+use rollcall_ident::{GroupName, PackageName, ReleaseIdent, UnitName};
 use rollcall_planning::{PackRelease, usable_form};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{GENERIC, Pack, Recipe};
@@ -19,7 +19,8 @@ use rollcall_upgrades::adopt::{Effect, Placement, Proposed};
 use self::catch_up::CatchUps;
 use self::releases::{Releases, earlier_release};
 use self::search::{Found, adoptees, find_services};
-use self::view::{AdoptView, NodeView, policy_text};
+pub(super) use self::view::policy_text;
+use self::view::{AdoptView, NodeView};
 use crate::commands::pack::{parse_pack, warn_of_old_form};
 use crate::display::view::{AssignmentView, GroupView, MemberView};
 use crate::flows::guided::{
@@ -31,7 +32,9 @@ use crate::remote::app::App;
 use crate::remote::groups;
 
 /// The setting with the user of a pack's hooks.
-const USER_SETTING: &str = "user";
+pub(super) const USER_SETTING: &str = "user";
+
+const NEEDED_UNITS: &str = "needed_units";
 
 /// Make a service that runs as a systemd unit into a group, without restarting it
 #[derive(Debug, clap::Args)]
@@ -55,10 +58,13 @@ pub struct AdoptArgs {
     /// The systemd unit, or a pattern for it [default: the one that the package has]
     #[arg(long, value_name = "UNIT")]
     unit: Option<String>,
+    /// Add other units of the machine that the service needs to the policy key needed_units
+    #[arg(long, value_name = "UNIT,…", value_delimiter = ',')]
+    needs: Vec<UnitName>,
     #[command(flatten)]
     settings: SettingArgs,
     /// Approve another person's adoption
-    #[arg(long, conflicts_with_all = ["pack", "unit", "nodes", "label"], conflicts_with_all = SettingArgs::IDS)]
+    #[arg(long, conflicts_with_all = ["pack", "unit", "needs", "nodes", "label"], conflicts_with_all = SettingArgs::IDS)]
     approve: bool,
     #[command(flatten)]
     consent: ConsentArgs,
@@ -144,10 +150,9 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let is_needed = AssignmentView::is_changed_by(current, &request);
     view.changed = is_needed && AssignmentView::is_changed_by(proposed, &request);
     view.awaits_approval = is_needed && !view.changed;
+    let policy = policy_changes(args, group, recipe.pack(), earlier.as_ref().filter(|_| target.is_none()));
     if view.changed {
         warn_of_old_form(&form, app);
-        // An operator's later changes of the policy stay.
-        let policy = if current.is_none() { recipe.pack().adoption_rules().policy } else { toml::Table::new() };
         if !confirm(args, &policy, view, app)? {
             return Ok(Exit::Done);
         }
@@ -160,12 +165,40 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
         let assigned = assign(request, args.write.clone(), app).await?;
         view.revision = assigned.revision;
         view.awaits_approval = assigned.group.proposed_assignment.is_some();
+    } else if !is_needed && !policy.is_empty() {
+        view.changed = true;
+        if !confirm(args, &policy, view, app)? {
+            return Ok(Exit::Done);
+        }
+        declare_group(name, &package, &policy, &args.write, app).await?;
     }
     if view.awaits_approval {
         let approval = format!("another person runs `rollcall adopt {name} --approve`");
         return say(&format!("{name} requires approvals: no hook runs until {approval}"), app);
     }
     check_members(name, view, app).await
+}
+
+/// The pack's policy for a first adoption or if the `replaced` release has another pack, and further needed units.
+/// An operator's later changes stay.
+fn policy_changes(
+    args: &AdoptArgs,
+    group: Option<&GroupView>,
+    pack: &Pack,
+    replaced: Option<&PackRelease>,
+) -> toml::Table {
+    let is_first = group.is_none_or(|group| group.assignment.is_none());
+    let is_other_pack = replaced.is_some_and(|release| release.recipe.pack().name != pack.name);
+    let mut policy = if is_first || is_other_pack { pack.adoption_rules().policy } else { toml::Table::new() };
+    let of_pack: Option<Vec<String>> = policy.get(NEEDED_UNITS).and_then(|units| units.clone().try_into().ok());
+    let mut needed = of_pack.or_else(|| group?.policy.needed_units.clone()).unwrap_or_default();
+    for unit in &args.needs {
+        if !needed.iter().any(|known| known.parse().as_ref() == Ok(unit)) {
+            needed.push(unit.to_string());
+            policy.insert(NEEDED_UNITS.to_owned(), needed.clone().into());
+        }
+    }
+    policy
 }
 
 /// The group's pack and settings, with those that the options change. Another pack begins with its defaults.
@@ -300,11 +333,13 @@ async fn check_members(name: &GroupName, view: &mut AdoptView, app: &App) -> Out
     };
     let failing = view.nodes.iter().filter(|node| !node.health.as_deref().is_some_and(passes)).count();
     let short = name.as_str().trim_end_matches(".default");
+    let updates =
+        format!("`rollcall upgrade {short}` or a schedule now updates its packages, and `rollcall patch` does not");
     let verdict = match (failing, view.changed) {
-        (0, true) => format!("{name} is adopted; `rollcall upgrade {short}` upgrades it"),
+        (0, true) => format!("{name} is adopted; {updates}"),
         (0, false) => format!("{name} is adopted already; nothing changed"),
         _ => format!(
-            "{name} is adopted, but {failing} of {} are not healthy; repair them, or adopt again with other options",
+            "{name} is adopted, but {failing} of {} are not healthy; repair them, or adopt again with other options\n{updates}",
             view.nodes.len()
         ),
     };

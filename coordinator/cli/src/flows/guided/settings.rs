@@ -93,7 +93,8 @@ fn check_settings(text: &str) -> Result<Values, Failure> {
         }
         Some(Check::Command(command)) => vec![("check_command", command)],
     };
-    let cleared = ["check_url", "check_host", "check_port", "check_command"].map(|key| (key, String::new()));
+    let cleared =
+        ["check_url", "check_host", "check_port", "listen_port", "check_command"].map(|key| (key, String::new()));
     Ok(cleared.into_iter().chain(given).map(|(key, value)| (key.to_owned(), value)).collect())
 }
 

@@ -108,13 +108,17 @@ impl Inspector {
 }
 
 fn to_wire(found: Discovered) -> DiscoveredService {
-    let Discovered { unit, group, package, pack, cluster, problem, ports } = found;
+    let Discovered { unit, group, package, pack, detection, problem, ports, is_only_listed } = found;
     DiscoveredService {
         unit,
         group,
         package,
         pack,
-        cluster,
+        cluster: detection.cluster,
+        links: detection.links,
+        needed_units: detection.needed_units,
+        started_units: detection.started_units,
+        only_listed: is_only_listed,
         problem,
         ports: ports.into_iter().map(u32::from).collect(),
     }

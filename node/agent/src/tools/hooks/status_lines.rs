@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 19] = [
     "primary",
     "version",
     "drift",
@@ -21,7 +21,11 @@ const KEYS: [&str; 15] = [
     "outage",
     "cannot_serve",
     "forgets",
+    "sites",
     "cluster",
+    "links",
+    "needs",
+    "starts",
 ];
 
 /// The keys whose lines add up. If only the last one counted, a member would lose sets.

@@ -48,7 +48,7 @@ pub enum Question {
     /// Gives a [`rollcall_packages::Staleness`], for a service with these packages and this main process.
     Stale(Vec<String>, Option<u32>),
     /// Gives the [`rollcall_packages::RunningService`]s.
-    RunningServices,
+    RunningServices(Vec<String>),
     /// Gives the package that has this file, if any.
     OwnerOf(String),
     /// Gives a [`rollcall_packages::PatchPlan`].

@@ -60,8 +60,8 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::Survey(request)) => print_json(&survey(&request)?),
         Job::Answer(Question::Plan(folders, wish)) => print_json(&Transactions::open(folders)?.plan(&wish)?),
         Job::Answer(Question::Stale(packages, pid)) => print_json(&find_stale(&packages, pid)?),
-        Job::Answer(Question::RunningServices) => print_json(&rollcall_packages::running_services()?),
-        Job::Answer(Question::OwnerOf(path)) => print_json(&rollcall_packages::owner_of_file(&path)?),
+        Job::Answer(Question::RunningServices(spared)) => print_json(&rollcall_packages::running_services(&spared)?),
+        Job::Answer(Question::OwnerOf(path)) => print_json(&rollcall_packages::owner_of_unit_file(&path)?),
         Job::Answer(Question::PlanPatch(folders, wish)) => print_json(&Transactions::open(folders)?.plan_patch(&wish)?),
         Job::Answer(Question::PreparePatch(folders, wish)) => print_json(&prepare_patch(folders, &wish)?),
         Job::Answer(Question::RestartAfterPatch(folders, rules)) => {
