@@ -25,8 +25,12 @@ pub struct UnitRecord {
     pub disabled_companions: Vec<String>,
     /// Their starts have not been queued yet.
     pub owes_companions: bool,
+    /// The units that the service starts and stops itself, as its health check has named them last.
+    pub started_units: Vec<String>,
     /// The release with which a group's assignment adopted the unit.
     pub assigned_release: Option<String>,
+    /// The agent has given the service up, so the next assignment may adopt the unit anew.
+    pub is_unassigned: bool,
     /// The last `install`. System packages replace each other, so no earlier one counts.
     pub installation: Option<Installation>,
 }

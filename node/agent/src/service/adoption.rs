@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_steps::{ServiceState, Target};
+use rollcall_steps::{Event, ServiceState, Target};
 
 use crate::context::release_to_adopt::ReleaseToAdopt;
 use crate::context::service::ServiceContext;
@@ -18,14 +18,15 @@ use crate::service::error::ServiceError;
 use crate::service::prefetch::fetch;
 
 impl ReleaseToAdopt {
-    /// Whether the unit is still to be adopted as this release. It is not once a step has changed the unit.
+    /// Whether the unit is still to be adopted as this release. It is not once a step has changed the unit, unless the
+    /// node has left the group since.
     pub(crate) fn is_due(&self, context: &ServiceContext, state: &ServiceState) -> bool {
         let record = UnitRecord::load(&context.layout);
         let is_untouched =
             state.current.as_ref().is_none_or(ReleaseIdent::is_placeholder) && record.installation.is_none();
         let replaces_earlier = self.is_assigned
             && record.assigned_release.as_ref().is_some_and(|earlier| *earlier != self.text)
-            && state.current.as_ref().map(ToString::to_string) == record.assigned_release;
+            && (record.is_unassigned || state.current.as_ref().map(ToString::to_string) == record.assigned_release);
         state.open_step().is_none() && (is_untouched || replaces_earlier)
     }
 
@@ -81,11 +82,18 @@ pub(crate) async fn register_unit(
         }
         record.name = name.to_string();
     })?;
-    let Some(wanted) = release.filter(|release| release.is_due(context, state)) else { return Ok(()) };
+    let Some(wanted) = release.filter(|release| release.is_due(context, state)) else {
+        return Ok(UnitRecord::update(&context.layout, |record| record.is_unassigned = false)?);
+    };
     let release = wanted.fetch(context).await?;
     journal.adopt(&release)?;
+    // The steps of an earlier membership end with another release.
+    if journal.state().current.as_ref() != Some(&release) {
+        journal.append(&[Event::HooksSwapped(release.clone())])?;
+    }
     UnitRecord::update(&context.layout, |record| {
         record.installation = Some(Installation::complete(&release));
+        record.is_unassigned = false;
         record.assigned_release = wanted.is_assigned.then(|| release.to_string());
     })?;
     if let Ok(loaded) = context.load(&release) {

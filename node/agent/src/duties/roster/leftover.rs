@@ -1,15 +1,17 @@
 //! Finds services that were removed from the agent's config, or unassigned. Their folders remain and their processes keep running, but
 //! the agent no longer restarts, checks or updates them.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, is_machine_daemon, is_only_listed};
 use rollcall_steps::Instance;
 
 use crate::context::config::Config;
 use crate::context::node::NodeContext;
-use crate::host::disk::{DiskError, Layout, read_state};
-use crate::service::driver::find_running;
+use crate::context::unit_record::UnitRecord;
+use crate::host::disk::{DiskError, Layout, ServiceLayout, read_state};
+use crate::host::systemd::UnitName;
+use crate::service::driver::{StartBlock, find_running};
 
-/// Returns all services but the `managed` ones, and logs each with advice.
+/// Returns all services but the `managed` ones, marks them as unassigned, and logs each with advice.
 ///
 /// # Errors
 /// [`DiskError`] if the services folder can't be read.
@@ -30,6 +32,14 @@ pub fn find_all(
         if managed.contains(&group) || !service.journal().exists() {
             continue;
         }
+        if let Err(error) =
+            UnitRecord::update(&service, |record| record.is_unassigned = record.assigned_release.is_some())
+        {
+            tracing::warn!(%group, %error, "can't record that the service is unassigned");
+        }
+        if is_left_to_patches(&service) {
+            continue;
+        }
         let running = find_running(&service, node.node_id, &group, node.boot_id, None);
         // A service that never had a release has left nothing behind.
         if running.is_none() && read_state(&service).is_ok_and(|state| state.current.is_none() && state.step.is_none())
@@ -40,6 +50,13 @@ pub fn find_all(
         found.push(group);
     }
     Ok(found)
+}
+
+/// Whether it is a unit that needs no group, and that systemd may start.
+fn is_left_to_patches(service: &ServiceLayout) -> bool {
+    let name = UnitRecord::load(service).name;
+    (is_machine_daemon(&name) || is_only_listed(&name))
+        && name.parse::<UnitName>().is_ok_and(|unit| !StartBlock::of(&unit).is_set())
 }
 
 fn name(config: &Config, group: &GroupName, running: Option<&Instance>) {
