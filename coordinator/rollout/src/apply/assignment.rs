@@ -59,6 +59,26 @@ impl Transition<'_> {
         Ok(Reply::Done)
     }
 
+    /// A machine that is off can't give its service up, so its membership ends here. Its agent follows when it returns.
+    pub(super) fn delete_adopted_group(&mut self, name: &GroupName) -> Result<Reply, Rejection> {
+        let group = self.group_to_assign(name)?;
+        if let Some(rollout) = group.active_rollout {
+            return Err(Rejection::GroupBusy { group: name.clone(), rollout });
+        }
+        let has_units = group.assignment.as_ref().is_some_and(|assignment| assignment.unit.is_some());
+        for id in group.members.keys() {
+            let node = &self.state.nodes[id];
+            // Only a member is verified and undrained.
+            if self.state.disruptions.contains_key(id) || node.is_drained() || node.is_returning() {
+                return Err(AssignmentRejection::MemberInTurn(node.name.clone()).into());
+            }
+            if has_units && self.state.assigns(&group, node) {
+                self.remove_member(*id, name);
+            }
+        }
+        self.delete_group(name)
+    }
+
     fn group_to_assign(&self, name: &GroupName) -> Result<Group, Rejection> {
         if !self.state.has(Feature::Assignments) {
             return Err(AssignmentRejection::LevelTooLow.into());

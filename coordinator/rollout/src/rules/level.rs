@@ -97,7 +97,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::ForceNodeIn { .. } => Feature::DrainFacts,
         Command::TakeBack { .. } => Feature::WayBack,
         Command::NoteProblems(_) => Feature::Vigilance,
-        Command::Schedule(_) => Feature::Schedules,
+        Command::Schedule(_) | Command::DeleteAdoptedGroup { .. } => Feature::Schedules,
         Command::NamePeer { .. } => Feature::PeerNames,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,

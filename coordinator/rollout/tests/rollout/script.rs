@@ -46,6 +46,7 @@ pub fn operator(world: &mut World, words: &[&str]) -> Option<Applied> {
         ["rollout", "finalize"] => Command::StartFinalize { group, is_due: false },
         ["rollout", kind] => Command::StartRestart { group, reboots: kind == "reboot" },
         ["grant-lock", name] => Command::GrantLock { node: world.id(name) },
+        ["delete-group", "--unassign"] => Command::DeleteAdoptedGroup { group },
         ["delete-group"] => Command::DeleteGroup { group },
         ["create-channel", name] => Command::CreateChannel { channel: name.parse().unwrap() },
         ["delete-channel", name] => Command::DeleteChannel { channel: name.parse().unwrap() },

@@ -50,7 +50,8 @@ pub async fn apply(door: &Door, access: &Access) -> Result<u64, Status> {
 
 /// Deletes a register and returns the revision of the delete.
 pub async fn delete(door: &Door, access: &Access) -> Result<u64, Status> {
-    let request = v1::DeleteGroupRequest { name: group_name(&access.key), options: Some(options(access)) };
+    let request =
+        v1::DeleteGroupRequest { name: group_name(&access.key), options: Some(options(access)), unassign: false };
     Ok(with_timeout(client(door).delete(within(TIMEOUT, request))).await?.revision)
 }
 

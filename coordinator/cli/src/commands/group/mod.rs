@@ -63,6 +63,9 @@ Examples:
         /// The group
         #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
         name: GroupName,
+        /// Also release the units that it has adopted; they keep running, and `patch` updates their packages
+        #[arg(long)]
+        unassign: bool,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -78,7 +81,7 @@ pub async fn run(command: GroupCommand, app: &App) -> Outcome {
             app.output.show(&groups)?;
             Ok(Exit::Done)
         }
-        GroupCommand::Delete { name, write } => delete(&name, write, app).await,
+        GroupCommand::Delete { name, unassign, write } => delete(&name, unassign, write, app).await,
     }
 }
 
@@ -95,8 +98,8 @@ async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Out
     Ok(Exit::Done)
 }
 
-async fn delete(name: &GroupName, write: WriteArgs, app: &App) -> Outcome {
-    let request = v1::DeleteGroupRequest { name: name.to_string(), options: Some(write.into_wire()) };
+async fn delete(name: &GroupName, unassign: bool, write: WriteArgs, app: &App) -> Outcome {
+    let request = v1::DeleteGroupRequest { name: name.to_string(), options: Some(write.into_wire()), unassign };
     let response = app.client.call(request, async |channel, request| groups(channel).delete(request).await).await?;
     let line = format!("group {name} deleted at revision {}", response.revision);
     app.output.show_change(&Changed { revision: response.revision }, &line)?;

@@ -1,7 +1,17 @@
 //! Checks of assignments.
 
+use std::collections::BTreeSet;
+
+use rollcall_ident::{Feature, ReleaseIdent, is_machine_daemon, is_only_listed};
+
 use super::{Context, Findings, Severity, few, of_group};
+use crate::derived::advice::Advice;
 use crate::derived::explain::adoption_advice;
+use crate::model::state::State;
+
+/// The settings of the generic pack that only a person sets. Discovery guesses at most a port.
+const DELIBERATE_SETTINGS: [&str; 6] =
+    ["check_url", "check_host", "check_command", "validate_command", "drain_command", "undrain_command"];
 
 pub(super) fn not_taken_up(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
@@ -26,4 +36,42 @@ pub(super) fn awaits_approval(context: &Context<'_>, found: &mut Findings) {
         let advice = adoption_advice(&group.name);
         found.add(Severity::Warning, of_group(group), text, advice);
     }
+}
+
+/// Finds the groups that guard nothing, and only hold patches up.
+pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    // Below this level, the command of the advice is refused.
+    for group in state.groups.values().filter(|_| state.has(Feature::Schedules)) {
+        let adoptions = group.assignment.iter().flat_map(|assignment| assignment.adopted.values());
+        let units: BTreeSet<&str> = adoptions.map(|adoption| adoption.unit.as_str()).collect();
+        let what = if units.iter().all(|unit| is_only_listed(unit)) {
+            "a unit that a patch only lists"
+        } else if units.iter().all(|unit| is_machine_daemon(unit)) {
+            "a usual daemon of every machine"
+        } else {
+            continue;
+        };
+        let is_guess = match &group.target {
+            Some(target) => is_guessed(state, target),
+            None => group.adopted_releases().all(|release| is_guessed(state, release)),
+        };
+        let Some(units) = few(units).filter(|_| is_guess && !group.members.is_empty()) else { continue };
+        let name = &group.name;
+        let text = format!(
+            "it has adopted {units}, {what}; `rollcall patch` leaves its packages out, and its budget can hold up the \
+             patches of all its machines"
+        );
+        let advice = Advice::run_line(format!("rollcall group delete {name} --unassign"))
+            .remark(", which leaves the units running")
+            .or(Advice::run_line(format!("rollcall upgrade {name} --check COMMAND")).when("to keep the group,"));
+        found.add(Severity::Warning, of_group(group), text, advice);
+    }
+}
+
+fn is_guessed(state: &State, release: &ReleaseIdent) -> bool {
+    state.store.get(release).is_some_and(|stored| {
+        stored.settings.get("pack").is_some_and(|pack| pack == "generic")
+            && !DELIBERATE_SETTINGS.iter().any(|key| stored.settings.contains_key(*key))
+    })
 }

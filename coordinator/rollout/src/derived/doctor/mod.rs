@@ -76,7 +76,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 81] = [
+const CHECKS: [(&str, Check); 82] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -117,6 +117,7 @@ const CHECKS: [(&str, Check); 81] = [
     ("unknown_group", groups::unknown_group),
     ("assignment_not_taken_up", assignments::not_taken_up),
     ("adoption_awaits_approval", assignments::awaits_approval),
+    ("needless_group", assignments::needless_group),
     ("node_departed", nodes::node_departed),
     ("cloned_node", copies::cloned_node),
     ("node_held", nodes::node_held),

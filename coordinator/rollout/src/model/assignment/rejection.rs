@@ -46,4 +46,7 @@ pub enum AssignmentRejection {
     /// The approver made the assignment, or uploaded one of its releases.
     #[error("{0} adopted these nodes or uploaded one of their releases, so another person must approve")]
     ApprovalBySamePerson(String),
+    /// A member would leave before it is verified and undrained. Since feature level 9.
+    #[error("{0} is drained or has not finished a turn, so it can't leave the group yet; see `rollcall explain {0}`")]
+    MemberInTurn(NodeName),
 }

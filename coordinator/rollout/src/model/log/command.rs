@@ -370,6 +370,11 @@ pub enum Command {
     },
     /// Changes a schedule, or its running occurrence. Since feature level 9.
     Schedule(Box<crate::model::schedule::ScheduleCommand>),
+    /// Deletes a group with the members that it has adopted. Since feature level 9.
+    DeleteAdoptedGroup {
+        /// The group.
+        group: GroupName,
+    },
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

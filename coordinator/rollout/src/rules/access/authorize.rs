@@ -97,6 +97,7 @@ impl Rules<'_> {
             Command::AddPeer { .. }
             | Command::ConfirmPeerHost { .. }
             | Command::Assign { .. }
+            | Command::DeleteAdoptedGroup { .. }
             | Command::SetProfile(_) => self.is_proved_admin(),
             Command::ApproveAssignment { group } => {
                 self.identity.require(Role::Approver).and_then(|()| self.covers(Some(group)))

@@ -1,6 +1,6 @@
 //! `GroupService`.
 
-use rollcall_ident::{GroupName, Revision, RolloutId};
+use rollcall_ident::{Feature, GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
 use rollcall_rollout::{Command, Rejection, State, hidden_alerts_warning};
@@ -99,9 +99,13 @@ impl GroupService for Services {
         request: Request<v1::DeleteGroupRequest>,
     ) -> Result<Response<v1::DeleteGroupResponse>, Status> {
         let caller = Caller::of(&request);
-        let v1::DeleteGroupRequest { name, options } = request.into_inner();
+        let v1::DeleteGroupRequest { name, options, unassign } = request.into_inner();
         let group = convert::required("name", &name)?;
-        let written = self.api.write(&caller, options, Command::DeleteGroup { group }).await?;
+        if unassign {
+            self.api.expect_feature(Feature::Schedules, "unassign")?;
+        }
+        let command = if unassign { Command::DeleteAdoptedGroup { group } } else { Command::DeleteGroup { group } };
+        let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::DeleteGroupResponse { revision: written.revision.0 }))
     }
 }
