@@ -207,7 +207,7 @@ fn run_names_the_machines_that_it_cannot_reach() {
     assert_refused(&run(&cluster, "--nodes node-1,db-*", "true"), &["db-*"]);
     assert_refused(&run(&cluster, "--label zone=a", "true"), &["no node"]);
     assert_refused(&run(&cluster, "--nodes node-2", "true"), &["node-2: not run: not managed"]);
-    assert_mentions(&done(&run(&cluster, "--dry-run", "true")), &["node-1: drain web.default"]);
+    assert_mentions(&done(&run(&cluster, "--dry-run", "true")), &["node-1: web.default: drained and verified"]);
     assert_eq!(cluster.items("rollout list").len(), 1);
 
     assert_mentions(&fails(&run(&cluster, "", "true"), 1), &["has missed node-2"]);
@@ -221,7 +221,8 @@ fn run_waits_for_its_approval_and_for_the_end_of_a_freeze() {
     let freeze = cluster.json("freeze create --reason audit")["freeze_id"].as_str().unwrap().to_owned();
     assert_mentions(&done(&run(&cluster, "--dry-run", "true")), &["approved it for web.default"]);
     let id = start(&cluster, "", "echo to be approved");
-    assert_mentions(&cluster.cli(&format!("rollout status {id}")), &["awaiting approval", "echo to be approved"]);
+    let shown = ["awaiting approval", "echo to be approved", "web.default: drained and verified"];
+    assert_mentions(&cluster.cli(&format!("rollout status {id}")), &shown);
     assert_refused(&cluster.run(&["rollout", "approve", &id]), &["approval_by_same_person"]);
 
     cluster.cli(&format!("rollout approve {id} --actor ben"));

@@ -147,6 +147,8 @@ pub struct ServiceFacts {
     pub cannot_serve: String,
     /// What it forgets in a restart, a reload or a switch-over.
     pub forgets: String,
+    /// Its drain and its check, if they are known.
+    pub safeguards: Option<rollcall_ident::Safeguards>,
 }
 
 impl ServiceFacts {

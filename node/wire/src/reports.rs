@@ -80,6 +80,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         planned_stop_pid,
         cannot_serve,
         forgets,
+        safeguards,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -106,6 +107,8 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         planned_stop_pid,
         cannot_serve,
         forgets,
+        verification: safeguards.map_or("", |known| known.verification.name()).to_owned(),
+        drains: safeguards.is_some_and(|known| known.drains),
     }
 }
 

@@ -146,7 +146,7 @@ packages       web 1 → 2
                libweb 2 (new)
                and 4 more
 also restarts  db.service
-also drains    db.default, twin.default
+also affects   db.default, twin.default
 also moves     twin.default
 on old files   cron.service
 

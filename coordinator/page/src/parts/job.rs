@@ -46,7 +46,7 @@ fn drain_terms(drain: &v1::DrainJob) -> Markup {
     let until = drain.until_ms.and_then(|ms| i64::try_from(ms / 1000).ok());
     html! {
         p {
-            "It drains all services and takes the node out"
+            "It runs any drain hooks of the services, and takes the node out"
             @if let Some(seconds) = until { " until " (time(Some(prost_types::Timestamp { seconds, nanos: 0 }))) }
             @if drain.waive_majority { ", with the majority waived" }
             "."
@@ -77,7 +77,7 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
                     }
                 }
             }
-            @if !only.is_empty() { div { dt { "Drains only" } dd { (group_link(only)) } } }
+            @if !only.is_empty() { div { dt { "Only for" } dd { (group_link(only)) } } }
             @if task.parallel > 1 { div { dt { "At a time" } dd { (pace) (task.parallel) } } }
             @if !task.like.is_empty() { div { dt { "Versions of" } dd { (rollout_link(&task.like)) } } }
             @if terms.keep_going { div { dt { "A machine in trouble" } dd { "is left for later" } } }

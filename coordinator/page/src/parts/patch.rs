@@ -141,7 +141,7 @@ pub fn plan(plan: &v1::PatchPlan) -> Markup {
         ("Installs", plan.changes.iter().map(change).collect(), plan.more_changes),
         ("Removes", plan.removed.iter().map(|package| format!("{} {}", package.name, package.from)).collect(), 0),
         ("Leaves out", plan.left_out.iter().map(left_out).collect(), plan.more_left_out),
-        ("Drains and restarts", line(plan.groups.join(", ")), 0),
+        ("Restarts", line(plan.groups.join(", ")), 0),
         ("Also restarts", line(plan.restarted_units.join(", ")), 0),
         ("Leaves on old files", line(plan.listed_units.join(", ")), 0),
         ("Reboots for", line(plan.reboot.clone()), 0),

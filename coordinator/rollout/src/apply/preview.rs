@@ -7,6 +7,7 @@ use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use super::Transition;
 use crate::model::answer::WaitingOn;
+use crate::model::disruption::{Scope, Stage, Work};
 use crate::model::log::Actor;
 use crate::model::state::{
     DeadlineKey, FetchFacts, Group, Health, PauseCause, PeerStanding, Phase, Prefetch, Presence, Rollout, Session,
@@ -51,6 +52,14 @@ impl Transition<'_> {
     pub(crate) fn assume_approved_like(&mut self, id: RolloutId, active: &Rollout) {
         self.rollout_mut(id).approved_groups.clone_from(&active.approved_groups);
         self.touch(&active.group);
+    }
+
+    /// Assumes that the whole machine has a turn, unless it has one already.
+    pub(crate) fn assume_turn(&mut self, node: NodeId) {
+        if self.state.disruptions.get(&node).is_none_or(|open| open.stage == Stage::Ended) {
+            self.open_disruption(node, Work::Command, Scope::Machine);
+            self.touch_node(node);
+        }
     }
 
     /// Assumes that a step in flight has succeeded.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{GroupName, Millis, NodeName, WallTime};
 
-use crate::derived::plan::{Stop, loss_of_clients};
+use crate::derived::plan::{Stop, loss_of_clients, parallel_limits};
 use crate::model::answer::NameList;
 use crate::model::policy::Mode;
 use crate::model::schedule::Schedule;
 use crate::model::state::{Group, Node, SkipCause, State, member_count};
-use crate::model::task::RebootRule;
+use crate::model::task::{Job, RebootRule};
 use crate::rules::quorum::nodes_of;
 use crate::rules::schedule::{OpenMachines, takes_scheduled_upgrades};
 
@@ -41,6 +41,9 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     for node in schedule.machines_in(state) {
         let losses = state.groups_of(node).filter_map(|(group, member)| loss_of_clients(group, member, stop));
         losses.for_each(|loss| remarks.add(node, loss));
+        for (group, member) in state.groups_of(node).filter(|(_, member)| !member.facts.cannot_drain.is_empty()) {
+            remarks.add(node, format!("{} can't be drained now: {}", group.name, member.facts.cannot_drain));
+        }
         if with_peer.contains(&node.id) {
             remarks
                 .add(node, "the peer is upgraded too, if Rollcall comes from a repository and the options allow that");
@@ -60,6 +63,9 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         adopted.extend(pending.package_groups.iter().map(GroupName::as_str));
     }
     let mut sentences = remarks.into_sentences();
+    let patch = Job::Patch(schedule.spec.patch.clone());
+    let machines = schedule.machines_in(state).map(|node| (node, None));
+    sentences.extend(parallel_limits(state, &patch, schedule.spec.parallel, machines));
     let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
     let upgraded: Vec<&str> = upgraded.map(|group| group.name.as_str()).collect();
     if !upgraded.is_empty() {

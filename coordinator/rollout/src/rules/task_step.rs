@@ -48,19 +48,7 @@ impl<'a> TaskStep<'a> {
 
     /// What the step takes down.
     pub fn scope(&self) -> Scope {
-        match (&*self.task.target, &self.step.machine().plan) {
-            (Job::Patch(_), Some(plan)) if plan.reboot.is_empty() => {
-                let mut groups = plan.groups.clone();
-                if !plan.restarted_units.is_empty() {
-                    let needing = self.state.groups_of(self.node).map(|(group, _)| group).filter(|group| {
-                        group.policy.needs_any_of(&plan.restarted_units) && !plan.groups.contains(&group.name)
-                    });
-                    groups.extend(needing.map(|group| group.name.clone()));
-                }
-                Scope::Services(groups)
-            }
-            (job, _) => job.scope_on(self.node),
-        }
+        self.task.target.planned_scope(self.state, self.node, self.step.machine().plan.as_deref())
     }
 
     /// The services that run and go down, in groups that exist.
@@ -72,10 +60,7 @@ impl<'a> TaskStep<'a> {
     /// Whether its turn counts in the budget of every group on the machine. A command may stop anything, and any service
     /// may need a unit that a patch restarts.
     pub fn uses_every_budget(&self) -> bool {
-        let restarts_anything = |plan: &PatchPlan| !(plan.groups.is_empty() && plan.restarted_units.is_empty());
-        self.task.kind.takes_turns()
-            && self.state.follows(self.task.kind.into(), TurnRule::UsesEveryBudget)
-            && self.step.machine().plan.as_deref().is_none_or(restarts_anything)
+        uses_every_budget(self.state, self.task.kind, self.step.machine().plan.as_deref())
     }
 
     /// Whether it uses the budget of a service that is unhealthy. Such a step goes first.
@@ -281,7 +266,30 @@ impl<'a> TaskStep<'a> {
     }
 }
 
+/// [`TaskStep::uses_every_budget`] for a turn with this plan.
+pub(crate) fn uses_every_budget(state: &State, kind: JobKind, plan: Option<&PatchPlan>) -> bool {
+    let restarts_anything = |plan: &PatchPlan| !(plan.groups.is_empty() && plan.restarted_units.is_empty());
+    kind.takes_turns() && state.follows(kind.into(), TurnRule::UsesEveryBudget) && plan.is_none_or(restarts_anything)
+}
+
 impl Job {
+    /// What a turn with this plan takes down on the node.
+    pub(crate) fn planned_scope(&self, state: &State, node: &Node, plan: Option<&PatchPlan>) -> Scope {
+        match (self, plan) {
+            (Self::Patch(_), Some(plan)) if plan.reboot.is_empty() => {
+                let mut groups = plan.groups.clone();
+                if !plan.restarted_units.is_empty() {
+                    let needing = state.groups_of(node).map(|(group, _)| group).filter(|group| {
+                        group.policy.needs_any_of(&plan.restarted_units) && !plan.groups.contains(&group.name)
+                    });
+                    groups.extend(needing.map(|group| group.name.clone()));
+                }
+                Scope::Services(groups)
+            }
+            (job, _) => job.scope_on(node),
+        }
+    }
+
     /// What the job takes down on the node. A patch's plan can narrow that.
     #[must_use]
     pub fn scope_on(&self, node: &Node) -> Scope {

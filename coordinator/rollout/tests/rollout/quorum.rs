@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 use rollcall_ident::{GroupName, Millis, NodeId, PeerId};
 use rollcall_rollout::{
-    Command, GroupPatch, Node, PeerFacts, PeerStanding, Phase, PolicyPatch, Reply, RolloutStatus, State, plan,
-    plan_ahead,
+    Command, GroupPatch, Job, Node, PeerFacts, PeerStanding, Phase, PolicyPatch, Reply, RolloutStatus, RunJob, State,
+    parallel_limits, plan, plan_ahead,
 };
 
 use crate::history::{Action, NAMES, action, perform, settled_world};
@@ -173,4 +173,15 @@ proptest! {
         let is_there = |node: &Node| node.services[&support::group()].release == Some(release("2"));
         prop_assert!(world.state.nodes().values().all(is_there));
     }
+}
+
+#[test]
+fn plan_says_that_the_quorum_limits_parallel() {
+    let (mut world, _) = world_with_peers();
+    NAMES.into_iter().for_each(|name| support::agent::install(&mut world, name));
+    let machines = world.state.nodes().values().map(|node| (node, None));
+    assert_eq!(
+        parallel_limits(&world.state, &Job::Run(RunJob::default()), 2, machines),
+        ["--parallel 2 is limited by the quorum of the peers on these machines: 1 of 3 at a time"]
+    );
 }

@@ -1,13 +1,17 @@
 //! Tests on Debian machines with systemd: the pages that install packages, and the scripts in `jepsen/tests/machines`.
 
 mod earlier_release;
+mod estate;
 mod exclusive;
 mod expectations;
 mod nights;
 mod observer;
 mod patches;
+mod plans;
 mod reader;
+mod redis;
 mod repositories;
+mod sites;
 mod slow_table;
 mod systemd_machines;
 mod systems;

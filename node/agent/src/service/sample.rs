@@ -2,6 +2,7 @@
 
 mod facts;
 mod role;
+mod safeguards;
 mod sets;
 mod status_file;
 
@@ -15,9 +16,11 @@ use crate::context::service::{ServiceContext, new_token};
 use crate::host::process::Exit;
 use crate::tools::hooks::{HookEnd, HookReason};
 use crate::tools::releases::Release;
+use crate::tools::site::Site;
 use facts::read_facts;
 pub(super) use facts::read_voters;
 use role::{Role, known_role, read_role};
+use safeguards::read_safeguards;
 use sets::{known_sets, read_sets};
 use status_file::StatusFile;
 
@@ -25,7 +28,7 @@ use status_file::StatusFile;
 pub(super) const UP_IS_HEALTHY_AFTER: Duration = Duration::from_secs(5);
 
 /// BOUND: the length of a detail, which appears in reports and table cells.
-const DETAIL_BYTES: usize = 200;
+pub(super) const DETAIL_BYTES: usize = 200;
 
 /// The result of one sample.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +38,7 @@ pub(super) struct Sample {
     pub primary: bool,
     pub priority: Option<u64>,
     pub facts: ServiceFacts,
+    pub sites: Vec<Site>,
 }
 
 /// Samples the service with the hooks of `release`. Its process has run for `up`. A `known_priority` takes the place of the `suitability` hook.
@@ -50,7 +54,7 @@ pub(super) async fn take_sample(
         Err(error) => {
             let (detail, primary) = (error.to_string(), known_role(&status_file));
             let facts = ServiceFacts { sets: known_sets(&status_file), ..ServiceFacts::default() };
-            return Sample { health: Health::Unknown, detail, primary, priority: None, facts };
+            return Sample { health: Health::Unknown, detail, primary, priority: None, facts, sites: Vec::new() };
         }
     };
     // Run both hooks concurrently, so that a hanging `suitability` does not delay the start of the health check.
@@ -74,13 +78,19 @@ pub(super) async fn take_sample(
     let detail: Vec<String> =
         [problem, progress, Some(detail)].into_iter().flatten().filter(|text| !text.is_empty()).collect();
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
-    Sample { health, detail, primary: is_primary, priority, facts }
+    let words = check.as_ref().and_then(|end| end.output.status_lines.get("sites")).unwrap_or_default();
+    let sites: Vec<Site> = words.split_whitespace().filter_map(Site::parse).collect();
+    let facts = ServiceFacts { safeguards: read_safeguards(&release, !sites.is_empty()), ..facts };
+    Sample { health, detail, primary: is_primary, priority, facts, sites }
 }
 
 async fn run(context: &Arc<ServiceContext>, release: &Release, hook: Hook) -> Option<HookEnd> {
     let run = context.hook_run(release, hook, HookReason::Start, None, new_token())?;
     let end = run.run().await;
     context.note_log_file(release, hook, &end.output);
+    if hook == Hook::HealthCheck {
+        context.note_started_units(&end);
+    }
     Some(end)
 }
 

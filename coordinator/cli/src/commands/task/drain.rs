@@ -58,10 +58,9 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
     }
     let mut task = planned?;
     task.machines.iter().try_for_each(refuse_skipped)?;
-    let groups: Vec<_> = task.machines.iter().flat_map(|machine| machine.drained_groups.clone()).collect();
-    let drain = if groups.is_empty() { String::new() } else { format!("drains {} and ", groups.join(", ")) };
     let page = app.output.page();
-    let mut lines = vec![format!("In its turn, {name} {drain}goes out {}.", drain_terms(&job.into()))];
+    let mut lines = vec![format!("In its turn, {name} goes out {}.", drain_terms(&job.into()))];
+    lines.extend(task.machines.iter().flat_map(|machine| machine.service_effects.clone()));
     lines.extend(approval_line(page, &task.machines, "It"));
     args.roll.consent.show(&wrap(&lines.join("\n"), page.width).join("\n"), app)?;
     let outcome = task.roll(&format!("Drain {name}?"), &args.roll, app).await;

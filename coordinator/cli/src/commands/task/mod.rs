@@ -8,7 +8,7 @@ mod script;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Millis, natural_key};
+use rollcall_ident::{Millis, escape_controls, natural_key};
 use rollcall_planning::patch::survey_of;
 use rollcall_proto::v1;
 use rollcall_upgrades::patch::Survey;
@@ -62,6 +62,8 @@ struct Task {
     /// Whether the command has started a task, or would.
     changed: bool,
     machines: Vec<MachinePlanView>,
+    /// The budgets that allow fewer machines at a time than `--parallel`, in words.
+    parallel_limits: Vec<String>,
     /// As it was when the command ended.
     rollout: Option<RolloutView>,
     #[serde(skip)]
@@ -86,6 +88,7 @@ impl Task {
         plans.sort_by_cached_key(|machine| natural_key(&machine.node_name));
         let terms = request.unattended_patch.as_ref().and_then(|patch| patch.terms);
         let survey = survey_of(&plans, terms.is_some_and(|terms| terms.keep_going));
+        let parallel_limits = plans.iter().flat_map(|machine| machine.parallel_limits.clone()).collect();
         let machines: Vec<_> = plans.into_iter().map(MachinePlanView::from).collect();
         if machines.is_empty() {
             return Err(Failure::Failed(
@@ -94,7 +97,7 @@ impl Task {
         }
         let node_ids = machines.iter().map(|machine| machine.node_id.clone()).collect();
         let request = v1::TaskRequest { node_ids, nodes: Vec::new(), labels: [].into(), ..request };
-        Ok(Self { machines, request, survey, ..Self::unplanned(roll) })
+        Ok(Self { machines, parallel_limits, request, survey, ..Self::unplanned(roll) })
     }
 
     fn unplanned(roll: &Roll) -> Self {
@@ -104,6 +107,7 @@ impl Task {
             dry_run,
             changed: false,
             machines: Vec::new(),
+            parallel_limits: Vec::new(),
             rollout: None,
             request,
             survey: Survey::default(),
@@ -120,6 +124,9 @@ impl Task {
         self.changed = true;
         for warning in self.participants().flat_map(|machine| &machine.warnings).collect::<BTreeSet<_>>() {
             app.output.note(&format!("warning: {warning}"));
+        }
+        for limit in &self.parallel_limits {
+            app.output.note(&format!("note: {}", escape_controls(limit)));
         }
         if !roll.consent.ask(question)? {
             return crate::flows::guided::say("this was a dry run; nothing was changed", app);

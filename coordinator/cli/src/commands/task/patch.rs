@@ -153,7 +153,10 @@ fn plans_of(task: &Task) -> impl Iterator<Item = (&str, &PatchPlanView)> {
 }
 
 fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
-    let mut blocks = plan_blocks(page, plans_of(task));
+    let plans = task.participants().filter_map(|machine| {
+        Some((machine.node_name.as_str(), (machine.patch.as_ref()?, machine.service_effects.as_slice())))
+    });
+    let mut blocks = plan_blocks(page, plans);
     let awaited: BTreeSet<&String> = postponed(task).map(|(machine, _)| &machine.node_id).collect();
     let skipped =
         task.machines.iter().filter(|machine| machine.skipped.is_some() && !awaited.contains(&machine.node_id));

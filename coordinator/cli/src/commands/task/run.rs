@@ -145,14 +145,18 @@ fn plan_text(task: &Task, job: &RunJobView, page: &Page) -> String {
     let verb = if job.reload { "reload" } else { "restart" };
     let restart = job.group.iter().filter(|_| job.restart || job.reload).map(|group| format!(", {verb} {group}"));
     let restart: String = restart.collect();
-    let turn_of = |machine: &MachinePlanView| match machine.drained_groups.join(", ") {
+    let turn_of = |machine: &MachinePlanView| match machine.drained_groups.len() {
         _ if job.now => "run it now, without a turn, a drain or a verification".to_owned(),
-        groups if groups.is_empty() => "run it; there is no service to drain".to_owned(),
-        groups => format!("drain {groups}, run it{restart}, verify and undrain"),
+        0 => "run it; there is no service to drain".to_owned(),
+        _ => format!("run it{restart}"),
     };
     let mut lines = vec![format!("as root: {}", command_text(job))];
     lines
         .extend(machine_lines(page, task.participants().map(|machine| (machine.node_name.as_str(), turn_of(machine)))));
+    let effects = task
+        .participants()
+        .flat_map(|machine| machine.service_effects.iter().map(|effect| (machine.node_name.as_str(), effect.clone())));
+    lines.extend(machine_lines(page, effects));
     lines.extend(skipped_lines(page, &task.machines, "not run"));
     lines.extend(approval_line(page, &task.machines, "It"));
     lines.join("\n")

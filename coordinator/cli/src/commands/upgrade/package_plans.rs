@@ -57,7 +57,7 @@ impl PackagePlanView {
             ("on", crate::display::table::some_of(page, &self.nodes, " ")),
             ("packages", changes.chain(more).collect::<Vec<_>>().join("\n")),
             ("also restarts", self.restarted_units.join(", ")),
-            ("also drains", self.affected_groups.join(", ")),
+            ("also affects", self.affected_groups.join(", ")),
             ("also moves", self.moved_groups.join(", ")),
             ("on old files", self.stale_units.join(", ")),
         ];

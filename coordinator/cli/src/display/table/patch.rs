@@ -8,20 +8,23 @@ use super::{MAX_LISTED, counted, folded, minute_utc, some_of};
 use crate::display::output::{Page, key_values, millis};
 use crate::display::view::{LeftOutView, PatchChangeView, PatchPlanView, PendingView};
 
-/// One block for each set of machines with the same plan.
-pub fn plan_blocks<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a PatchPlanView)>) -> Vec<String> {
+/// One block for each set of machines with the same plan, and the same lines about their services.
+pub fn plan_blocks<'a>(
+    page: &Page,
+    plans: impl Iterator<Item = (&'a str, (&'a PatchPlanView, &'a [String]))>,
+) -> Vec<String> {
     let inner = Page { width: page.width.saturating_sub(2), ..*page };
-    let block = |(names, plan): (Vec<String>, &PatchPlanView)| {
+    let block = |(names, (plan, services)): (Vec<String>, (&PatchPlanView, &[String]))| {
         let platform = if plan.platform.is_empty() { String::new() } else { format!(" ({})", plan.platform) };
         let verdict = if plan.has_work { "" } else { ": nothing to do" };
         let head = format!("{}{}{verdict}", some_of(page, &names, ", "), escape_controls(&platform));
-        let rows = key_values(&inner, plan_rows(page, plan));
+        let rows = key_values(&inner, plan_rows(page, plan, services));
         rows.lines().fold(head, |block, row| format!("{block}\n  {row}"))
     };
     folded(plans).into_iter().map(block).collect()
 }
 
-fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 9] {
+fn plan_rows(page: &Page, plan: &PatchPlanView, services: &[String]) -> [(&'static str, String); 9] {
     let list = |names: &[String]| escape_controls(&some_of(page, names, ", ")).into_owned();
     let with = |names: &[String], remark: &str| {
         if names.is_empty() { String::new() } else { format!("{}: {remark}", list(names)) }
@@ -38,7 +41,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView) -> [(&'static str, String); 9] {
         ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),
         ("left out", left_out_lines(page, plan)),
         ("unknown", Vec::from_iter(plan.dead_sources.iter().map(|source| escape_controls(source))).join("\n")),
-        ("services", with(&plan.groups, "drained, restarted and verified")),
+        ("services", Vec::from_iter(services.iter().map(|line| escape_controls(line))).join("\n")),
         ("restarts", list(&plan.restarted_units)),
         ("only listed", with(&plan.listed_units, "left running on replaced files")),
         ("reboot", escape_controls(&reboot).into_owned()),

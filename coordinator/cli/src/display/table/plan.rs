@@ -68,12 +68,13 @@ impl View for At<PlanView> {
     }
 }
 
-/// What the members' package plans change and restart.
-fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 5] {
+/// What happens to the services, and what the members' package plans change and restart.
+fn package_rows(notes: &[PlanNoteView]) -> [(&'static str, String); 6] {
     [
+        ("services", notes_text(notes, "services")),
         ("packages", notes_text(notes, "packages")),
         ("also restarts", notes_text(notes, "restarted_units")),
-        ("also drains", notes_text(notes, "affected_groups")),
+        ("also affects", notes_text(notes, "affected_groups")),
         ("also moves", notes_text(notes, "moved_groups")),
         ("on old files", notes_text(notes, "stale_units")),
     ]

@@ -59,6 +59,7 @@ pub fn job_blocks(page: &Page, rollout: &RolloutView) -> Vec<String> {
             .fold("the script".to_owned(), |text, line| format!("{text}\n  {}", escape_controls(line)))
     });
     let plans = rollout.steps.iter().filter_map(|step| Some((step.node_name.as_str(), step.plan()?)));
+    let plans = plans.map(|(name, plan)| (name, (plan, plan.groups.as_slice())));
     script.into_iter().chain(plan_blocks(page, plans)).collect()
 }
 

@@ -99,6 +99,8 @@ pub struct MachinePlanView {
     pub patch: Option<PatchPlanView>,
     pub groups: Vec<String>,
     pub drained_groups: Vec<String>,
+    /// What the turn does to each of those, in words.
+    pub service_effects: Vec<String>,
     /// The groups that require an approval.
     pub approvals: Vec<String>,
     /// Settings of its groups that won't work as expected.
@@ -208,7 +210,14 @@ impl From<v1::MachineStep> for MachineStepView {
 
 impl From<v1::MachinePlan> for MachinePlanView {
     fn from(plan: v1::MachinePlan) -> Self {
+        let mut service_effects = plan.service_effects;
+        // An older peer names only the groups.
+        if service_effects.is_empty() {
+            let unknown = |group: &String| format!("{group}: its drain and its check are unknown");
+            service_effects = plan.drained_groups.iter().map(unknown).collect();
+        }
         Self {
+            service_effects,
             node_id: plan.node_id,
             node_name: plan.node_name,
             skipped: empty_as_none(plan.skipped),

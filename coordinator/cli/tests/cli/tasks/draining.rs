@@ -24,8 +24,11 @@ fn drain_says_when_the_machine_can_be_switched_off() {
     let done = task(job::Kind::Drain(DrainJob::default()), RolloutStatus::Succeeded, steps);
     let fake = cluster(vec![MachinePlan { drained_groups: texts(&["db.default"]), ..machine("m6") }], vec![done]);
     let text = stdout(&exits(&fake, "node drain m6 --yes --until 2100-01-01T00:00:00Z --waive-majority", 0));
-    for said in ["drains db.default and goes out until 2100-01-01 00:00 UTC, with the majority waived", "switch it off"]
-    {
+    for said in [
+        "db.default: its drain and its check are unknown",
+        "goes out until 2100-01-01 00:00 UTC, with the majority waived",
+        "switch it off",
+    ] {
         assert!(text.contains(said), "{text}");
     }
     let job = DrainJob { until_ms: Some(4_102_444_800_000), waive_majority: true };

@@ -26,7 +26,8 @@ fn plan(platform: &str, changes: Vec<PatchChange>) -> PatchPlan {
 }
 
 fn planned(name: &str, plan: PatchPlan) -> MachinePlan {
-    MachinePlan { patch: Some(plan), ..machine(name) }
+    let service_effects = plan.groups.iter().map(|group| format!("{group}: drained, restarted and verified")).collect();
+    MachinePlan { patch: Some(plan), service_effects, ..machine(name) }
 }
 
 fn redis_plan() -> PatchPlan {

@@ -7,8 +7,10 @@ mod changes;
 mod notes;
 mod outages;
 mod packages;
+mod parallel;
 mod preview;
 mod rollback;
+mod service_effects;
 mod simulation;
 mod task_notes;
 mod waves;
@@ -24,8 +26,10 @@ pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
 pub use outages::{Stop, loss_of_clients};
 pub use packages::package_notes;
+pub use parallel::parallel_limits;
 pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
 pub use rollback::{Move, RollbackPreview, preview_rollback};
+pub use service_effects::{service_effects, service_notes_of_rollout, service_notes_of_task};
 pub use simulation::{PlannedRound, PlannedStep};
 pub use task_notes::task_notes;
 pub use waves::waves_ahead;
@@ -39,6 +43,7 @@ use crate::rules::finalization::is_due;
 use crate::rules::gate::Point;
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
+use crate::rules::shared_versions::may_try_for_others;
 use crate::rules::task_turns::next_turn;
 use crate::rules::waiter::Waiter;
 
@@ -53,8 +58,10 @@ pub fn plan(state: &State) -> Vec<Command> {
     let mut has_wide = false;
     let mut is_free = |command: &Command| match command {
         Command::GrantToken { node, .. } => {
-            // A step that uses other groups' budgets is the only grant of this round.
-            let is_wide = step_of(command).is_some_and(|step| step.has_wide_scope() || step.node.is_drained());
+            // A step that uses other groups' budgets, or tries a version for them, is the only grant of this round.
+            let is_wide = step_of(command).is_some_and(|step| {
+                step.has_wide_scope() || step.node.is_drained() || may_try_for_others(step.rollout)
+            });
             let is_alone = chosen.is_empty() || !(is_wide || has_wide);
             has_wide |= is_wide && is_alone;
             is_alone && chosen.insert(*node)

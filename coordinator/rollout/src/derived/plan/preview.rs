@@ -5,6 +5,7 @@ use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallT
 use super::alerts::hidden_alerts_warning;
 use super::notes::{PlanNote, not_checked, notes, on_departed, on_downgrades};
 use super::packages::on_known_plans;
+use super::service_effects::service_notes_of_rollout;
 use super::simulation::{PlannedRound, Simulation, propose};
 use crate::model::alerts::AlertWait;
 use crate::model::answer::{NameList, Rejection, WaitingOn};
@@ -88,6 +89,7 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
         window: None,
     };
     preview.notes.extend(on_known_plans(real, &real.groups[group], &started.target));
+    preview.notes.extend(service_notes_of_rollout(&state, started));
     if active.unwrap_or(started).awaits_own_approval() {
         preview.notes.extend(not_checked(real, &real.groups[group], &started.target));
     }

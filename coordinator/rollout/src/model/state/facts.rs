@@ -58,6 +58,8 @@ pub struct ServiceFacts {
     pub cannot_serve: String,
     /// What it forgets in a restart, a reload or a switch-over.
     pub forgets: String,
+    /// Its drain and its check, if they are known.
+    pub safeguards: Option<rollcall_ident::Safeguards>,
 }
 
 impl ServiceFacts {
@@ -86,6 +88,7 @@ impl ServiceFacts {
             voters: self.voters.or(last.voters),
             pack_revision: self.pack_revision.or(last.pack_revision),
             pack: if self.pack.is_empty() { &last.pack } else { &self.pack }.clone(),
+            safeguards: self.safeguards.or(last.safeguards),
             can_finalize: self.can_finalize || last.can_finalize,
             ..self.clone()
         }

@@ -13,7 +13,7 @@ use tonic::{Request, Response, Status};
 
 use super::rollout::start_with;
 use super::task_patch::{lacks_versions, settle};
-use super::task_plans::machine_plans;
+use super::task_plans::{explained, machine_plans};
 use super::task_selection::select_machines;
 use super::task_versions::{expect_known_platforms, versions_like};
 use super::{ResponseStream, Services};
@@ -33,11 +33,13 @@ impl TaskService for Services {
         let request = request.into_inner();
         let (view, mut start) = self.resolve(&caller, &request).await?;
         expect_acceptance(&caller, &view, request.options, &start).await?;
-        if !request.strict {
-            return machine_plans(&self.api, &self.sessions, &view.state, &start).map(Response::new);
-        }
-        let (plans, _) = settle(&self.api, &self.sessions, &mut start, true).await?;
-        Ok(Response::new(Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))))
+        let answers: Self::PlanStream = if request.strict {
+            let (plans, _) = settle(&self.api, &self.sessions, &mut start, true).await?;
+            Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))
+        } else {
+            machine_plans(&self.api, &self.sessions, &view.state, &start)?
+        };
+        Ok(Response::new(explained(State::clone(&view.state), start, answers)))
     }
 
     async fn start(&self, request: Request<v1::TaskRequest>) -> Result<Response<v1::StartRolloutResponse>, Status> {

@@ -6,13 +6,15 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use rollcall_ident::{Feature, GroupName, NodeId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Job, KeepGoingOrder, Node, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning, loss_of_clients,
+    Job, KeepGoingOrder, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning,
+    loss_of_clients, parallel_limits, service_effects,
 };
 use tonic::Status;
 
 use super::{ResponseStream, inspection};
 use crate::api::calls::Api;
 use crate::duties::sessions::{NOT_CONNECTED, Sessions};
+use crate::host::environment::run_blocking;
 use crate::messages::convert;
 
 /// One answer for each machine, in the order in which they become known.
@@ -32,6 +34,7 @@ pub(super) fn machine_plans(
                 let drained_groups = running_groups(node, |group| scope.contains(group));
                 let mut warnings =
                     if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
+                warnings.extend(refusals_on(node, &drained_groups));
                 // A drain is for work that stops the machine. Whether a command stops anything is unknown.
                 if matches!(job, Job::Drain(_) | Job::Run(RunJob { restarts: true, .. })) {
                     warnings.extend(losses_on(state, node, &drained_groups, Stop::Always));
@@ -58,6 +61,49 @@ pub(super) fn machine_plans(
     let asked = stream::select_all(answers)
         .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer, keeps_going))));
     Ok(known.chain(asked).boxed())
+}
+
+/// Adds what a person reads before the start: the effects on the services, and in the last answer the limits of `parallel`.
+pub(super) fn explained(
+    state: State,
+    start: StartTask,
+    mut answers: ResponseStream<v1::MachinePlan>,
+) -> ResponseStream<v1::MachinePlan> {
+    Box::pin(async_stream::try_stream! {
+        let mut turns = Vec::new();
+        let mut answer_count = 0;
+        while let Some(mut answer) = answers.try_next().await? {
+            answer_count += 1;
+            if let Some((node, plan)) = turn_of(&state, &answer) {
+                answer.service_effects = service_effects(&state, &start.job, node, plan.as_ref());
+                turns.push((node.id, plan));
+            }
+            if answer_count == start.nodes.len() && start.parallel > 1 {
+                answer.parallel_limits = limits_of(state.clone(), start.clone(), std::mem::take(&mut turns)).await?;
+            }
+            yield answer;
+        }
+    })
+}
+
+/// The machine with its plan of a patch, if it takes part.
+fn turn_of<'a>(state: &'a State, answer: &v1::MachinePlan) -> Option<(&'a Node, Option<PatchPlan>)> {
+    let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
+    let plan = answer.patch.clone().map(convert::parse_plan).transpose().ok()?;
+    (answer.skipped.is_empty() && answer.problem.is_empty()).then_some((node, plan))
+}
+
+/// It asks the gates for every machine, so it must not block the runtime.
+async fn limits_of(
+    state: State,
+    start: StartTask,
+    turns: Vec<(NodeId, Option<PatchPlan>)>,
+) -> Result<Vec<String>, Status> {
+    let limits = run_blocking(move || {
+        let machines = turns.iter().map(|(id, plan)| (&state.nodes()[id], plan.as_ref()));
+        parallel_limits(&state, &start.job, start.parallel, machines)
+    });
+    limits.await.map_err(|error| Status::internal(error.to_string()))
 }
 
 fn keep_going_order(state: &State, node: &Node) -> KeepGoingOrder {
@@ -92,7 +138,7 @@ fn outline(state: &State, node: &Node) -> v1::MachinePlan {
     }
 }
 
-/// The groups in a turn's scope that have something to drain.
+/// The groups in a turn's scope that have a release.
 fn running_groups(node: &Node, is_in_scope: impl Fn(&GroupName) -> bool) -> Vec<String> {
     let running = node.services.iter().filter(|(group, service)| service.release.is_some() && is_in_scope(group));
     running.map(|(group, _)| group.to_string()).collect()
@@ -102,6 +148,13 @@ fn running_groups(node: &Node, is_in_scope: impl Fn(&GroupName) -> bool) -> Vec<
 fn warnings_on(state: &State, drained_groups: &[String]) -> Vec<String> {
     let groups = drained_groups.iter().filter_map(|name| state.groups().get(&name.parse::<GroupName>().ok()?));
     groups.filter_map(|group| Some(format!("{}: {}", group.name, hidden_alerts_warning(state, group)?))).collect()
+}
+
+/// Why the node's members of these groups say that they can't be drained.
+fn refusals_on(node: &Node, groups: &[String]) -> Vec<String> {
+    let members = node.services.iter().filter(|(name, _)| groups.iter().any(|group| group == name.as_str()));
+    let refusing = members.map(|(name, member)| (name, &member.facts.cannot_drain)).filter(|(_, why)| !why.is_empty());
+    refusing.map(|(name, why)| format!("{name} on {} can't be drained now: {why}", node.name)).collect()
 }
 
 /// What clients lose while the node's members of these groups are down.
@@ -124,6 +177,7 @@ fn planned(state: &State, answer: v1::InspectResponse, keeps_going: bool) -> Opt
             };
             let drained_groups = running_groups(node, is_in_scope);
             let mut warnings = warnings_on(state, &drained_groups);
+            warnings.extend(refusals_on(node, &drained_groups));
             warnings.extend(warnings_of_suspects(state, node, &plan, keeps_going));
             warnings.extend(match plan.reboot.is_empty() {
                 true => losses_on(state, node, &plan.groups, Stop::IfNeeded),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Digest, Feature, GroupName, SetNames};
+use rollcall_ident::{Digest, Feature, GroupName, Safeguards, SetNames, Verification};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Cause, DownloadReport, FetchFacts, FetchedReport, PackageChange, PackagePlan, PrefetchReport, Report, Service,
@@ -45,6 +45,8 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         outage,
         cannot_serve,
         forgets,
+        verification,
+        drains,
         can_finalize,
         switches_in_place,
         planned_stop_pid,
@@ -73,6 +75,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         progress: masked(&progress, MAX_DETAIL_BYTES, Keep::Begin),
         outage: masked(&outage, MAX_DETAIL_BYTES, Keep::Begin),
         cannot_serve: masked(&cannot_serve, MAX_DETAIL_BYTES, Keep::Begin),
+        safeguards: Verification::named(&verification).map(|verification| Safeguards { drains, verification }),
         forgets: masked(&forgets, MAX_DETAIL_BYTES, Keep::Begin),
         can_finalize,
         switches_in_place,
@@ -139,7 +142,8 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         (None, SetReport::Unreadable(problem)) => Some(v1::SetList { problem: problem.clone(), ..Default::default() }),
         (sets, _) => sets.map(set_list),
     };
-    (*facts != ServiceFacts::default() || sets.is_some()).then(|| v1::ServiceFacts {
+    let without_shown_facts = ServiceFacts { safeguards: facts.safeguards, ..ServiceFacts::default() };
+    (*facts != without_shown_facts || sets.is_some()).then(|| v1::ServiceFacts {
         version: facts.version.clone(),
         drift: facts.drift.clone(),
         sole_primary_of: facts.sole_primary_of.clone(),
@@ -152,6 +156,8 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         cannot_drain: facts.cannot_drain.clone(),
         stale_units: facts.stale_units.clone(),
         log_tail: String::new(),
+        verification: String::new(),
+        drains: false,
         failed_recheck: facts.has_failed_recheck,
         borrowed_hooks: facts.has_borrowed_hooks,
         pack: facts.pack.clone(),

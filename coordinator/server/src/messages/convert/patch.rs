@@ -130,7 +130,7 @@ fn word(field: &str, text: &str) -> Result<String, FieldError> {
 }
 
 /// Parses a plan. What is only shown is cut, but no group is left out, because the groups decide the scope of a step.
-pub(super) fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
+pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
     let v1::PatchPlan {
         platform,
         changes,

@@ -4,7 +4,7 @@ use rollcall_ident::{ClusterTime, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AlarmKey, Phase, Presence, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings,
-    WaitingOn, changes, turns,
+    WaitingOn, changes, service_notes_of_rollout, turns,
 };
 
 use super::node::phase;
@@ -30,7 +30,7 @@ pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollou
 
 /// What a rollout changes. That reads every step.
 pub fn rollout_notes(state: &State, rollout: &Rollout) -> Vec<v1::PlanNote> {
-    changes(state, rollout).into_iter().map(note).collect()
+    changes(state, rollout).into_iter().chain(service_notes_of_rollout(state, rollout)).map(note).collect()
 }
 
 /// Converts a rollout without the lists that grow with its group.

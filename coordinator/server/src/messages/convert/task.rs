@@ -2,7 +2,9 @@
 
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
-use rollcall_rollout::{JobKind, Phase, State, Step, Task, task_notes, task_step_waits_on, task_steps_in_order};
+use rollcall_rollout::{
+    JobKind, Phase, State, Step, Task, service_notes_of_task, task_notes, task_step_waits_on, task_steps_in_order,
+};
 
 use super::job::{job_for, job_outline};
 use super::patch::plan;
@@ -20,7 +22,7 @@ pub fn task(state: &State, task: &Task, now: ClusterTime) -> v1::Rollout {
 
 /// What a task does. That reads every step.
 pub fn notes_of_task(state: &State, task: &Task) -> Vec<v1::PlanNote> {
-    task_notes(state, task).into_iter().map(note).collect()
+    task_notes(state, task).into_iter().chain(service_notes_of_task(state, task)).map(note).collect()
 }
 
 /// Adds a run's script, which an approver must be able to read.

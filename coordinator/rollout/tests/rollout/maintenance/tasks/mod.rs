@@ -4,6 +4,8 @@
 
 mod host;
 mod keep_going;
+mod needless_groups;
+mod plans;
 mod properties;
 mod reminder;
 mod schedule_year;
@@ -36,6 +38,7 @@ pub fn logs() -> Vec<Log> {
         .chain([properties::turn_at_the_raise()])
         .chain(keep_going::logs())
         .chain(schedules::logs())
+        .chain(needless_groups::logs())
         .collect()
 }
 
