@@ -5,6 +5,7 @@ pub mod config;
 pub mod driver_kind;
 pub mod fresh_checks;
 pub mod hook_configs;
+pub mod known_sites;
 pub mod node;
 pub mod outbox;
 pub mod package_state;

@@ -7,6 +7,7 @@ use rollcall_ident::{BootId, Fence, GroupName, MachineId, NodeId, NodeName, Rele
 use rollcall_steps::Fences;
 use tokio::sync::watch;
 
+use crate::context::known_sites::KnownSites;
 use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::host::systemd::{UnitName, UnitState};
@@ -52,6 +53,8 @@ pub struct NodeContext {
     pub in_use: Mutex<BTreeMap<GroupName, Vec<ReleaseIdent>>>,
     /// Takes the services through the stages of a disruption.
     pub sequencer: Sequencer,
+    /// The sites that each turn asks.
+    pub sites: KnownSites,
     /// The agent's metrics.
     pub metrics: Metrics,
 }

@@ -173,6 +173,7 @@ pub(crate) fn node_context(
         downloader: Downloader::new(config.download.clone()),
         in_use: Mutex::default(),
         sequencer: Sequencer::new(boot_id),
+        sites: Default::default(),
         metrics: Metrics::default(),
     })
 }

@@ -19,6 +19,7 @@ use crate::context::process_view::ProcessView;
 use crate::host::backoff::Backoff;
 use crate::service::logs::Subject;
 use crate::service::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
+use crate::service::sites::SiteChecks;
 
 /// The time between samples during a soak: short enough to see a brief outage, long enough to keep checks cheap.
 const SOAK_INTERVAL: Duration = Duration::from_secs(1);
@@ -115,7 +116,7 @@ impl HealthView {
     }
 
     fn of(instance: &Instance, sample: Sample) -> Self {
-        let Sample { health, detail, primary, priority, facts } = sample;
+        let Sample { health, detail, primary, priority, facts, .. } = sample;
         Self { instance: Some(instance.clone()), health, detail, primary, priority, facts, ..Self::default() }
     }
 
@@ -248,6 +249,7 @@ async fn watch_instance(
     let interval = Duration::from_millis(context.health_check_interval.0);
     let mut backoff = Backoff::new(FIRST_DELAY, interval);
     let mut streaks = Streaks::default();
+    let mut site_checks = SiteChecks::default();
     let mut requests = context.fresh_checks.requests.subscribe();
     let (mut counted_at, mut ranked_at) = (Instant::now(), Instant::now());
     loop {
@@ -263,6 +265,12 @@ async fn watch_instance(
         let Some(mut sample) = sample_detached(context, &instance.release, since.elapsed(), priority).await else {
             return;
         };
+        if has_new_hooks {
+            // After a reload, the earlier answers are those of the old workers.
+            site_checks = SiteChecks::default();
+        }
+        // ORDER: the last wait of a good sample, so that none confirms a soak without the sites.
+        site_checks.add_to(&mut sample, context).await;
         let sampled_at = Instant::now();
         let settings_at_end = *settings.borrow();
         sample.facts.log_tail = log_tail_after(context, sample.health, settings_at_end, view).await;

@@ -19,6 +19,8 @@ pub(crate) mod preflight;
 pub(crate) mod release_use;
 pub(crate) mod removal;
 pub(crate) mod sample;
+pub(crate) mod sites;
+mod started_units;
 pub(crate) mod status;
 pub(crate) mod step_packages;
 mod swap;

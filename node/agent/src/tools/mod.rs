@@ -9,4 +9,5 @@ pub(crate) mod parsed;
 pub mod peers;
 pub mod reboot;
 pub mod releases;
+pub mod site;
 pub mod unit_check;

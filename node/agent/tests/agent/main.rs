@@ -21,6 +21,7 @@ mod reboots;
 mod restored;
 mod returns;
 mod service_user;
+mod sites;
 mod startup;
 mod state_files;
 mod step;

@@ -25,6 +25,14 @@ pub struct Drains {
     milestone_count: Option<usize>,
 }
 
+impl Drains {
+    /// The turn's grant, once all of its services have drained.
+    #[must_use]
+    pub fn fence_if_complete(self) -> Option<Fence> {
+        self.milestone_count.map(|_| self.fence)
+    }
+}
+
 impl Member {
     fn step_before_b(&self) -> Option<&OrderedStep> {
         let step = self.orders.as_ref()?.step.as_ref()?;

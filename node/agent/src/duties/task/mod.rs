@@ -37,6 +37,7 @@ use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::backoff::Backoff;
 use crate::host::disk::{DiskError, Layout};
+use crate::service::sites::store_first_answers;
 
 /// The longest delay between retries on a full or read-only disk. The task waits meanwhile.
 const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
@@ -139,6 +140,13 @@ impl TaskRunner {
     async fn perform(&self, action: &TaskAction) {
         tracing::debug!(?action, "task");
         let id = action.id();
+        if self.lane == TaskLane::InTurn && matches!(action, TaskAction::Start(_)) {
+            // A turn that drains no service has had no check before commit point B.
+            let asking = store_first_answers(&self.node, self.record_of(id).fence);
+            if self.unless_outdated(action, asking).await.is_none() {
+                return;
+            }
+        }
         let order = self.order(id);
         let event = match (action, &order) {
             (TaskAction::Await(_), _) => Some(self.await_work(id).await),

@@ -211,6 +211,12 @@ impl ServiceLayout {
         self.root.join("unit")
     }
 
+    /// What the service's sites have answered before a turn.
+    #[must_use]
+    pub fn site_answers(&self) -> PathBuf {
+        self.root.join("site-answers")
+    }
+
     /// Where the service writes its role.
     #[must_use]
     pub fn status(&self) -> PathBuf {

@@ -32,6 +32,9 @@ pub struct Site {
     pub is_public: bool,
     /// The number of requests that had credentials.
     pub password_count: usize,
+    pub request_count: usize,
+    /// Every answer has the status 500.
+    pub is_broken: bool,
     pub ignores_ranges: bool,
     pub omits_length: bool,
     /// The length of each body that was sent.
@@ -95,6 +98,10 @@ impl WebServer {
 impl Site {
     fn answer(&mut self, request: &Request) -> (String, Vec<u8>) {
         let empty = |head: &str| (format!("{head}\r\ncontent-length: 0"), Vec::new());
+        self.request_count += 1;
+        if self.is_broken {
+            return empty("500 Internal Server Error");
+        }
         self.password_count += usize::from(request.headers.contains_key("authorization"));
         if !self.is_public && !request.is_authorized("authorization") {
             return empty("401 Unauthorized");

@@ -42,6 +42,7 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         downloader: Default::default(),
         in_use: Mutex::default(),
         sequencer: Sequencer::new(boot_id().unwrap()),
+        sites: Default::default(),
         metrics: Metrics::default(),
     };
     let group: GroupName = "app.default".parse().unwrap();

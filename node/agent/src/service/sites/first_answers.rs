@@ -1,0 +1,119 @@
+//! The file `site-answers` in a service's folder: the sites that must answer again.
+
+use std::path::Path;
+
+use rollcall_ident::Fence;
+use serde::{Deserialize, Serialize};
+
+use crate::host::disk::{DiskError, read_sealed_text, seal_text, write_atomic};
+use crate::tools::site::{Answer, Site};
+
+/// The lowest status that means a fault of the server.
+const SERVER_ERROR: u16 = 500;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FirstAnswers {
+    /// The grant of the last turn that has asked.
+    fence: u64,
+    pub entries: Vec<FirstAnswer>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FirstAnswer {
+    pub site: Site,
+    status: u16,
+    pub verdict: Verdict,
+}
+
+/// What the last request since the first one has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Verdict {
+    NotAsked,
+    Passed,
+    Failed,
+}
+
+impl FirstAnswers {
+    /// A missing or damaged file has none.
+    pub fn load(file: &Path) -> Self {
+        let text = read_sealed_text(file).ok().flatten();
+        text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+
+    /// Changes the file durably. Call it only on the runtime's thread, which orders the changes.
+    pub fn update(file: &Path, change: impl FnOnce(&mut Self)) -> Result<(), DiskError> {
+        let before = Self::load(file);
+        let mut after = before.clone();
+        change(&mut after);
+        if after == before {
+            return Ok(());
+        }
+        let text = serde_json::to_string(&after).expect("strings and numbers always serialise");
+        write_atomic(file, seal_text(&text).as_bytes())
+    }
+
+    pub fn fence(&self) -> Fence {
+        Fence(self.fence)
+    }
+
+    /// Keeps the good answers. A site that has not passed since an earlier turn stays, so a retry still requires it.
+    pub fn begin_turn(&mut self, fence: Fence, answers: &[(Site, Answer)]) {
+        self.fence = fence.0;
+        self.entries.retain(|entry| entry.verdict != Verdict::Passed);
+        for (site, answer) in answers {
+            if let Answer::Status(status @ ..SERVER_ERROR) = *answer {
+                self.entries.retain(|entry| entry.site != *site);
+                self.entries.push(FirstAnswer { site: site.clone(), status, verdict: Verdict::NotAsked });
+            }
+        }
+    }
+}
+
+impl FirstAnswer {
+    /// Sets the verdict, and describes a failure.
+    pub fn compare(&mut self, answer: &Answer) -> Option<String> {
+        let failure = match answer {
+            Answer::Status(..SERVER_ERROR) | Answer::NotLocal => None,
+            Answer::Status(status) => Some(format!("answers {status}")),
+            Answer::Missing(why) => Some(format!("gives no answer: {why}")),
+        };
+        self.verdict = if failure.is_some() { Verdict::Failed } else { Verdict::Passed };
+        Some(format!("{} answered {} before the turn, and now {}", self.site, self.status, failure?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn answers(statuses: &[u16]) -> Vec<(Site, Answer)> {
+        let site = |port: u16| Site::parse(&format!("http://127.0.0.1:{port}")).unwrap();
+        (1..).zip(statuses).map(|(port, status)| (site(port), Answer::Status(*status))).collect()
+    }
+
+    fn statuses(first: &FirstAnswers) -> Vec<u16> {
+        first.entries.iter().map(|entry| entry.status).collect()
+    }
+
+    #[test]
+    fn later_turn_inherits_only_the_sites_that_have_not_passed() {
+        let mut first = FirstAnswers::default();
+        first.begin_turn(Fence(1), &answers(&[200, 301, 499, 500]));
+        assert_eq!(statuses(&first), [200, 301, 499]);
+        assert_eq!(first.entries[0].compare(&Answer::Status(404)), None);
+        assert_eq!(
+            first.entries[1].compare(&Answer::Missing("refused".to_owned())).unwrap(),
+            "http://127.0.0.1:2/ answered 301 before the turn, and now gives no answer: refused"
+        );
+        first.begin_turn(Fence(2), &answers(&[502, 502, 502, 204]));
+        assert_eq!(statuses(&first), [301, 499, 204]);
+    }
+
+    #[test]
+    fn address_that_has_left_the_machine_is_no_failure() {
+        let mut first = FirstAnswers::default();
+        first.begin_turn(Fence(1), &answers(&[200]));
+        assert_eq!(first.entries[0].compare(&Answer::NotLocal), None);
+    }
+}

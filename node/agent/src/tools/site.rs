@@ -1,0 +1,167 @@
+//! Asks one of the machine's own HTTP listeners for a site's first page.
+//!
+//! # Invariants
+//! - A request goes only to an address that the machine has now. No name is looked up, and no proxy or redirect is used.
+//! - A request carries no secret, and only the status of the answer is read. So any certificate is accepted.
+
+use std::error::Error;
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use reqwest::Url;
+use reqwest::redirect::Policy;
+use rustls::crypto::CryptoProvider;
+use serde::{Deserialize, Serialize};
+
+/// A site at one listener.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Site {
+    /// For the header `Host` and for TLS. Without one, the listener's default site answers.
+    name: Option<String>,
+    address: SocketAddr,
+    has_tls: bool,
+}
+
+/// The result of one request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Answer {
+    /// The HTTP status.
+    Status(u16),
+    /// Why there is none.
+    Missing(String),
+    /// Nothing was sent, because the machine does not have the address. It may be a floating one.
+    NotLocal,
+}
+
+impl Site {
+    /// Reads a word of the fact `sites`, such as `https://shop.example@127.0.0.1:443`.
+    #[must_use]
+    pub fn parse(word: &str) -> Option<Self> {
+        let (scheme, rest) = word.split_once("://").filter(|(scheme, _)| matches!(*scheme, "http" | "https"))?;
+        let (name, address) = rest.split_once('@').map_or((None, rest), |(name, address)| (Some(name), address));
+        let is_plain = |name: &str| {
+            !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
+        };
+        let address = address.parse().ok().filter(|_| name.is_none_or(is_plain))?;
+        Some(Self { name: name.map(str::to_owned), address, has_tls: scheme == "https" })
+    }
+
+    /// Sends `GET /`, and waits up to `limit` for the head of the answer.
+    pub async fn ask(&self, limit: Duration) -> Answer {
+        match is_local(self.address.ip()) {
+            Ok(true) => {}
+            Ok(false) => return Answer::NotLocal,
+            Err(error) => return Answer::Missing(format!("can't list the machine's addresses: {error}")),
+        }
+        match tokio::time::timeout(limit, self.request()).await {
+            Ok(Ok(status)) => Answer::Status(status),
+            Ok(Err(error)) => Answer::Missing(root_cause(&error)),
+            Err(_) => Answer::Missing(format!("timed out after {limit:?}")),
+        }
+    }
+
+    async fn request(&self) -> reqwest::Result<u16> {
+        // reqwest takes the provider of the process. Only the first call sets it.
+        let _ = CryptoProvider::clone(&rollcall_tls::provider()).install_default();
+        let mut client = reqwest::Client::builder()
+            .tls_danger_accept_invalid_certs(true)
+            .user_agent(concat!("rollcall-node/", env!("CARGO_PKG_VERSION")))
+            .redirect(Policy::none())
+            .no_proxy();
+        let mut authority = self.address.to_string();
+        if let Some(domain) = self.domain() {
+            client = client.resolve(&domain, self.address);
+            authority = format!("{domain}:{}", self.address.port());
+        }
+        let mut request = client.build()?.get(format!("{}://{authority}/", self.scheme()));
+        if let Some(name) = &self.name {
+            request = request.header("host", name);
+        }
+        Ok(request.send().await?.status().as_u16())
+    }
+
+    /// The name, unless a URL would take it for an address, and thus lead elsewhere.
+    fn domain(&self) -> Option<String> {
+        Url::parse(&format!("http://{}", self.name.as_ref()?)).ok()?.domain().map(str::to_owned)
+    }
+
+    fn scheme(&self) -> &'static str {
+        if self.has_tls { "https" } else { "http" }
+    }
+}
+
+impl fmt::Display for Site {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(formatter, "{}://{name}/ at {}", self.scheme(), self.address),
+            None => write!(formatter, "{}://{}/", self.scheme(), self.address),
+        }
+    }
+}
+
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
+/// A successful `bind` would prove nothing, because proxies often run with `ip_nonlocal_bind`.
+fn is_local(address: IpAddr) -> nix::Result<bool> {
+    if address.is_loopback() {
+        return Ok(true);
+    }
+    let mut own = nix::ifaddrs::getifaddrs()?.filter_map(|interface| interface.address);
+    Ok(own.any(|own| match address {
+        IpAddr::V4(address) => own.as_sockaddr_in().is_some_and(|own| own.ip() == address),
+        IpAddr::V6(address) => own.as_sockaddr_in6().is_some_and(|own| own.ip() == address),
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    const LIMIT: Duration = Duration::from_secs(60);
+
+    #[test]
+    fn word_needs_a_scheme_an_address_and_a_port() {
+        let shown = |word| Site::parse(word).map(|site| site.to_string());
+        assert_eq!(shown("https://shop.example@[::1]:443").unwrap(), "https://shop.example/ at [::1]:443");
+        assert_eq!(shown("http://127.0.0.1:80").unwrap(), "http://127.0.0.1:80/");
+        for word in ["ftp://127.0.0.1:21", "http://shop.example:80", "http://127.0.0.1", "http://a/b@127.0.0.1:80"] {
+            assert_eq!(shown(word), None, "{word}");
+        }
+    }
+
+    #[test]
+    fn address_of_another_machine_is_not_local() {
+        assert_eq!(is_local("203.0.113.77".parse().unwrap()), Ok(false));
+        assert_eq!(is_local("127.0.0.2".parse().unwrap()), Ok(true));
+    }
+
+    #[tokio::test]
+    async fn request_reaches_the_listener_whatever_the_name_and_follows_no_redirect() {
+        for name in ["shop.invalid", "127.0.0.9", "0x7f000009"] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let site = Site::parse(&format!("http://{name}@{}", listener.local_addr().unwrap())).unwrap();
+            let server = tokio::spawn(async move {
+                let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                let mut head = String::new();
+                while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
+                stream.write_all(b"HTTP/1.1 302 Found\r\nlocation: /next\r\n\r\n").await.unwrap();
+                head
+            });
+            assert_eq!(site.ask(LIMIT).await, Answer::Status(302), "{name}");
+            assert!(server.await.unwrap().contains(&format!("\r\nhost: {name}\r\n")), "{name}");
+        }
+    }
+
+    #[tokio::test]
+    async fn silent_listener_gives_no_answer() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let site = Site::parse(&format!("https://{}", listener.local_addr().unwrap())).unwrap();
+        assert_eq!(site.ask(Duration::from_millis(50)).await, Answer::Missing("timed out after 50ms".to_owned()));
+    }
+}
