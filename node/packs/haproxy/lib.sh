@@ -4,6 +4,7 @@
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 . "$ROLLCALL_PKG_PATH/checks.sh"
 . "$ROLLCALL_PKG_PATH/proxy.sh"
+. "$ROLLCALL_PKG_PATH/sites.sh"
 
 # Prints the variables of the running master, which a reload keeps. Before a new start, those of the unit replace them.
 print_variables() {
@@ -27,6 +28,16 @@ VARIABLES
 
 # The files and folders of the running master, because the unit names them only through variables.
 config_paths() { tr '\0' '\n' <"/proc/${ROLLCALL_PID:-self}/cmdline" | sed -n '/^-f$/{n;p}' | grep . || echo /etc/haproxy/haproxy.cfg; }
+
+# read_config ARGUMENT…: passes the whole configuration to awk.
+read_config() (
+    export_variables
+    for path in $(config_paths); do
+        if [ -d "$path" ]; then awk 1 "$path"/*.cfg; else awk 1 "$path"; fi
+    done 2>/dev/null | awk "$@"
+)
+
+print_routes() { read_config -f "$ROLLCALL_PKG_PATH/config.awk" -f "$ROLLCALL_PKG_PATH/routes.awk"; }
 
 validate() {
     set --

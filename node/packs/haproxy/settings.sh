@@ -14,3 +14,5 @@ check_url=''
 check_port=''
 # The host of check_port, if not the address where the service listens
 check_host=''
+# Without check_url and check_port: require that each site which answers before a turn does so after it
+check_sites='true'

@@ -4,12 +4,7 @@
 # The first line names the worker whose states were saved. The others are the files.
 saved_list=${data?}/saved-states
 
-print_layout() (
-    export_variables
-    for path in $(config_paths); do
-        if [ -d "$path" ]; then awk 1 "$path"/*.cfg; else awk 1 "$path"; fi
-    done 2>/dev/null | awk -f "$ROLLCALL_PKG_PATH/config.awk"
-)
+print_layout() { read_config -f "$ROLLCALL_PKG_PATH/config.awk"; }
 
 # layout_column KIND NUMBER
 layout_column() { print_line "$layout" | awk -v kind="$1" -v number="$2" '$1 == kind && !seen[$number]++ { print $number }'; }

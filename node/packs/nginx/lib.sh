@@ -4,6 +4,7 @@
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 . "$ROLLCALL_PKG_PATH/checks.sh"
 . "$ROLLCALL_PKG_PATH/proxy.sh"
+. "$ROLLCALL_PKG_PATH/sites.sh"
 
 # Prints the unit's command with one word on each line. As in systemd, ${NAME} is a part of a word, and $NAME a list of words.
 print_command() {
@@ -35,6 +36,19 @@ validate() {
 $(print_command)
 COMMAND
     "$@" -t -q 2>&1
+}
+
+# option_value LETTER NAME: an option of the unit's command, or else the default that the program was built with.
+# The command may be a script that starts nginx whatever its arguments are.
+option_value() {
+    print_command | sed -n "/^-$1\$/{n;p;q}; s/^-$1//p" | grep . ||
+        "$(print_command | sed -n '1{/\/nginx$/p}' | grep . || echo nginx)" -V 2>&1 | sed -n "s/.* --$2=\([^ ]*\).*/\1/p"
+}
+
+print_routes() {
+    config_file=$(option_value c conf-path)
+    case $config_file in /*) ;; *) config_file=$(option_value p prefix)/${config_file:-conf/nginx.conf} ;; esac
+    CONFIG_FILE=$config_file LC_ALL=C awk -f "$ROLLCALL_PKG_PATH/routes.awk"
 }
 
 is_master() { grep -qs '^nginx: master' "/proc/$1/cmdline"; }

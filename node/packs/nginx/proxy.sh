@@ -24,5 +24,6 @@ check_proxy() {
     [ -n "$(children_of "${ROLLCALL_PID:-none}")" ] || critical "${unit?} has no worker that runs"
     [ -z "${check_port?}" ] || port_is_open || critical "$problem"
     [ -z "${check_url?}" ] || url_answers || critical "$problem"
+    [ -n "$check_port$check_url" ] || [ "${check_sites?}" != true ] || report_sites
     healthy "its workers run${check_url:+, and ${shown_url?} answers}"
 }

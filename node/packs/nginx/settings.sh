@@ -14,5 +14,7 @@ check_url=''
 check_port=''
 # The host of check_port, if not the address where the service listens
 check_host=''
+# Without check_url and check_port: require that each site which answers before a turn does so after it
+check_sites='true'
 # How long old workers may finish their requests after a switch-over, before the next one ends them
 grace_seconds='20'

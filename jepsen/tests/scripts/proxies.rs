@@ -1,0 +1,68 @@
+//! How the packs for nginx and HAProxy read the configurations in `proxies/`.
+
+use crate::output_of;
+
+/// The words that a command prints in a hook of the pack, on a machine with the name `web-1`.
+fn words(pack: &str, command: &str) -> Vec<String> {
+    let output = output_of(&format!(
+        r#"cp -rL node/packs/{pack} "$SCRATCH/pack"
+        cp -r node/packs/common "$SCRATCH/pack"
+        cd jepsen/tests/scripts/proxies
+        export ROLLCALL_PKG_PATH=$SCRATCH/pack ROLLCALL_DATA_DIR=$SCRATCH ROLLCALL_PID=$$
+        export ROLLCALL_UNIT_COMMAND=$(printf '%s\n' nginx -p "$PWD" -c nginx/nginx.conf)
+        sh -c '. "$ROLLCALL_PKG_PATH/lib.sh"
+            uname() {{ echo Web-1.internal; }}
+            config_paths() {{ echo haproxy.cfg; }}
+            {command}'"#
+    ));
+    output.trim_start_matches("status sites=").split_whitespace().map(str::to_owned).collect()
+}
+
+const LINKS: &str = "print_routes | print_links";
+const BACKENDS: &str = "print_routes | sed -n s/^backend//p | LC_ALL=C sort";
+
+#[test]
+fn nginx_names_one_site_of_each_application_first() {
+    let expected = [
+        "https://shop.example.com@127.0.0.1:443",
+        "http://api.example.com@127.0.0.2:80",
+        "http://www.wiki.example.com@10.9.9.1:8080",
+        "https://blog.example.com@127.0.0.1:443",
+        "http://127.0.0.2:80",
+        "http://localhost@127.0.0.1:80",
+        "http://shop.example.com@127.0.0.2:80",
+    ];
+    assert_eq!(words("nginx", "report_sites"), expected);
+}
+
+#[test]
+fn haproxy_names_the_sites_of_its_plain_and_tls_listeners() {
+    let expected = [
+        "https://127.0.0.1:443",
+        "http://[::1]:8080",
+        "https://shop.example.com@127.0.0.1:443",
+        "http://wiki.example.com@[::1]:8080",
+        "http://127.0.0.1:80",
+        "http://shop.example.com@127.0.0.1:80",
+        "http://10.9.9.1:8000",
+        "http://shop.example.com@10.9.9.1:8000",
+    ];
+    assert_eq!(words("haproxy", "report_sites"), expected);
+}
+
+#[test]
+fn links_are_the_real_names_of_the_sites() {
+    let full = |name| format!("{name}.example.com");
+    assert_eq!(words("nginx", LINKS), ["*.shop", "*.wiki", "api", "balanced", "blog", "shop"].map(full));
+    assert_eq!(words("haproxy", LINKS), ["*.apps", "shop", "wiki"].map(full));
+}
+
+#[test]
+fn backends_are_the_addresses_that_get_requests() {
+    assert_eq!(
+        words("nginx", BACKENDS).join(" "),
+        "/run/app.sock /run/php/php-fpm.sock /run/wiki.sock 10.9.9.9:80 127.0.0.1:3000 [::1]:6432 localhost:443"
+    );
+    assert_eq!(words("haproxy", BACKENDS), ["/var/lib/haproxy/shop.sock", "10.9.9.9:80", "127.0.0.1:3307"]);
+    assert_eq!(words("nginx", "print_routes | print_local_backends | grep -v /"), ["3000", "443", "6432"]);
+}
