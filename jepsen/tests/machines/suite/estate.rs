@@ -1,0 +1,19 @@
+//! `discover` on machines with the usual services.
+
+use super::tasks::machines_offering;
+
+const USUAL_PACKAGES: &[&str] =
+    &["nginx", "memcached", "postfix", "prometheus-node-exporter", "bird2", "libpam-systemd"];
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn discover_groups_partners_and_leaves_daemons_to_patch() {
+    machines_offering(USUAL_PACKAGES).run(". grouping.sh; run_grouping_cases");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn discovery_and_a_schedule_keep_an_estate_patched() {
+    let packages = [USUAL_PACKAGES, &["php-fpm", "libssl3t64", "mariadb-server", "keepalived", "haproxy"]].concat();
+    machines_offering(&packages).run(". estate.sh; run_estate");
+}
