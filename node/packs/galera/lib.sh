@@ -1,21 +1,7 @@
 # Shared code of the Galera hooks.
 # shellcheck shell=sh
 
-. "$ROLLCALL_PKG_PATH/common/pack.sh"
-
-pins() { echo "${version:+$(package_name mariadb-server MariaDB-server)=$version} $extra_packages"; }
-
-# sql STATEMENTS: sets $reply to the rows or to the error. The socket needs no TLS.
-sql() {
-    # shellcheck disable=SC2154 # common/pack.sh sets the limit.
-    reply=$(HOME=~root timeout "$query_seconds" mariadb ${defaults_file:+"--defaults-extra-file=$defaults_file"} \
-        --protocol=socket --batch --skip-column-names --execute "$1" 2>&1) && return
-    : "${reply:=no answer within $query_seconds s}"
-    return 1
-}
-
-# option NAME: the value in the server's option files.
-option() { my_print_defaults --mysqld | sed -n "s/^--$(echo "$1" | sed 's/_/[-_]/g')=//p" | tail -n 1; }
+. "$ROLLCALL_PKG_PATH/server.sh"
 
 # Sets the variables below, also on a member without a quorum, where `ping` and `SELECT 1` pass too.
 # shellcheck disable=SC2034 # The hooks use them.
