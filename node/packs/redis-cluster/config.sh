@@ -6,6 +6,8 @@
 quoted_password='' conf_bind='' conf_port=6379 conf_bus_port='' conf_min_replicas='' conf_no_failover=''
 conf_tls='' conf_tls_port='' conf_ca='' conf_ca_dir='' conf_cert='' conf_key='' conf_client_cert='' conf_client_key=''
 conf_snapshot=dump.rdb conf_aof=appendonly.aof conf_aof_dir=appendonlydir conf_log='' unreadable_file=''
+conf_save=default conf_shutdown='' conf_appends='' conf_cluster='' conf_socket=''
+conf_primary='' quoted_primary_user='' quoted_primary_password=''
 
 # The folder in which the server starts.
 case ${unit:+unit:${ROLLCALL_UNIT_DIR:-/}} in
@@ -30,6 +32,14 @@ read_directives() {
             dbfilename) conf_snapshot=$value ;;
             appendfilename) conf_aof=$value ;;
             appenddirname) conf_aof_dir=$value ;;
+            save) conf_save=$value ;;
+            shutdown-on-sigterm) conf_shutdown=$value ;;
+            appendonly) case $value in [Yy]*) conf_appends=yes ;; *) conf_appends= ;; esac ;;
+            cluster-enabled) case $value in [Yy]*) conf_cluster=yes ;; *) conf_cluster= ;; esac ;;
+            replicaof | slaveof) conf_primary=$value ;;
+            masteruser | primaryuser) quoted_primary_user=${value:+$quoted} ;;
+            masterauth | primaryauth) quoted_primary_password=${value:+$quoted} ;;
+            unixsocket) conf_socket=$value ;;
             logfile) conf_log=$value ;;
             bind) conf_bind=$value ;;
             port) conf_port=$value ;;
@@ -50,7 +60,7 @@ read_directives() {
             tls-client-key-file) conf_client_key=$value ;;
         esac
     done <<CONFIG
-$(sed -nE 's/\r$//; s/^\s*(include|dir|logfile|bind|port|requirepass|(db|append|cluster-|min-|tls-)\S+)\s/\L\1 /Ip')
+$(sed -nE 's/\r$//; s/^\s*(include|dir|logfile|bind|port|requirepass|save|replicaof|slaveof|unixsocket|(db|append|master|primary|shutdown-|cluster-|min-|tls-)\S+)\s/\L\1 /Ip')
 CONFIG
 }
 

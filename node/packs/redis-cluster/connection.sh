@@ -5,7 +5,12 @@
 quoted_password=${file_password:-${quoted_password?}}
 quoted_username=${username:+$(print_quoted "$username")}
 tls=${tls_ca_file:+yes}${conf_tls?}
-[ "${conf_port?}" != 0 ] || tls=yes
+if [ "${conf_port?}:${conf_tls_port:-0}" = 0:0 ] && [ -n "${conf_socket?}" ] && [ -z "$host$port${ROLLCALL_LISTEN:-}" ]; then
+    # The server has only a Unix socket, whose path stands for the host.
+    resolve "$conf_socket" && host=${path?} port=0 tls=''
+elif [ "$conf_port" = 0 ]; then
+    tls=yes
+fi
 [ -z "$tls" ] || conf_port=${conf_tls_port:-$conf_port}
 
 resolve "${conf_ca?}" && : "${tls_ca_file:=${path?}}"
@@ -60,7 +65,7 @@ COMMANDS
 }
 
 redis_from_input() {
-    set -- -h "${1%:*}" -p "${1##*:}"
+    case $1 in /*:0) set -- -s "${1%:0}" ;; *) set -- -h "${1%:*}" -p "${1##*:}" ;; esac
     [ -z "$tls" ] || set -- "$@" --tls ${tls_ca_file:+--cacert "$tls_ca_file"} ${tls_ca_dir:+--cacertdir "$tls_ca_dir"} \
         ${tls_cert_file:+--cert "$tls_cert_file" --key "$tls_key_file"}
     timeout --foreground "${query_seconds?}" "${cli?}" "$@" 2>&1

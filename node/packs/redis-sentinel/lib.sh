@@ -1,35 +1,9 @@
 # Shared code of the Redis Sentinel hooks.
 # shellcheck shell=sh
-# shellcheck disable=SC2034 # The hooks read $problem.
 
 . "$ROLLCALL_PKG_PATH/common/pack.sh"
 [ -n "$unit" ] || unknown "the pack redis-sentinel needs driver = \"systemd\""
 . "$ROLLCALL_PKG_PATH/programs.sh"
 . "$ROLLCALL_PKG_PATH/config.sh"
 . "$ROLLCALL_PKG_PATH/connection.sh"
-
-own=$host:$port
-
-# is_ok HOST:PORT COMMAND
-is_ok() { redis "$1" "$2" | tail -n 1 | grep -qx OK; }
-
-# read_info HOST:PORT [COMMAND]: sets $info, or fails and sets $problem. redis-cli exits with 0 on an error reply.
-read_info() {
-    info=$(redis "$1" "${2:-INFO}" | tr -d '\r')
-    case $info in *"${newline}role:"*) return 0 ;; esac
-    problem="can't query Redis at $1: $(print_line "${info:-no answer}" | sed '/^OK$/d; /^$/d; s/, with args.*//; q')"
-    return 1
-}
-
-# field NAME: its value in $info, if that is a plain word.
-field() { print_line "$info" | sed -n "s/^$1:\([A-Za-z0-9.:_-]*\)\$/\1/p"; }
-number() { print_line "$info" | sed -n "s/^$1:\([0-9]*\)\$/\1/p"; }
-online_replicas() { print_line "$info" | sed -n 's/^slave[0-9]*:ip=\([^,]*\),port=\([0-9]*\),state=online.*/\1:\2/p'; }
-is_watched() { case $info in *" name=sentinel-"*) ;; *) false ;; esac; }
-
-read_own_info() {
-    read_info "$own" "INFO${newline}CLIENT LIST TYPE normal" || return
-    is_service_process "$(number process_id)" && return
-    problem="the server at $own is not part of $unit: set config_file, or host and port"
-    return 1
-}
+. "$ROLLCALL_PKG_PATH/info.sh"

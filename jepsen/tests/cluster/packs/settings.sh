@@ -5,7 +5,7 @@
 rollcall pack -o json | jq -r '.items[] | .name as $pack | .settings[] | "\($pack) \(.key) \(.default)"' |
     grep -v '^generic ' >all-settings
 # These need a systemd unit, so no server runs for them here.
-UNIT_PACKS=(galera haproxy nginx rabbitmq redis-sentinel)
+UNIT_PACKS=(galera haproxy keepalived mariadb nginx rabbitmq redis redis-sentinel)
 mapfile -t PACKS < <(cut -d " " -f 1 all-settings | uniq | grep -vxFf <(printf '%s\n' "${UNIT_PACKS[@]}"))
 
 # Any user can create RAN. Only root can open PRIVATE, and a read would change its access time.
@@ -78,17 +78,24 @@ every_setting_stays_text() {
     check_unit_packs
 }
 
-# The configuration gives only words and numbers to a pack whose hooks may run as root. Sentinel's paths are for its user.
+# The configuration gives only words and numbers to a pack whose hooks may run as root. The paths of Redis are for its user.
 check_unit_packs() {
-    local key text
     release=8
     for PACK in "${UNIT_PACKS[@]}"; do
         check_set_refuses
         FOLDER=$SITE/depot/$(ident 8)
         rm -rf "$FOLDER"
         rollcall pack "$PACK" "$(ident 8)" --depot depot >/dev/null
-        [ "$PACK" = redis-sentinel ] || ! configurable_keys | grep -vxE 'accept|reconnect_seconds' || die "$PACK takes these keys"
+        if [[ $PACK = redis* ]]; then
+            feed_paths_to_preflight
+        else
+            ! configurable_keys | grep -vxE 'accept|handover_seconds|max_lag_seconds|reconnect_seconds' || die "$PACK takes these keys"
+        fi
     done
+}
+
+feed_paths_to_preflight() {
+    local key text
     SERVICE_USER=redis
     install -d -o redis data-8
     for key in $(configurable_keys); do

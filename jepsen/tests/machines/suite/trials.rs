@@ -43,6 +43,19 @@ passes! {
     galera_keeps_its_last_synced_server: "TRIAL_ARBITRATOR=1 scripts/trial galera backup_locks_the_other_server",
     generic_passes: "scripts/trial generic",
     haproxy_passes: "scripts/trial haproxy",
+    keepalived_passes: "scripts/trial keepalived upgrade rollback reload restart patch drain dead silent failover",
+    keepalived_passes_the_common_cases: "scripts/trial keepalived run return twice rewrite long drained_through_a_reboot discovered",
+    keepalived_passes_without_preemption: "TRIAL_NOPREEMPT=1 scripts/trial keepalived upgrade rollback reload restart patch drain \
+        dead silent failover run return twice rewrite long",
+    keepalived_holder_stays_up_without_a_fit_standby: "scripts/trial keepalived stopped_standby faulty_standby \
+        untracked_proxy agent_dies_in_the_drain invalid_configuration without_vrrp group_of_one",
+    keepalived_starts_its_proxy_and_keeps_a_bad_update_from_the_holder: "TRIAL_NOPREEMPT=1 TRIAL_NOTIFY=1 scripts/trial keepalived \
+        drained_through_a_reboot proxy_patch proxy_that_is_invalid proxy_that_does_not_start discovered",
+    keepalived_hands_over_several_instances: "TRIAL_SEVERAL=1 scripts/trial keepalived restart drained_through_a_reboot",
+    keepalived_hands_over_several_instances_without_preemption: "TRIAL_SEVERAL=1 TRIAL_NOPREEMPT=1 scripts/trial keepalived return return",
+    mariadb_passes: "scripts/trial mariadb upgrade rollback restart patch drain dead silent run return twice rewrite long",
+    mariadb_passes_its_traps: "scripts/trial mariadb replica_goes_first_and_returns stopped_replica unreachable_source \
+        repair_after_a_failed_start delayed_replica rows_in_memory read_only_at_next_start galera_appears",
     nginx_passes: "scripts/trial nginx",
     patroni_passes: "scripts/trial patroni",
     postgresql_passes: "scripts/trial postgresql",
@@ -51,6 +64,11 @@ passes! {
     rabbitmq_passes_turns_without_a_restart_and_guards_its_queues: "scripts/trial rabbitmq busy_queue run return classic_queue returns_alone",
     rabbitmq_passes_with_long_connections_and_a_rewritten_file: "scripts/trial rabbitmq twice rewrite long",
     rabbitmq_pair_names_its_outage_and_keeps_its_queue: "TRIAL_PAIR=1 scripts/trial rabbitmq pause_minority restart drain",
+    redis_passes: "scripts/trial redis upgrade rollback restart patch drain dead silent run return twice rewrite long",
+    redis_primary_that_saves_nothing_stays_up_unless_it_is_a_cache: "scripts/trial redis saves_nothing night_leaves_the_primary cache",
+    redis_checks_its_next_start_and_awaits_its_replicas:
+        "scripts/trial redis next_start file_replaced_by_a_command slow_primary replicas_locked_out cluster_mode_appears sentinel_appears",
+    valkey_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis upgrade drain",
     redis_cluster_passes: "scripts/trial redis-cluster",
     redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover return twice long",
     sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
@@ -70,20 +88,26 @@ passes! {
     galera_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial galera upgrade drain",
     generic_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial generic upgrade drain",
     haproxy_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial haproxy upgrade drain",
+    keepalived_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial keepalived upgrade drain",
+    mariadb_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial mariadb upgrade drain",
     nginx_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial nginx upgrade drain",
     patroni_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial patroni upgrade drain",
     postgresql_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial postgresql upgrade drain",
     rabbitmq_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial rabbitmq upgrade drain classic_queue mirrored_queue busy_queue",
+    redis_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial redis upgrade drain",
     redis_cluster_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial redis-cluster upgrade drain",
     redis_sentinel_passes_on_debian_12: "ROLLCALL_SUITE=bookworm scripts/trial redis-sentinel upgrade drain",
     etcd_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial etcd upgrade drain",
     galera_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial galera upgrade drain",
     generic_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial generic upgrade drain",
     haproxy_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial haproxy upgrade drain",
+    keepalived_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial keepalived upgrade drain",
+    mariadb_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial mariadb upgrade drain",
     nginx_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial nginx upgrade drain",
     patroni_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial patroni upgrade drain",
     postgresql_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial postgresql upgrade drain",
     rabbitmq_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial rabbitmq upgrade drain busy_queue",
+    redis_passes_on_the_next_debian: "ROLLCALL_SUITE=forky TRIAL_FLAVOR=valkey scripts/trial redis upgrade drain",
     redis_cluster_passes_on_the_next_debian: "ROLLCALL_SUITE=forky scripts/trial redis-cluster upgrade drain",
     redis_sentinel_passes_on_the_next_debian: "ROLLCALL_SUITE=forky TRIAL_FLAVOR=valkey scripts/trial redis-sentinel upgrade drain",
 }
@@ -101,6 +125,9 @@ macro_rules! fails {
 }
 
 fails! {
+    redis_that_saves_nothing_loses_its_keys_without_its_pack:
+        "scripts/trial redis saves_nothing -- --package redis-server --check 6379"
+        => "acknowledged writes are lost",
     sentinel_loses_writes_without_a_drain:
         "scripts/trial redis-sentinel restart -- --package redis-server --check 'redis-cli ping'"
         => "acknowledged writes are lost",
