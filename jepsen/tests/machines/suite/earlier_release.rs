@@ -30,3 +30,9 @@ fn debs_replace_an_earlier_release_that_was_installed_by_hand() {
 fn cli_and_peers_of_two_releases_upgrade_a_group_and_its_hops_are_logged() {
     run_for_each_release(". earlier-planner.sh; upgrade_across_releases");
 }
+
+#[test]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
+fn database_that_an_earlier_release_has_adopted_gets_its_pack() {
+    run_for_each_release(". redis.sh; change_packs_of_earlier_release");
+}

@@ -16,7 +16,7 @@ use crate::host::process::Exit;
 use crate::service::driver::prepare_unit;
 use crate::service::sample::read_voters;
 use crate::service::status::effective_voters;
-use crate::service::swap::{check_new_hooks, is_swap};
+use crate::service::swap::{check_new_hooks, is_swap, runs_already};
 use crate::tools::hooks::{HookEnd, HookReason, StepFacts};
 use crate::tools::package_worker::{Question, Task, ask};
 use crate::tools::releases::{FetchError, Release};
@@ -94,7 +94,9 @@ impl EarlyChecks {
         let release = context.load(target)?;
         context.check_unit_runs(&release).await.map_err(FetchError::Unit)?;
         let mut swapping = None;
-        if waiter.is_some_and(|waiter| waiter.knows_swaps) && context.unit.is_some() && release.pack().is_some() {
+        let may_swap =
+            waiter.is_some_and(|waiter| waiter.knows_swaps) && context.unit.is_some() && release.pack().is_some();
+        if may_swap {
             let status = self.status.clone().wait_for(|status| !status.is_pending).await.map(|status| status.clone());
             swapping = status.ok().filter(|status| is_swap(context, status, &release));
         }
@@ -103,6 +105,9 @@ impl EarlyChecks {
             let Some(wish) = wish else { return Ok(Readiness::default()) };
             let plan = ask(Question::Plan(context.package_folders(), wish), PLAN_LIMIT).await;
             return readiness(context, Some(plan.map_err(FetchError::Preflight)?), None).await;
+        }
+        if swapping.is_some() {
+            context.hand_over(&release);
         }
         context.share_private_files(&release).await;
         let end = run_preflight(context, &release, HookReason::Start, None, wish).await;
@@ -126,6 +131,10 @@ impl EarlyChecks {
         if state.current.as_ref().is_some_and(ReleaseIdent::is_placeholder) && !target.is_placeholder() {
             // ORDER: the cluster must know the health, the role and the sets before the prefetch report lets the rollout begin.
             borrow_hooks(context, &release).await?;
+            if may_swap && runs_already(context, &release, context.plan_prepared_for(rollout, target).as_ref()).await {
+                let swap = state.current.map(|from| CheckedSwap { from, to: target.clone() });
+                return Ok(Readiness { swap, ..Readiness::default() });
+            }
         }
         readiness(context, context.plan_prepared_for(rollout, target), end.as_ref()).await
     }

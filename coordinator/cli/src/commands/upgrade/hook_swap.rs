@@ -1,4 +1,4 @@
-//! The first part of an upgrade: gives a group the fixes of its pack, so that the next drain already has them.
+//! The first part of an upgrade: gives a group the fixes of its pack, or another built-in pack, before the next drain.
 //!
 //! It is a rollout to a release with the present packages. The agents take that without a turn.
 
@@ -11,9 +11,10 @@ use rollcall_proto::v1;
 use rollcall_release::recipes::{PackDraft, Recipe, VERSION};
 use rollcall_upgrades::Form;
 
-use super::UpgradeArgs;
+use super::{UpgradeArgs, pack_change};
+use crate::commands::adopt::{USER_SETTING, policy_text};
 use crate::display::view::{GroupView, MemberView};
-use crate::flows::guided::{announce, changes_text, say};
+use crate::flows::guided::{announce, changes_text, declare_group, say};
 use crate::flows::live::{self, Patience};
 use crate::input::args::{ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure};
@@ -53,7 +54,7 @@ pub(super) async fn run(
 ) -> Result<Swap, Failure> {
     let name = &base.subject.name;
     let present = &base.release.recipe;
-    let recipe = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
+    let mut recipe = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
     let is_changed = present.has_older_hooks() || recipe.pack() != present.pack();
     // Only an option tries a swap again that somebody has just stopped.
     if !is_changed || (edits.is_empty() && base.abandoned_rollout.is_some()) {
@@ -64,8 +65,21 @@ pub(super) async fn run(
         app.output.note(&format!("note: {name} keeps its older hooks until {who} runs `rollcall upgrade {name}`"));
         return Ok(Swap::None);
     }
-    // The caller has decided about the group as it is now, and a swap would change it.
-    if recipe.pack().name != present.pack().name || args.roll.write.expected_revision.is_some() {
+    if recipe.pack().name != present.pack().name {
+        if !recipe.pack().is_built_in() {
+            return Ok(Swap::WithStep);
+        }
+        if args.roll.write.expected_revision.is_some() {
+            return Err(Failure::Usage("a change of the pack takes no --expected-revision".to_owned()));
+        }
+        if let Some(why) = pack_change::obstacle(name, present, &recipe, app).await? {
+            return Err(pack_change::refusal(&base.subject, &recipe.pack().name, &why));
+        }
+        if !edits.values.contains_key(USER_SETTING) {
+            pack_change::choose_user(&base.subject, &mut recipe, app).await?;
+        }
+    } else if args.roll.write.expected_revision.is_some() {
+        // The caller has decided about the group as it is now, and a swap would change it.
         return Ok(Swap::WithStep);
     }
     swap(base, recipe, edits, args, app).await
@@ -92,7 +106,12 @@ async fn swap(
 ) -> Result<Swap, Failure> {
     let name = &subject.name;
     let group = GroupView::from(subject.group.clone());
+    let pack = recipe.pack().clone();
+    let is_other_pack = pack.name != base.recipe.pack().name;
     let without_swap = |why: String| {
+        if is_other_pack {
+            return Err(pack_change::refusal(subject, &pack.name, &why));
+        }
         app.output.note(&format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}"));
         Ok(Swap::WithStep)
     };
@@ -120,14 +139,22 @@ async fn swap(
     if releases.any(|release| config_of(release) != config_of(&plan.item.target)) {
         return without_swap("some members lack its configuration".to_owned());
     }
-    let heading = format!("The pack {} has newer hooks than {name}.", recipe.pack().name);
-    args.roll.consent.show(&changes_text(&heading, &base.recipe.changes_in(&draft.written.recipe)), app)?;
+    let policy = if is_other_pack { pack.adoption_rules().policy } else { toml::Table::new() };
+    let heading =
+        format!("The pack {} has {} hooks than {name}.", pack.name, if is_other_pack { "other" } else { "newer" });
+    let changes = changes_text(&heading, &base.recipe.changes_in(&draft.written.recipe));
+    args.roll.consent.show(&(changes + &policy_text(&policy, app.output.page())), app)?;
     if !args.roll.consent.ask(&format!("Swap the hooks of {name}? Nothing is restarted."))? {
         say(&format!("dry run: {name} would first swap its hooks, without a restart"), app)?;
         return Ok(Swap::Planned);
     }
     let stored = upload(app, &draft.release, false, &write).await?;
-    let options = Some(WriteArgs { expected_revision: Some(plan.revision), ..write }.into_wire());
+    let mut revision = plan.revision;
+    // CRASH: the policy comes first, because a second run finds no other pack once the swap has begun.
+    if !policy.is_empty() {
+        revision = declare_group(name, base.ident.package(), &policy, &write, app).await?;
+    }
+    let options = Some(WriteArgs { expected_revision: Some(revision), ..write }.into_wire());
     let (group, target) = (name.to_string(), stored.ident.to_string());
     let request = v1::StartRolloutRequest { group, target, digest: stored.digest, options, upgrade };
     let started = app.client.call(request, async |channel, request| rollouts(channel).start(request).await).await?;

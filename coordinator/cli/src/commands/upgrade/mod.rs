@@ -1,6 +1,7 @@
 //! `rollcall upgrade`: rolls groups to a newer version of their system packages.
 
 mod hook_swap;
+mod pack_change;
 mod package_plans;
 mod planner;
 mod prepared;
@@ -10,11 +11,10 @@ mod view;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, Millis};
-use rollcall_release::recipes::Pack;
 
+use self::pack_change::PackChoice;
 use self::prepared::Prepared;
 use self::view::{Ending, NothingToTake, Summary, SummaryRow};
-use crate::commands::pack::parse_pack;
 use crate::flows::guided::{Roll, SettingArgs};
 use crate::flows::live::Patience;
 use crate::input::args::Format;
@@ -32,7 +32,7 @@ Examples:
   rollcall upgrade redis
   rollcall upgrade redis --to 7.0.15 --reason CVE-2026-1234
   rollcall upgrade web --from web.staging --min-age 24h
-  rollcall upgrade --all --yes                   from a timer
+  rollcall upgrade --all --yes                   from a script
 
 It refreshes the members' package lists, also in a dry run. The exit code is 0 if the rollout succeeds or nothing is new,
 and 1 if it pauses or fails. Ctrl-C ends only the watching.")]
@@ -52,19 +52,13 @@ pub struct UpgradeArgs {
     /// With --from: how long the versions must have run there, like 24h [default: the policy's upgrade_min_age]
     #[arg(long, value_name = "DURATION", requires = "from")]
     min_age: Option<Millis>,
-    /// Take the hooks from this pack's folder, like ./zookeeper
-    #[arg(long, value_name = "DIR", value_parser = parse_own_pack, conflicts_with = "all")]
-    pack: Option<Pack>,
+    /// Take the hooks from this pack: one that `rollcall pack` lists, auto for the detected one, or a folder like ./zookeeper
+    #[arg(long, value_name = "PACK", value_parser = PackChoice::parse, conflicts_with = "all")]
+    pack: Option<PackChoice>,
     #[command(flatten)]
     settings: SettingArgs,
     #[command(flatten)]
     roll: Roll,
-}
-
-/// A built-in pack also needs its user and its policy, which only `adopt` finds.
-fn parse_own_pack(text: &str) -> Result<Pack, String> {
-    let pack = Some(parse_pack(text)?).filter(|pack| !pack.is_built_in());
-    pack.ok_or_else(|| "expected a folder, like ./zookeeper; `rollcall adopt` chooses a built-in pack".to_owned())
 }
 
 /// Runs the command.

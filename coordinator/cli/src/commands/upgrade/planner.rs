@@ -50,7 +50,7 @@ pub(super) async fn plan(name: &GroupName, args: &UpgradeArgs, app: &App) -> Res
         checked => checked.map(|()| None)?,
     };
     let mut base = Base::read(subject, args.to.is_some(), app).await?;
-    let mut edits = edits_of(args, &base)?;
+    let mut edits = edits_of(args, &base, app).await?;
     let refusal = match refusal {
         Some(failure) if !edits.is_empty() => return Err(failure),
         refusal => refusal,
@@ -86,13 +86,17 @@ fn naming_patcher(mut failure: Failure) -> Failure {
     failure
 }
 
-fn edits_of(args: &UpgradeArgs, base: &Base) -> Result<Edits, Failure> {
+async fn edits_of(args: &UpgradeArgs, base: &Base, app: &App) -> Result<Edits, Failure> {
     let settings = &base.release.recipe.settings;
+    let pack = match &args.pack {
+        Some(choice) => Some(choice.resolve(&base.subject.name, app).await?),
+        None => None,
+    };
     Ok(Edits {
-        pack: args.pack.clone(),
         is_pack_swapped: false,
-        values: args.settings.values(args.pack.as_ref().unwrap_or(&settings.pack))?,
+        values: args.settings.values(pack.as_ref().unwrap_or(&settings.pack))?,
         packages: args.settings.packages(&settings.pack, &settings.extra_packages())?,
+        pack,
     })
 }
 

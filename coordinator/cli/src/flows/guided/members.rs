@@ -126,17 +126,18 @@ pub async fn assign(request: v1::AssignRequest, write: WriteArgs, app: &App) -> 
 }
 
 /// Creates the group, or sets these keys of its policy.
+/// Returns the revision of the change.
 pub async fn declare_group(
     name: &GroupName,
     package: &PackageName,
     policy: &toml::Table,
     write: &WriteArgs,
     app: &App,
-) -> Result<(), Failure> {
+) -> Result<u64, Failure> {
     let file = format!("[group]\nname = \"{name}\"\npackage = \"{package}\"\n[policy]\n{policy}");
     let spec = Some(group_file::parse(Path::new("adopt.toml"), &file)?);
     let request = v1::ApplyGroupRequest { spec, options: Some(write.for_follow_up().into_wire()) };
-    app.client.call(request, async |channel, request| groups(channel).apply(request).await).await.map(drop)
+    Ok(app.client.call(request, async |channel, request| groups(channel).apply(request).await).await?.revision)
 }
 
 /// Waits until each of `nodes` is a member for which `is_ready` holds, and returns the group.

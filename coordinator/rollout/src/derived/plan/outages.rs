@@ -1,5 +1,7 @@
 //! What the clients of a group lose in a member's turn, although every budget holds.
 
+use rollcall_ident::is_database;
+
 use crate::model::state::{Group, Service};
 
 /// How a turn takes a member down.
@@ -25,5 +27,18 @@ pub fn loss_of_clients(group: &Group, member: &Service, stop: Stop) -> Option<St
     };
     let forgotten =
         (!facts.forgets.is_empty()).then(|| format!("in a restart or a reload, {name} forgets {}", facts.forgets));
-    outage.into_iter().chain(forgotten).reduce(|first, second| format!("{first}; {second}"))
+    let losses = [outage, forgotten, unguarded_database(group, member)];
+    losses.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+}
+
+/// The generic pack knows nothing of a database's files or replicas.
+fn unguarded_database(group: &Group, member: &Service) -> Option<String> {
+    let name = &group.name;
+    let unit = group.assignment.as_ref()?.unit.as_deref()?;
+    (member.facts.pack == "generic" && is_database(unit)).then(|| {
+        format!(
+            "{name} is a database under the generic pack, so a restart can lose data; \
+             `rollcall upgrade {name} --pack auto` changes its pack"
+        )
+    })
 }

@@ -1,0 +1,123 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2086 # Lists of machines are split into words.
+# Redis without failover: its discovery, a server alone, and the change from the generic pack.
+# shellcheck source=/dev/null
+. adoption.sh
+
+# configure MACHINE LINE…
+configure() {
+    printf '%s\n' 'bind 0.0.0.0' 'protected-mode no' 'repl-diskless-sync-delay 0' "${@:2}" >>"$SITE/$1/etc/redis/redis.conf"
+    on "$1" sh -c 'systemctl reset-failed; systemctl restart redis-server'
+}
+
+await_link() { eventually expect '*master_link_status:up*' on "$1" redis-cli info replication; }
+
+hurry_group() { printf '[group]\nname = "%s.default"\n[policy]\nmin_healthy_time = "1s"\n' "$1" | rollcall group apply -f -; }
+
+restart_group() { answers 0 succeeded rollout restart "$1" --watch --fail-on-pause --timeout 4m; }
+
+# plan_says MACHINE PATTERN
+plan_says() { eventually answers 0 "$2" node drain "$1" --dry-run; }
+
+discover_servers() {
+    start_cluster
+    install_from_debian "$MEMBERS" redis-server
+    configure m1
+    configure m2 'replicaof 10.0.0.1 6379'
+    configure m3 'replicaof 10.0.0.2 6379'
+    await_link m3
+    answers 0 "--nodes m1,m2,m3 --pack redis " discover
+
+    # m2 has never reached this primary, so it has another replication id.
+    configure m1 'requirepass secret' 'rename-command CONFIG ""'
+    echo '10.0.0.1 primary' >>"$SITE/m2/etc/hosts"
+    configure m2 'replicaof primary 6379' 'dbfilename new.rdb' 'save ""'
+    on m3 sed -i /^replicaof/d /etc/redis/redis.conf
+    configure m3
+    answers 0 "--nodes m1,m2 --pack redis " discover
+    answers 0 "--nodes m3 --pack redis " discover
+
+    restart_lone_server
+    restart_without_config_command
+}
+
+restart_lone_server() {
+    configure m3 'port 0' 'unixsocket /run/redis/redis.sock' 'save ""' 'dbfilename lone.rdb'
+    answers 0 "pack redis.*healthy" adopt lone --nodes m3 --yes
+    hurry_group lone
+    plan_says m3 "lone.default forgets all keys"
+    on m3 redis-cli -s /run/redis/redis.sock save
+    restart_group lone
+    plan_says m3 "forgets all changes since the snapshot /var/lib/redis/lone.rdb"
+}
+
+# Only the primary has a password. A line that the server has not read makes it save nothing.
+restart_without_config_command() {
+    configure m2 'masterauth secret'
+    on m1 redis-cli -a secret set kept yes
+    await_link m2
+    answers 0 "pack redis.*is adopted" adopt pair --nodes m1,m2 --yes
+    hurry_group pair
+    echo 'save ""' >>"$SITE/m1/etc/redis/redis.conf"
+    restart_group pair
+    eventually expect yes on m2 redis-cli get kept
+    echo 'save 60 1' >>"$SITE/m1/etc/redis/redis.conf"
+    stop_agent m1
+    start_agent m1
+    eventually answers 0 "it saves nothing" node get m1
+}
+
+# The pair has had no rollout. The lone server has, and runs as another user than the pack's.
+adopt_with_generic_pack() {
+    start_cluster
+    install_from_debian "$MEMBERS" redis-server
+    configure m1 'save ""'
+    configure m2 'replicaof 10.0.0.1 6379'
+    on m3 sh -ec 'systemctl stop redis-server; usermod --login keeper redis; sed -i "s/^redis /keeper /" /var/lib/dpkg/statoverride
+        mkdir /etc/systemd/system/redis-server.service.d
+        printf "[Service]\nUser=keeper\n" >/etc/systemd/system/redis-server.service.d/user.conf; systemctl daemon-reload'
+    configure m3
+    await_link m2
+    rollcall adopt pair --nodes m1,m2 --package redis-server --check 6379 --yes
+    rollcall adopt lone --nodes m3 --package redis-server --yes
+    hurry_group lone
+    answers 0 succeeded upgrade lone --check 6379 --yes
+}
+
+change_packs() {
+    local before group warning='pair.default is a database under the generic pack*rollcall upgrade pair.default --pack auto'
+    before=$(process_of redis-server $MEMBERS)
+    answers 0 "$warning" patch --reboot always --nodes m2 --dry-run
+    answers 0 "$warning" upgrade pair --check 'redis-cli ping' --dry-run
+    answers 0 "$warning" run --group pair --restart --dry-run -- true
+    plan_says m2 "$warning"
+
+    answers 0 "primary_last = true" adopt pair --pack redis --dry-run
+    answers 0 "primary_last = true*would first swap" upgrade pair --pack auto --dry-run
+    for group in pair lone; do
+        answers 0 "nothing was restarted" upgrade $group.default --pack auto --yes --timeout 4m
+        eventually expect 'true redis healthy' eval "rollcall group get $group -o json |
+            jq -r '[.policy.primary_last] + (.members | map(.pack + \" \" + .health) | unique) | join(\" \")'"
+    done
+    answers 0 "up to date" upgrade lone --pack auto --yes
+    expect "$before" process_of redis-server $MEMBERS
+    expect_not '*generic*' rollcall patch --reboot always --dry-run
+    eventually answers 0 "a restart can empty it and its replicas" node get m1
+    restart_group lone
+}
+
+count_healthy_members() { rollcall node list | grep -w present | grep -cw healthy; }
+
+# change_packs_of_earlier_release FOLDER: the folder has its programs. Those before 0.5 can't discover.
+change_packs_of_earlier_release() {
+    [[ $("$1/rollcall" --version) = *" 0.5."* ]] || return 0
+    PROGRAMS=$1 adopt_with_generic_pack
+    build_packages deb 2 >/dev/null
+    install_packages m1 2 >/dev/null
+    eventually expect 3 count_healthy_members
+    answers 1 "the agent of m3 is older than 0.6" upgrade lone --pack redis --yes
+    on_each "m2 m3" sh -c 'apt-get install -qy /mnt/2/rollcall-node_*.deb'
+    eventually expect_not '*"agent_version": "0.5*' rollcall node list -o json
+    eventually expect 3 count_healthy_members
+    change_packs
+}
