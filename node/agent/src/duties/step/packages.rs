@@ -126,7 +126,7 @@ impl Engine {
         }
         let stops = folders.expect_no_ignored_stop(StopsAtRisk::OfChangedPackages);
         stops.map_err(|error| failure(FailureReason::UnitFailed, error))?;
-        let of_groups = self.context.units_of_groups();
+        let of_groups = [self.context.units_of_groups(), self.context.started_units()].concat();
         let check = async {
             begin_soak(folders.clone(), rollout).await?;
             check_units(folders, CheckTime::InTurn, of_groups).await

@@ -133,6 +133,11 @@ impl Planner {
         self.units_of(|_| true)
     }
 
+    /// The units that the services start and stop themselves.
+    pub(super) fn started_units(&self) -> Vec<String> {
+        self.services.managed.values().flat_map(|service| service.context().started_units()).collect()
+    }
+
     pub(super) fn units_of(&self, is_wanted: impl Fn(&GroupName) -> bool) -> Vec<String> {
         let wanted = self.services.managed.iter().filter(|(group, _)| is_wanted(group));
         wanted.filter_map(|(_, service)| Some(service.context().unit.as_ref()?.to_string())).collect()
@@ -216,7 +221,11 @@ impl Planner {
         let may_reboot = has_work && rules.reboot != RebootRule::Never;
         let applies = |warning: &&Warning| match warning.matter {
             // The agent starts the units of its groups itself.
-            Matter::NotEnabled => may_reboot && !by_unit.contains_key(&warning.subject),
+            Matter::NotEnabled => {
+                may_reboot
+                    && !by_unit.contains_key(&warning.subject)
+                    && !self.started_units().contains(&warning.subject)
+            }
             Matter::SparedAndUpdated | Matter::SparedByNeedrestart | Matter::NewerRelease | Matter::UnknownRelease => {
                 true
             }

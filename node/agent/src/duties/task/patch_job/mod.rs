@@ -187,8 +187,8 @@ impl TaskRunner {
         let is_drained = |group: &GroupName| order.turn.as_ref().is_some_and(|turn| turn.covers_group(group));
         let units = GuardedUnits {
             kept_running: planner.units_of(|group| !is_drained(group)),
-            // A package's script does not start a group's unit that an operator has stopped.
-            held_down: planner.units(),
+            // A package's script does not start a group's unit that an operator has stopped, or one that a service starts itself.
+            held_down: [planner.units(), planner.started_units()].concat(),
             spared: planner.spared_units(&job.rules),
             ..GuardedUnits::default()
         };

@@ -33,6 +33,8 @@ impl TaskRunner {
     }
 
     async fn check_units(&self, time: CheckTime) -> Result<(), TaskFailure> {
-        check_units(self.folder.packages(), time, self.planner().units()).await.map_err(task_failure)
+        let planner = self.planner();
+        let of_groups = [planner.units(), planner.started_units()].concat();
+        check_units(self.folder.packages(), time, of_groups).await.map_err(task_failure)
     }
 }
