@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # site.sh sets the variables.
-# Work that a pack must refuse.
+# Work that a pack must refuse, and losses that it must report.
 
 open_rollouts() { rollcall rollout list -o json | jq -r '.items[] | select(.ended_at == null) | .rollout_id'; }
 
@@ -48,4 +48,15 @@ run_case() {
     local function=case_$1
     declare -F "$function" >/dev/null || function=$1
     if [[ " $expected_refusals" =~ \ $1=([^ ]+) ]]; then expect_refusal "${BASH_REMATCH[1]}" "$function"; else "$function"; fi
+}
+
+# expect_degraded TEXT REPAIR…: `status` has a decision with the text, and only healthy members, until the repair.
+expect_degraded() {
+    # A change takes several health checks.
+    local -x EVENTUALLY_SECONDS=300
+    set_policy $'healthy_deadline = "19s"\nprogress_deadline = "20s"'
+    eventually expect "*decision*: degraded*$1* $member_count healthy*" rollcall status
+    "${@:2}"
+    eventually expect 'nothing needs a person*' rollcall status
+    set_policy $'healthy_deadline = "15m"\nprogress_deadline = "30m"'
 }

@@ -8,14 +8,14 @@
 read_state() {
     sql "SET wsrep_sync_wait = 0; SHOW GLOBAL STATUS LIKE 'wsrep%'; SHOW GLOBAL VARIABLES WHERE Variable_name IN
         ('version', 'wsrep_cluster_address')" || return
-    component='' state='' size=0 server_count=0 committed='' address='' server_version=''
+    component='' state='' size=0 server_count=0 client_addresses='' committed='' address='' server_version=''
     while read -r name value; do
         case $name in
             wsrep_cluster_status) component=$value ;;
             wsrep_local_state_comment) state=$value ;;
             wsrep_cluster_size) size=$value ;;
             # An arbitrator has no address for clients.
-            wsrep_incoming_addresses) server_count=$(print_line "$value" | tr , '\n' | grep -c .) ;;
+            wsrep_incoming_addresses) client_addresses=$value server_count=$(print_line "$value" | tr , '\n' | grep -c .) ;;
             wsrep_last_committed) committed=$value ;;
             wsrep_cluster_address) address=$value ;;
             version) server_version=$value ;;

@@ -7,7 +7,7 @@ max_gap=3
 config_file=/etc/mysql/mariadb.conf.d/99-trial.cnf
 traps='full_stop_waits_for_a_person new_cluster_by_a_command returns_alone series_with_another_package'
 # TRIAL_ARBITRATOR=1 takes two members, and garbd on the client's machine.
-[ -z "${TRIAL_ARBITRATOR:-}" ] || member_count=2 client_packages+=' galera-arbitrator-4' traps=backup_locks_the_other_server
+[ -z "${TRIAL_ARBITRATOR:-}" ] || member_count=2 client_packages+=' galera-arbitrator-4' traps='backup_locks_the_other_server dead_arbitrator'
 
 set_up() {
     local machine
@@ -24,7 +24,11 @@ set_up() {
     on_each "$MEMBERS" sh -c "printf '[client]\npassword=\"two words\"\n' >.my.cnf"
     for machine in ${MEMBERS#m1}; do on "$machine" systemctl start mariadb; done
     [ -n "${TRIAL_ARBITRATOR:-}" ] || return 0
-    on m9 systemd-run garbd --group my_wsrep_cluster --address gcomm://10.0.0.1:5567,10.0.0.2:5567
+    start_arbitrator
+}
+
+start_arbitrator() {
+    on m9 systemd-run --collect --unit arbitrator garbd --group my_wsrep_cluster --address gcomm://10.0.0.1:5567,10.0.0.2:5567
     eventually expect '*3' client query 10.0.0.1 "SHOW STATUS LIKE 'wsrep_cluster_size'"
 }
 
@@ -93,4 +97,9 @@ series_with_another_package() {
     on_each "$MEMBERS" sed -i '1a version=12.3.2-MariaDB' $config_file
     rollcall upgrade "$GROUP" --to 12.3 --yes --package mariadb-server,mariadb-server-galera
     expect $version installed_version m3 mariadb-server-galera
+}
+
+dead_arbitrator() {
+    on m9 systemctl stop arbitrator
+    expect_degraded 'the arbitrator has left' start_arbitrator
 }

@@ -8,7 +8,7 @@ client_packages=$flavor-tools
 max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
-traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
+traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel dead_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
 
 set_up() {
     local machine folder common
@@ -154,6 +154,16 @@ silent_sentinel() {
     hand_over_with_silence_at +failover-state-wait-promotion
     hand_over_with_silence_at +try-failover
     on_sentinels sentinel set main failover-timeout 10000
+}
+
+# It is the one that the check of m1 asks, and it accepts connections without an answer.
+dead_sentinel() {
+    local file=/var/lib/rollcall-node/svc/$GROUP.default/data/asked-sentinel address machine
+    eventually on m1 test -s "$file"
+    address=$(on m1 cut -d , -f 1 "$file")
+    machine=m${address##*.}
+    on "$machine" systemctl kill --signal STOP "$flavor-sentinel"
+    expect_degraded "m1 reports: the sentinel $address:26379 does not answer" on "$machine" systemctl kill --signal CONT "$flavor-sentinel"
 }
 
 every_replica_needed() {

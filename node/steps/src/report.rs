@@ -147,6 +147,8 @@ pub struct ServiceFacts {
     pub cannot_serve: String,
     /// What it forgets in a restart, a reload or a switch-over.
     pub forgets: String,
+    /// Which redundancy the service has lost outside its members, such as a sentinel.
+    pub degraded: String,
     /// Its drain and its check, if they are known.
     pub safeguards: Option<rollcall_ident::Safeguards>,
 }
@@ -162,7 +164,8 @@ impl ServiceFacts {
             (_, before) => before.clone(),
         };
         let cannot_drain = if self.cannot_drain.is_empty() { before.cannot_drain.clone() } else { self.cannot_drain };
-        Self { sets, cannot_drain, voters: self.voters.or(before.voters), ..self }
+        let degraded = if self.degraded.is_empty() { before.degraded.clone() } else { self.degraded };
+        Self { sets, cannot_drain, degraded, voters: self.voters.or(before.voters), ..self }
     }
 }
 

@@ -80,6 +80,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         planned_stop_pid,
         cannot_serve,
         forgets,
+        degraded,
         safeguards,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
@@ -107,6 +108,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         planned_stop_pid,
         cannot_serve,
         forgets,
+        degraded,
         verification: safeguards.map_or("", |known| known.verification.name()).to_owned(),
         drains: safeguards.is_some_and(|known| known.drains),
     }

@@ -3,7 +3,7 @@
 //! A rollout is announced when its status changes, and not for each step, so its size does not matter.
 //! `concerns.rs` adds the concerns that no such change starts, and the end of every concern.
 
-use rollcall_ident::{Feature, Millis, NodeId, RolloutId};
+use rollcall_ident::{ClusterTime, Feature, Millis, NodeId, RolloutId};
 
 use super::Transition;
 use super::concerns::Sources;
@@ -25,6 +25,7 @@ pub(super) struct Watched {
     locks: Map<NodeId, Lock>,
     /// `None` below feature level 7.
     concerns: Option<Sources>,
+    delay_ends_at: Option<ClusterTime>,
 }
 
 impl Watched {
@@ -34,6 +35,7 @@ impl Watched {
             rollouts: has_receivers.then(|| state.rollouts.clone()),
             locks: watched_locks(state),
             concerns: state.has(Feature::Concerns).then(|| Sources::of(state)),
+            delay_ends_at: state.deadlines.get(&DeadlineKey::MessageDelay),
         }
     }
 }
@@ -50,6 +52,9 @@ impl Transition<'_> {
         let changed = self.record_concerns(before.concerns.as_ref());
         self.announce_news(before.rollouts.as_ref());
         self.announce_concerns(&changed);
+        if before.delay_ends_at.is_some_and(|at| at <= self.clock()) {
+            self.announce_delayed_concerns();
+        }
     }
 
     /// Announces what this entry has done to rollouts, adoptions and locks.

@@ -159,7 +159,7 @@ impl Transition<'_> {
         }
     }
 
-    fn open_concerns_of(&self, subjects: &BTreeSet<Subject>) -> Vec<Concern> {
+    pub(super) fn open_concerns_of(&self, subjects: &BTreeSet<Subject>) -> Vec<Concern> {
         let assessment = Assessment::new(self.state, self.clock());
         subjects.iter().flat_map(|subject| assessment.open_of(subject)).collect()
     }
@@ -177,6 +177,7 @@ impl Transition<'_> {
     }
 
     fn close_concern(&mut self, key: &ConcernKey, before: &Sources) {
+        self.interrupt_delay(key);
         let Some(record) = self.state.concerns.remove(key).filter(|record| !record.hearers.is_empty()) else { return };
         let state = &*self.state;
         let (subject, kind) = key;
@@ -220,14 +221,20 @@ impl Transition<'_> {
         self.queue_notice_for(record.hearers.into_iter().collect(), notice);
     }
 
-    /// Announces those of the concerns that are listed, and that nobody was told of yet.
-    pub(super) fn announce_concerns(&mut self, open: &[Concern]) {
+    /// Announces those of the concerns that are listed, and that nobody was told of yet. Returns those whose message is delayed.
+    pub(super) fn announce_concerns(&mut self, open: &[Concern]) -> BTreeSet<ConcernKey> {
         let assessment = Assessment::new(self.state, self.clock());
         let is_news = |it: &&Concern| !self.state.concerns[&it.key()].is_announced && assessment.is_listed(it);
-        let news = open.iter().filter(is_news).map(|it| (it.subject.clone(), notice_of_concern(self.state, it)));
-        for (subject, notice) in news.collect::<Vec<_>>() {
-            self.tell(subject, notice);
+        let news: Vec<&Concern> = open.iter().filter(is_news).collect();
+        let mut delayed = BTreeSet::new();
+        for concern in news {
+            if self.delay_message(concern.key()) {
+                delayed.insert(concern.key());
+            } else {
+                self.tell(concern.subject.clone(), notice_of_concern(self.state, concern));
+            }
         }
+        delayed
     }
 
     /// Queues a notice about `subject`. If it tells of a concern, that must be open, and its receivers will hear of the end.

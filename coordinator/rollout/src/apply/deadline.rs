@@ -57,6 +57,8 @@ impl Transition<'_> {
             }
             // Its absence opens the concern.
             DeadlineKey::Standstill(_) => {}
+            // The last stage of the entry queues the messages.
+            DeadlineKey::MessageDelay => {}
             // The entry itself wakes the planner.
             DeadlineKey::FinalizeAfter(_) => {}
             DeadlineKey::Downloads(rollout) | DeadlineKey::PassedOver(rollout) => self.touch_last_members(rollout),

@@ -37,6 +37,7 @@ mod kept_placement;
 mod let_go;
 mod lock;
 mod member;
+mod message_delay;
 mod missed_work;
 mod offers;
 mod operator;

@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, NodeName, RolloutId};
 
 use crate::derived::advice::Advice;
-use crate::derived::explain::{advice_on, log_advice, wait_after_resume};
+use crate::derived::explain::{Degradation, advice_on, log_advice, wait_after_resume};
 use crate::derived::message::Message;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
@@ -49,10 +49,16 @@ impl Concern {
                 (key.subject.clone(), group, rollout, node)
             }
         };
-        let message = match notice.rollout() {
+        let mut message = match notice.rollout() {
             Some(facts) => self.message_of_rollout(state, &notice, facts),
             None => notice.message(state),
         };
+        if let Subject::Problem(key) = &self.subject
+            && let Some(present) = Degradation::behind(state, key)
+        {
+            message.cause = present.text;
+            message.advice = present.advice;
+        }
         ConcernText { subject, group, rollout, node, since: self.since(state), message }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeId, RolloutId, UserName};
+use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, RolloutId, UserName};
 
 use crate::model::log::Stamp;
 use crate::model::problem::ProblemKey;
@@ -65,7 +65,7 @@ pub enum ConcernKind {
 pub enum ConcernSeverity {
     /// Something is broken, or a rollout can't go on.
     Error,
-    /// Nothing is broken, and a person must decide what comes next.
+    /// Nothing is urgent, and a person must decide what comes next.
     Decision,
 }
 
@@ -87,10 +87,19 @@ pub(crate) type ConcernKey = (Subject, ConcernKind);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ConcernRecord {
     pub opened_at: Stamp,
-    /// False while another concern has stood for it from its start.
+    /// False while its message is delayed, or another concern has stood for it from its start.
     pub is_announced: bool,
     /// The receivers that were told of it. They are told of its end too.
     pub hearers: BTreeSet<UserName>,
+}
+
+/// The delay of the message about a concern's start. It outlasts the concern, which may come back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum MessageDelay {
+    /// The concern is open, and its message is due at this time.
+    Until(ClusterTime),
+    /// The concern has ended before that.
+    Interrupted { at: ClusterTime, remaining: Millis },
 }
 
 /// A rollout or a task that stands still. Its deadline says whether that is a concern yet.
@@ -105,6 +114,13 @@ impl ConcernKind {
     /// Whether it is about a drained node.
     pub(crate) fn is_of_drain(self) -> bool {
         matches!(self, Self::DrainMismatch | Self::MissedWork | Self::StillDrained)
+    }
+
+    /// Whether its message waits, because it may end in a moment. A problem has waited already. The other kinds tell of
+    /// an event, or only a person ends them.
+    pub(crate) fn may_be_brief(self) -> bool {
+        self.is_of_drain()
+            || matches!(self, Self::GroupDown | Self::GroupDrained | Self::AgentDead | Self::Blocked | Self::Stalled)
     }
 
     /// The lowest kind, for ranges of keys.

@@ -1,5 +1,5 @@
 //! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
-//! peer's full disk, so it logs the start and the end of each. One warning is a problem too: the reminder.
+//! peer's full disk, so it logs the start and the end of each. Two warnings are problems too: the reminder, and a degraded group.
 
 use std::fmt;
 
@@ -9,8 +9,11 @@ use rollcall_ident::GroupName;
 /// BOUND: the problems in the state. A further one starts when another has ended.
 pub const MAX_PROBLEMS: usize = 64;
 
-/// The check whose warning is a problem, although nothing is broken. Since feature level 9.
+/// The check that reminds of unpatched machines. Since feature level 9.
 pub(crate) const REMINDER_CHECK: &str = "unpatched_without_schedule";
+
+/// The check for a group that serves with less redundancy than it should have. Since feature level 9.
+pub(crate) const DEGRADED_CHECK: &str = "degraded";
 
 /// Names a problem from its start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -41,6 +44,22 @@ pub struct ProblemChanges {
     pub started: Vec<Problem>,
     /// Those that `doctor` no longer finds.
     pub ended: Vec<ProblemKey>,
+}
+
+impl ProblemKey {
+    /// Whether it is only a warning of `doctor`.
+    pub(crate) fn is_decision(&self) -> bool {
+        [REMINDER_CHECK, DEGRADED_CHECK].contains(&self.check.as_str())
+    }
+
+    pub(crate) fn of_degraded(group: &GroupName) -> Self {
+        Self { check: DEGRADED_CHECK.to_owned(), subject: format!("group {group}") }
+    }
+
+    /// Its group, if the problem is that this is degraded.
+    pub(crate) fn degraded_group(&self) -> Option<GroupName> {
+        self.subject.strip_prefix("group ").filter(|_| self.check == DEGRADED_CHECK)?.parse().ok()
+    }
 }
 
 impl fmt::Display for ProblemKey {

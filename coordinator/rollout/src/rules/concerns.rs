@@ -7,6 +7,7 @@
 //! | A group that is down | The dead agents of its members |
 //! | A pause | The members that have caused it, be they dead agents or a group that is down, and its suspect versions |
 //! | A stuck lock | Its node's services and agent |
+//! | Any error of a group | The problem that the group is degraded |
 //!
 //! Nothing here scans a group from feature level 7 on, because `apply` asks after each entry.
 
@@ -18,7 +19,6 @@ use rollcall_ident::{ClusterTime, GroupName, NodeId, natural_key};
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
 use crate::model::map::Map;
-use crate::model::problem::REMINDER_CHECK;
 use crate::model::state::{
     DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
     member_count,
@@ -38,6 +38,15 @@ const MAX_COMPARED: usize = 16;
 pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
     let assessment = Assessment::new(state, now);
     let mut listed: Vec<Concern> = assessment.all_open().filter(|concern| assessment.is_listed(concern)).collect();
+    let degraded_group = |concern: &Concern| match &concern.subject {
+        Subject::Problem(key) => key.degraded_group(),
+        _ => None,
+    };
+    // `apply` need not ask this, because the leader starts no such problem beside an error.
+    if listed.iter().any(|concern| degraded_group(concern).is_some()) {
+        let with_errors = groups_with_errors(state, &listed);
+        listed.retain(|concern| degraded_group(concern).is_none_or(|group| !with_errors.contains(&group)));
+    }
     listed.sort_by_cached_key(|concern| {
         let name = match &concern.subject {
             Subject::Group(group) => group.as_str(),
@@ -48,6 +57,15 @@ pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
         (concern.severity, concern.kind, natural_key(name))
     });
     listed
+}
+
+/// The groups that the errors among these concerns mark.
+pub(crate) fn groups_with_errors<'a>(
+    state: &State,
+    listed: impl IntoIterator<Item = &'a Concern>,
+) -> BTreeSet<GroupName> {
+    let errors = listed.into_iter().filter(|concern| concern.severity == ConcernSeverity::Error);
+    errors.flat_map(|concern| state.groups_marked_by(concern)).collect()
 }
 
 impl State {
@@ -168,8 +186,7 @@ impl<'a> Assessment<'a> {
                 state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
             }
             Subject::Problem(key) => {
-                let severity =
-                    if key.check == REMINDER_CHECK { ConcernSeverity::Decision } else { ConcernSeverity::Error };
+                let severity = if key.is_decision() { ConcernSeverity::Decision } else { ConcernSeverity::Error };
                 [state.problems.contains_key(key).then_some((ConcernKind::Problem, severity)), None]
             }
         };

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_rollout::{State, concerns};
+use rollcall_rollout::{Concern, ConcernKind, ConcernSeverity, State, concerns};
 
 use super::position::Position;
 use super::{Condition, Inner, Judge, Violation};
@@ -72,7 +72,10 @@ impl Needs {
 
     fn judge(&mut self, lost: &BTreeSet<String>, state: &State, now_ms: u64) -> Option<Violation> {
         let has_work = state.rollouts().values().any(|it| it.is_active()) || state.open_tasks().next().is_some();
-        let is_reported = !concerns(state, state.clock()).is_empty();
+        // A reminder or a degraded group reports neither an outage nor a standstill.
+        let is_mild =
+            |concern: &Concern| concern.kind == ConcernKind::Problem && concern.severity == ConcernSeverity::Decision;
+        let is_reported = !concerns(state, state.clock()).iter().all(is_mild);
         self.unreported_since_ms.retain(|part, _| !is_reported && lost.contains(part));
         if is_reported || !has_work {
             self.moved_at_ms = now_ms;

@@ -57,12 +57,14 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
         &metrics(&cluster),
         &[r#"rollcall_concern{kind="group_down",severity="error",group="db.default"} 1"#],
     );
+    all.await_requests(1);
     cluster.remove("broken");
     (1..=2).for_each(|node| cluster.until_member(node, "db", 2, "healthy"));
     assert_eq!(status(&cluster, &[]).1, 0);
 
     cluster.agent(2).kill().unwrap();
     eventually("the agent is dead", || (listed(&cluster, &["db"]) == ["agent_dead"]).then_some(()));
+    all.await_requests(3);
     cluster.cli("node out node-2 --until 1h --reason repair --waive-majority");
     assert_eq!(listed(&cluster, &[]), [""; 0]);
     assert_mentions(&metrics(&cluster), &[r#"rollcall_members_down{group="db.default"} 0"#]);
@@ -72,6 +74,7 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
     assert_mentions(&fails(&cluster.run(&start), 1), &["is blocked", "audit"]);
     assert_eq!(listed(&cluster, &[]), ["blocked"]);
     assert_mentions(&metrics(&cluster), &[r#"rollcall_rollout_blocked{group="db.default"} 1"#]);
+    all.await_requests(5);
     cluster.cli("rollout stop db");
 
     let got = all.await_requests(6);
@@ -117,6 +120,36 @@ fn dead_peer_is_a_concern_of_the_cluster_until_it_is_back() {
     assert_eq!(kinds(&receiver.await_requests(2)), ["problem", "resolved"]);
     assert_eq!((cluster.events("problem_started").len(), cluster.events("problem_ended").len()), (1, 1));
     assert_eq!(status(&cluster, &[]).1, 0);
+}
+
+#[test]
+fn degraded_group_is_a_decision_everywhere_and_its_members_stay_healthy() {
+    let mut cluster = open_cluster(1, &[]);
+    cluster.group("db", "");
+    let check = "[ ! -e $SHARED/lost ] || echo status degraded=the witness is gone";
+    cluster.release("db", 1, "", &[("health-check", check)]);
+    cluster.add_node(&["db"]);
+    cluster.roll("db", 1);
+    cluster.group("db", "healthy_deadline = '9s'\nprogress_deadline = '10s'");
+    let (receiver, _) = add(&cluster, "ops --kinds problem", &[]);
+
+    cluster.touch("lost");
+    let words = ["group db.default: degraded", "the health check of node-1 reports: the witness is gone"];
+    assert_mentions(&receiver.await_requests(1)[0].body.to_string(), &words);
+    let table = cluster.cli("status");
+    assert_mentions(&table, &words);
+    assert_mentions(&table, &["1 thing needs a person", "decision", "1 healthy"]);
+    assert_mentions(&cluster.cli("doctor"), &words);
+    eventually("the page shows it", || {
+        let page = get(&cluster.peers.machines[0], "/");
+        words.iter().all(|text| page.contains(text)).then_some(())
+    });
+    let metric = r#"rollcall_concern{kind="problem",severity="decision",problem="group db.default: degraded"} 1"#;
+    assert_mentions(&metrics(&cluster), &[metric]);
+
+    cluster.remove("lost");
+    assert_eq!(kinds(&receiver.await_requests(2)), ["problem", "resolved"]);
+    assert_eq!(listed(&cluster, &[]), [""; 0]);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The checks for concerns that no other check reports. Each concern with the severity `error` is an error of `doctor`.
 
 use super::rollouts::quarantine_of_target;
-use super::{Context, Findings};
+use super::{Context, Findings, Severity};
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKind, Subject};
 
@@ -27,6 +27,15 @@ pub(super) fn suspect_versions(context: &Context<'_>, found: &mut Findings) {
 
 pub(super) fn missed_work(context: &Context<'_>, found: &mut Findings) {
     report_all(context, ConcernKind::MissedWork, found);
+}
+
+pub(super) fn degraded(context: &Context<'_>, found: &mut Findings) {
+    for concern in &context.concerns {
+        if matches!(&concern.subject, Subject::Problem(key) if key.degraded_group().is_some()) {
+            let text = concern.text(context.state);
+            found.add(Severity::Warning, text.subject, text.message.cause, text.message.advice);
+        }
+    }
 }
 
 pub(super) fn rollout_blocked(context: &Context<'_>, found: &mut Findings) {

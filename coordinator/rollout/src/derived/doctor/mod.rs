@@ -76,7 +76,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 82] = [
+const CHECKS: [(&str, Check); 83] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -95,6 +95,7 @@ const CHECKS: [(&str, Check); 82] = [
     ("target_quarantined", rollouts::target_quarantined),
     ("release_not_fetched", rollouts::release_not_fetched),
     ("budget_used_by_departed", groups::budget_used_by_departed),
+    ("degraded", concerns::degraded),
     ("member_unhealthy", groups::member_unhealthy),
     ("member_warns", groups::member_warns),
     ("every_member_held", groups::every_member_held),

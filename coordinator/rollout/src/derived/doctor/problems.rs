@@ -1,19 +1,24 @@
 //! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder
-//! takes the same way.
+//! and degraded groups take the same way.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{ClusterTime, GroupName, Millis, PeerId};
+use rollcall_ident::{ClusterTime, Feature, GroupName, Millis, PeerId};
 
-use super::{Finding, Severity};
-use crate::model::concern::{ConcernSeverity, Subject};
-use crate::model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK};
+use super::{Finding, Severity, of_group};
+use crate::derived::explain::Degradation;
+use crate::model::concern::Subject;
+use crate::model::problem::{DEGRADED_CHECK, MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK};
 use crate::model::state::State;
-use crate::rules::concerns::concerns;
+use crate::rules::concerns::{concerns, groups_with_errors};
 use crate::rules::quorum::{nodes_of, possible_loss};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
 const SHORTEST_PROBLEM: Millis = Millis::from_secs(20);
+
+/// BOUND: a decision starts only while there are fewer problems than this, which leaves room for errors.
+const MAX_PROBLEMS_FOR_DECISION: usize = MAX_PROBLEMS / 2;
 
 /// BOUND: the characters of a problem's text, and of its advice.
 const MAX_TEXT: usize = 600;
@@ -49,7 +54,7 @@ const CHECKS_OF_CAUSES: [&str; 9] = [
 /// Follows the findings of one leader from one run of `doctor` to the next.
 #[derive(Debug, Clone, Default)]
 pub struct LastingErrors {
-    /// The errors that nothing covers, and when each was first found.
+    /// The findings that nothing covers, and when each was first found.
     found_at: BTreeMap<ProblemKey, ClusterTime>,
 }
 
@@ -67,21 +72,53 @@ impl LastingErrors {
             node.is_some_and(|node| node.session().is_none() && node.out.is_none())
         };
         // Nobody knows whether the disk of a silent peer is still full, or the service of a silent node still unhealthy.
-        let has_ended = |key: &&ProblemKey| {
-            errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject) && !is_away(&key.subject)
+        let has_ended = |key: &&ProblemKey| match key.degraded_group() {
+            Some(name) => state.groups.get(&name).is_none_or(|group| Degradation::has_ended(state, group)),
+            None => errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject) && !is_away(&key.subject),
         };
         let ended: Vec<ProblemKey> = state.problems.keys().filter(has_ended).cloned().collect();
 
-        let troubled = if errors.is_empty() { Vec::new() } else { troubled_groups(state, now) };
-        let uncovered = errors.iter().filter(|it| !is_covered(state, it, &errors, &troubled));
-        let uncovered: BTreeMap<ProblemKey, &Finding> = uncovered.map(|it| (key_of(it), *it)).collect();
+        let troubled = if errors.is_empty() { BTreeSet::new() } else { troubled_groups(state, now) };
+        let degraded = degraded_groups(state, now);
+        let uncovered = errors.iter().copied().filter(|it| !is_covered(state, it, &errors, &troubled)).chain(&degraded);
+        let uncovered: BTreeMap<ProblemKey, &Finding> = uncovered.map(|it| (key_of(it), it)).collect();
         self.found_at = uncovered.keys().map(|key| (key.clone(), *self.found_at.get(key).unwrap_or(&now))).collect();
-        let is_new =
-            |key: &ProblemKey| now.since(self.found_at[key]) >= SHORTEST_PROBLEM && !state.problems.contains_key(key);
-        let room = (MAX_PROBLEMS + ended.len()).saturating_sub(state.problems.len());
-        let started = uncovered.iter().filter(|(key, _)| is_new(key)).take(room);
-        ProblemChanges { started: started.map(|(_, finding)| problem_of(state, finding, &errors)).collect(), ended }
+        let mut started = Vec::new();
+        for (key, finding) in &uncovered {
+            let limit = if key.is_decision() { MAX_PROBLEMS_FOR_DECISION } else { MAX_PROBLEMS };
+            let has_room = state.problems.len() + started.len() < limit + ended.len();
+            if has_room
+                && now.since(self.found_at[key]) >= patience_for(state, key)
+                && !state.problems.contains_key(key)
+            {
+                started.push(problem_of(state, finding, &errors));
+            }
+        }
+        ProblemChanges { started, ended }
     }
+}
+
+/// How long a finding lasts before it is a problem.
+fn patience_for(state: &State, key: &ProblemKey) -> Millis {
+    let group = key.degraded_group().and_then(|name| state.groups.get(&name));
+    group.map_or(SHORTEST_PROBLEM, |group| group.policy.progress_deadline.max(SHORTEST_PROBLEM))
+}
+
+/// The groups that are degraded now, and have neither that problem nor an error. `doctor` names one only once that has lasted.
+fn degraded_groups(state: &State, now: ClusterTime) -> Vec<Finding> {
+    // An older peer would take the problem for an error.
+    if !state.has(Feature::Schedules) {
+        return Vec::new();
+    }
+    let with_errors = LazyCell::new(|| groups_with_errors(state, &concerns(state, now)));
+    let unreported =
+        state.groups.values().filter(|group| !state.problems.contains_key(&ProblemKey::of_degraded(&group.name)));
+    let findings = unreported.filter_map(|group| {
+        let Degradation { text, advice } =
+            Degradation::of(state, group).filter(|_| !with_errors.contains(&group.name))?;
+        Some(Finding { severity: Severity::Warning, check: DEGRADED_CHECK, subject: of_group(group), text, advice })
+    });
+    findings.collect()
 }
 
 fn key_of(finding: &Finding) -> ProblemKey {
@@ -89,13 +126,12 @@ fn key_of(finding: &Finding) -> ProblemKey {
 }
 
 /// The groups with an error that is no problem.
-fn troubled_groups(state: &State, now: ClusterTime) -> Vec<GroupName> {
-    let errors = concerns(state, now).into_iter().filter(|it| it.severity == ConcernSeverity::Error);
-    let own = errors.filter(|it| !matches!(it.subject, Subject::Problem(_)));
-    own.flat_map(|concern| state.groups_marked_by(&concern)).collect()
+fn troubled_groups(state: &State, now: ClusterTime) -> BTreeSet<GroupName> {
+    let listed = concerns(state, now);
+    groups_with_errors(state, listed.iter().filter(|concern| !matches!(concern.subject, Subject::Problem(_))))
 }
 
-fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &[GroupName]) -> bool {
+fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &BTreeSet<GroupName>) -> bool {
     let has_turn = |peer: PeerId| {
         let is_in_turn = |node| state.disruptions.get(&node).is_some_and(|open| open.may_stop_services());
         let in_turn = state.disruptions.keys().filter(|id| is_in_turn(**id)).map(|id| &state.nodes[id]);

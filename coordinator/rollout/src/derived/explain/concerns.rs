@@ -2,6 +2,7 @@
 
 use rollcall_ident::{Millis, NodeId};
 
+use super::degraded::Degradation;
 use super::drain::out_advice;
 use super::logs::log_advice;
 use super::member::{away_advice, health_advice, repair, start_advice};
@@ -85,7 +86,18 @@ impl Chain<'_> {
     pub(super) fn problem(&mut self, problem: &Problem, depth: u32) {
         let record = self.state.concerns.get(&(Subject::Problem(Box::new(problem.key.clone())), ConcernKind::Problem));
         let since = record.map_or(self.state.now, |record| record.opened_at);
-        self.link(depth, problem.key.subject.clone(), "problem", problem.text.clone(), since, problem.advice.clone());
+        let (text, advice) = match Degradation::behind(self.state, &problem.key) {
+            Some(present) => {
+                // The link of an unhealthy member has the same advice.
+                let best = present.advice.as_slice().first();
+                let is_given =
+                    best.is_some_and(|best| self.links.iter().any(|link| link.advice.as_slice().contains(best)));
+                let advice = if is_given { Advice::new("see above", Action::None).into() } else { present.advice };
+                (format!("it is degraded: {}", present.text), advice)
+            }
+            None => (problem.text.clone(), problem.advice.clone().into()),
+        };
+        self.link(depth, problem.key.subject.clone(), "problem", text, since, advice);
         self.has_trouble = true;
     }
 

@@ -6,6 +6,7 @@ mod advice;
 mod alerts;
 mod concerns;
 mod cycle;
+mod degraded;
 mod disruption;
 mod drain;
 mod hooks;
@@ -27,6 +28,7 @@ pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_a
 pub(crate) use alerts::{alert_advice, connection_advice};
 pub(crate) use concerns::{down_advice, outage_advice};
 pub(crate) use cycle::RepairCycle;
+pub(crate) use degraded::Degradation;
 pub(crate) use disruption::recovery_advice;
 pub(crate) use drain::drain_advice;
 pub(crate) use kept::kept_members;
@@ -47,13 +49,15 @@ use crate::model::answer::{NameList, WaitingOn};
 use crate::model::concern::Subject;
 use crate::model::log::Stamp;
 use crate::model::policy::{WarningPolicy, in_words};
-use crate::model::state::{Group, Node, Phase, Presence, Rollout, State, Step, last_line_of};
+use crate::model::state::{Group, Health, Node, Phase, Presence, Rollout, State, Step, last_line_of};
 use crate::rules::candidate::Candidate;
 use crate::rules::waiting::{step_waiting_on, waiting_on};
 use crate::rules::{fetched, package_plans};
 
 /// BOUND: steps or members listed for each kind of cause.
 const MAX_STEPS: usize = 8;
+/// BOUND: the links that are searched for repeated advice. A group's chain has one for each unavailable member.
+const MAX_LOOK_BACK: usize = 100;
 
 pub(crate) const APPLY_GROUP: &str = "rollcall group apply -f FILE";
 
@@ -145,6 +149,14 @@ impl Chain<'_> {
         advice: impl Into<AdviceList>,
     ) {
         self.links.push(Explanation { subject, reason, text, since, advice: advice.into(), depth });
+    }
+
+    /// Replaces advice that an earlier link gives for the same node.
+    fn unless_given(&self, node: &Node, advice: AdviceList) -> AdviceList {
+        let subject = format!("node {}", node.name);
+        let is_given =
+            self.links.iter().rev().take(MAX_LOOK_BACK).any(|link| link.subject == subject && link.advice == advice);
+        if is_given { Advice::new("see above", Action::None).into() } else { advice }
     }
 
     fn group(&mut self, group: &Group) {
@@ -432,7 +444,7 @@ impl Chain<'_> {
         let Some(hold) = &node.hold else { return };
         let text = with_detail(format!("{} holds it", hold.by.0), hold.reason.as_ref());
         let wait = hold.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
-        let by = AdviceList::from(wait).or(release(&node.name));
+        let by = self.unless_given(node, AdviceList::from(wait).or(release(&node.name)));
         self.link(depth, format!("node {}", node.name), "held", text, hold.at, by);
     }
 
@@ -445,9 +457,9 @@ impl Chain<'_> {
         if let Presence::Away { since } | Presence::Departed { since } = node.presence
             && service.release.is_some()
         {
-            let text =
-                format!("its agent isn't connected, so the health of {group} is unknown; it was {}", service.health);
-            let by = away_advice(self.state, node, None);
+            let mut text = format!("its agent isn't connected, so the health of {group} is unknown");
+            text.extend((service.health != Health::Unknown).then(|| format!("; it was {}", service.health)));
+            let by = self.unless_given(node, away_advice(self.state, node, None));
             self.link(depth, format!("node {}", node.name), "away", text, since, by);
             return self.missing_key(node, since, depth + 1);
         }

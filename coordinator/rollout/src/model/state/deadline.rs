@@ -58,6 +58,8 @@ pub enum DeadlineKey {
     Patience(RolloutId, NodeId),
     /// A schedule's upgrade asks the gates again for the members that it has passed over.
     PassedOver(RolloutId),
+    /// The next delay of a concern's message ends.
+    MessageDelay,
 }
 
 impl DeadlineKey {

@@ -58,6 +58,8 @@ pub struct ServiceFacts {
     pub cannot_serve: String,
     /// What it forgets in a restart, a reload or a switch-over.
     pub forgets: String,
+    /// Which redundancy the service has lost outside its members, such as a sentinel.
+    pub degraded: String,
     /// Its drain and its check, if they are known.
     pub safeguards: Option<rollcall_ident::Safeguards>,
 }
@@ -78,6 +80,7 @@ impl ServiceFacts {
             progress: String::new(),
             outage: String::new(),
             cannot_serve: String::new(),
+            degraded: String::new(),
             ..self.clone()
         }
     }

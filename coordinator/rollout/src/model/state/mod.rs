@@ -79,7 +79,7 @@ use rollcall_ident::{
 use crate::legacy;
 use crate::model::access::Access;
 use crate::model::alerts::Alerting;
-use crate::model::concern::{ConcernKey, ConcernRecord, Standstill};
+use crate::model::concern::{ConcernKey, ConcernRecord, MessageDelay, Standstill};
 use crate::model::disruption::Disruption;
 use crate::model::history::ChainHead;
 use crate::model::log::Stamp;
@@ -152,6 +152,8 @@ pub struct State {
     pub(crate) problems: Map<ProblemKey, Problem>,
     /// The rollouts and tasks that stand still. Since feature level 8.
     pub(crate) standstills: Map<RolloutId, Standstill>,
+    /// The concerns that have not lasted long enough for a message. Since feature level 9.
+    pub(crate) message_delays: Map<ConcernKey, MessageDelay>,
     /// The host names that the peers have announced. Since feature level 8.
     pub(crate) peer_names: Map<PeerId, NodeName>,
     /// The agents that came with a live node's identity and another name. Since feature level 9.

@@ -367,6 +367,8 @@ fn check_deadlines(state: &State, found: &mut Findings) {
             DeadlineKey::Standstill(id) => state.standstills.contains_key(&id),
             // It only wakes the planner.
             DeadlineKey::FinalizeAfter(_) => true,
+            // Its concern may have ended meanwhile.
+            DeadlineKey::MessageDelay => true,
         };
         found.require("I-14", subject_exists, || format!("{key:?} at {at:?} refers to a missing object"));
     }

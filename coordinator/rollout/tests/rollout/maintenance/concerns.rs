@@ -1,10 +1,10 @@
 //! The scenarios' queries for concerns, and the property that every view of them agrees.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use rollcall_ident::UserName;
+use rollcall_ident::{ClusterTime, Millis, UserName};
 use rollcall_rollout::{
     Action, Concern, ConcernKind, ConcernSeverity, Event, MessageId, Notice, NoticeKind, RolloutStatus, Severity,
     State, Subject, concerns, diagnose, explain,
@@ -41,6 +41,7 @@ const TROUBLE: &[&str] = &[
     "group mode=manual",
     "next",
     "clock 11m",
+    "clock 3s",
     "settle",
 ];
 
@@ -76,7 +77,9 @@ fn assert_views_agree(state: &State) {
         assert_eq!(has(ConcernKind::Blocked), is_blocked);
     }
     for node in state.nodes().values() {
-        assert!(node.out.is_none() || list.iter().all(|it| it.subject != Subject::Node(node.id)), "{list:?}");
+        let of_drains = [ConcernKind::DrainMismatch, ConcernKind::MissedWork, ConcernKind::StillDrained];
+        let mut own = list.iter().filter(|concern| concern.subject == Subject::Node(node.id));
+        assert!(node.out.is_none() || own.all(|concern| of_drains.contains(&concern.kind)), "{list:?}");
         let opening = explain(state, &Subject::Node(node.id)).unwrap().remove(0);
         let is_down = node.services.keys().any(|group| node.is_down(group));
         assert!(!is_down || opening.advice.to_string() != "no action needed", "{opening:?}");
@@ -108,11 +111,19 @@ fn heard_in(notice: &Notice) -> Option<Heard> {
     Some((kind, subject))
 }
 
+fn longest_delay(kind: ConcernKind) -> Millis {
+    use ConcernKind::{Adoption, Approval, Next, Paused, Problem, Promotion, StuckLock, SuspectVersions};
+    let is_told_at_once =
+        [Adoption, Approval, Next, Paused, Problem, Promotion, StuckLock, SuspectVersions].contains(&kind);
+    Millis::from_secs(if is_told_at_once { 0 } else { 6 })
+}
+
 /// Follows one receiver's messages through the whole log. After each entry, it must have heard of every listed concern that
-/// `wants` accepts, and of the end of exactly what it has heard of.
+/// `wants` accepts and whose delay is over, and of the end of exactly what it has heard of.
 fn assert_messages_agree(world: &World, name: &str, wants: impl Fn(ConcernKind) -> bool) {
     let name: UserName = name.parse().unwrap();
     let mut open = BTreeSet::<Heard>::new();
+    let mut listed_at = BTreeMap::<Concern, ClusterTime>::new();
     for (record, state) in records(world) {
         let Some(receiver) = state.receivers().get(&name) else { continue };
         let notices = record.events.iter().filter_map(Event::notice).zip(0..);
@@ -127,8 +138,13 @@ fn assert_messages_agree(world: &World, name: &str, wants: impl Fn(ConcernKind) 
             }
         }
         let list = concerns(&state, state.clock());
+        listed_at.retain(|concern, _| list.contains(concern));
         for concern in list.iter().filter(|it| wants(it.kind)) {
-            assert!(open.contains(&(concern.kind, concern.text(&state).subject)), "nobody was told of {concern:?}");
+            let age = state.clock().since(*listed_at.entry(concern.clone()).or_insert(state.clock()));
+            assert!(
+                age < longest_delay(concern.kind) || open.contains(&(concern.kind, concern.text(&state).subject)),
+                "nobody was told of {concern:?}"
+            );
         }
         // Another concern may stand for one that goes on, and a block lasts while the nodes check again.
         let may_be_unlisted = |(kind, _): &Heard| match kind {

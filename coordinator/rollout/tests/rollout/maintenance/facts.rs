@@ -35,6 +35,7 @@ impl Fleet {
             "progress" => facts.progress = value,
             "outage" => facts.outage = value,
             "cannot_serve" => facts.cannot_serve = value,
+            "degraded" => facts.degraded = value,
             "hook" => *hook_says = value,
             "drift" => facts.drift = value,
             "sole_primary_of" => facts.sole_primary_of = value,

@@ -114,6 +114,10 @@ impl Fleet {
             ["act", name] => drop(self.act(name)),
             ["until", name, phase] => self.act_until(name, phase.parse().unwrap()),
             ["run"] => self.run(),
+            ["new-leader"] => {
+                self.errors = LastingErrors::default();
+                self.world.state = crate::level_change::restored(&self.world.state);
+            }
             ["examine"] => {
                 let state = &self.world.state;
                 let changes = self.errors.follow(state, state.clock(), &diagnose(state, state.now()));

@@ -44,6 +44,7 @@ const NOTIFY_AT_LEVEL_6: &str = include_str!("../../maintenance/notify_level_6.t
 const CONCERNS: &str = include_str!("../../maintenance/concerns.txt");
 const CONCERN_MESSAGES: &str = include_str!("../../maintenance/concern_messages.txt");
 const VIGILANCE: &str = include_str!("../../maintenance/vigilance.txt");
+const DEGRADED: &str = include_str!("../../maintenance/degraded.txt");
 const WAY_BACK: &str = include_str!("../../maintenance/way_back.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
@@ -90,7 +91,7 @@ pub fn logs() -> Vec<Log> {
     let later =
         [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
     let packs = [run(UPGRADE, KEPT_PROCESSES), run(UPGRADE, PROGRESS)].concat();
-    let noise = [run(UPGRADE, PLANNED_STOPS), run(SUBSCRIBED, PAUSE_ORIGINS)].concat();
+    let noise = [run(UPGRADE, PLANNED_STOPS), run(SUBSCRIBED, PAUSE_ORIGINS), run(SUBSCRIBED, DEGRADED)].concat();
     [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs, noise].concat()
 }
 
@@ -301,6 +302,18 @@ fn scenarios_with_the_start_and_end_of_concerns_hold() {
 }
 
 #[test]
+fn scenarios_with_degraded_groups_hold() {
+    run(SUBSCRIBED, DEGRADED);
+}
+
+#[test]
+fn level_8_has_no_degraded_group_and_delays_no_message() {
+    let script =
+        "sick a; examine; clock 1d; examine; ? concerns => []; sick b; well b; ? queue ops => [group_down resolved]";
+    run_on(Fleet::at_level(8), SUBSCRIBED, script);
+}
+
+#[test]
 fn level_7_gives_its_kinds_only_to_receivers_of_all_kinds() {
     concerns_at_the_raise();
 }
@@ -319,9 +332,9 @@ fn concerns_at_the_raise() -> Log {
     );
     fleet.world.raise_level();
     fleet.expect(
-        "? queue ops => [paused group_down]
+        "clock 1m
+         ? queue ops => [paused group_down]
          ? queue pager => [paused]
-         clock 1m
          ? concern => group redis.default for 1m",
     );
     fleet.world.log

@@ -153,7 +153,7 @@ pub fn node_report(
                         (facts.pack, facts.outage, facts.switches_in_place) = Default::default();
                     }
                     if !Feature::ServingFacts.is_in(feature_level) {
-                        (facts.cannot_serve, facts.forgets, facts.verification) = Default::default();
+                        (facts.cannot_serve, facts.forgets, facts.degraded, facts.verification) = Default::default();
                     }
                     Report::Described(checked, Box::new(service_facts(facts)?))
                 }

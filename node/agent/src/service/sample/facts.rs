@@ -34,6 +34,7 @@ pub(super) fn read_facts(check: Option<&HookEnd>, release: &Release) -> ServiceF
         outage: message("outage"),
         cannot_serve: message("cannot_serve"),
         forgets: message("forgets"),
+        degraded: message("degraded"),
         can_finalize: is_own && release.hook(Hook::Finalize).is_some(),
         switches_in_place: release.switches_in_place(),
         ..ServiceFacts::default()

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 19] = [
+const KEYS: [&str; 20] = [
     "primary",
     "version",
     "drift",
@@ -21,6 +21,7 @@ const KEYS: [&str; 19] = [
     "outage",
     "cannot_serve",
     "forgets",
+    "degraded",
     "sites",
     "cluster",
     "links",
