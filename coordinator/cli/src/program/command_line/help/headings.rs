@@ -15,13 +15,13 @@ const EVERYDAY: [(&str, &str); 15] = [
     ("logs", "Read the log of a service, a hook or a run"),
     ("discover", "Find the services on the machines"),
     ("adopt", "Take over a service that already runs"),
+    ("schedule", "Let the cluster patch and upgrade by itself, such as each night"),
     ("updates", "List the pending updates"),
     ("patch", "Install them, machine by machine"),
     ("upgrade", "Roll out a newer version of a group's package"),
     ("deploy", "Roll out your own program"),
     ("rollback", "Take back a bad update"),
     ("run", "Run a command on each machine in turn"),
-    ("restart", "Restart a group's members in turn"),
     ("rollout", "Watch, pause, retry or stop work that has begun"),
     ("node", "List, drain and replace machines"),
     ("login", "Log in with an invitation"),
@@ -35,12 +35,9 @@ Example: rollcall patch --dry-run
 
 /// Each top-level command that is not in [`EVERYDAY`] is under one of these.
 const HEADINGS: [(&str, &[&str]); 5] = [
-    ("Group commands", &["group", "finalize", "window", "freeze", "token"]),
+    ("Group commands", &["group", "restart", "finalize", "window", "freeze", "token"]),
     ("Release commands", &["package", "pack", "channel", "quarantine"]),
-    (
-        "Cluster commands",
-        &["schedule", "dashboard", "doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"],
-    ),
+    ("Cluster commands", &["dashboard", "doctor", "events", "audit", "notify", "alertmanager", "cluster", "snapshot"]),
     ("Access commands", &["whoami", "context", "invite", "user", "key"]),
     ("Other commands", &["dev", "completions", "man", "version"]),
 ];
