@@ -21,19 +21,14 @@ use crate::tree;
 /// BOUND: the commands from six machines without Rollcall to an upgraded Redis, counted once for each machine.
 const MAX_EXECUTIONS: usize = 18;
 
-/// The README's node patterns are for other machines, and so may differ.
+/// The nightly page's test thus runs the README's first screen, in its order.
 #[test]
 fn readme_opens_with_commands_of_the_task_pages() {
-    let words =
-        |command| -> Vec<&str> { without_comment(command).split(' ').filter(|word| !word.starts_with('\'')).collect() };
-    let (readme, pages) =
-        (Page::load("README.md"), [REDIS_PAGE, NGINX_PAGE, PATCHING_PAGE, DEPLOY_PAGE].map(Page::load));
-    let tested: Vec<_> = pages.iter().flat_map(Page::commands).map(words).collect();
-    let opening: Vec<_> = readme.commands().skip(readme.commands().count() - readme.packaged_actions.len()).collect();
-    assert_eq!(opening.len(), 3);
-    for command in opening {
-        assert!(tested.contains(&words(command)), "no task page runs `{command}`");
-    }
+    let readme = Page::load("README.md");
+    let opening = readme.commands().skip(readme.commands().count() - readme.packaged_actions.len());
+    let nightly = Page::load(NIGHTLY_PAGE);
+    let tested: Vec<_> = nightly.commands().take(3).map(without_comment).collect();
+    assert_eq!(opening.map(without_comment).collect::<Vec<_>>(), tested);
 }
 
 /// One test, because the pages share the machines.
@@ -202,6 +197,12 @@ fn own_pack_has_hops_a_finalization_and_long_recoveries() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn discover_groups_mariadb_servers_by_their_replication() {
+    machines_offering(&["mariadb-server"]).run(". mariadb.sh; discover_mariadb");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn discover_sorts_services_into_clusters_and_adopts_them() {
     machines_offering(&["nginx", "memcached", "postgresql-17", "libssl3t64"]).run(". discovery.sh; discover_and_adopt");
 }
@@ -247,7 +248,7 @@ fn patching_page_leaves_only_adopted_updates_and_listed_units() {
 #[ignore = "needs root and machines with systemd"]
 fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
     let machines = installed_machines(&["nginx", "unattended-upgrades"]);
-    machines.run("start_nginx; rollcall adopt web --nodes 'm[4-6]' --package nginx --check 80 --yes; hurry web");
+    machines.run("start_nginx");
     let servers = Observer::start(addresses(6, 80).split_off(3));
     reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
     assert_eq!(servers.most_down_at_once(), 1);
