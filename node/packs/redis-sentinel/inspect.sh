@@ -4,7 +4,7 @@
 . "$ROLLCALL_PKG_PATH/lib.sh"
 . "$ROLLCALL_PKG_PATH/next-start.sh"
 
-pass_on_accepted_risks
+announce_accepted_risks
 require_programs "$cli"
 require_files config_file password_file sentinel_password_file tls_ca_file tls_cert_file tls_key_file
 # A run's command or a package may have replaced the file since `drain`.

@@ -7,3 +7,4 @@
 . "$ROLLCALL_PKG_PATH/config.sh"
 . "$ROLLCALL_PKG_PATH/connection.sh"
 . "$ROLLCALL_PKG_PATH/info.sh"
+. "$ROLLCALL_PKG_PATH/refusals.sh"

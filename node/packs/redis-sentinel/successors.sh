@@ -63,7 +63,11 @@ find_follow_command() {
 # Ends the hook unless a handover can work. Sets $replicas, which is empty if the lack of one is accepted.
 require_successors() {
     find_successors
-    [ -n "$replicas" ] || { refuse no-replica "it is a primary without a replica that may be chosen"; return; }
+    if [ -z "$replicas" ]; then
+        add_obstacle no-replica "it is a primary without a replica that may be chosen"
+        require_no_obstacle
+        return
+    fi
     require_few_failures $max_failed_handovers sentinels
     for replica in $replicas; do
         require_commands "$replica"

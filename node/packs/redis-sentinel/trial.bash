@@ -9,6 +9,7 @@ max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
 traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel dead_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
+traps+=' no_replica'
 
 set_up() {
     local machine folder common
@@ -170,4 +171,15 @@ every_replica_needed() {
     on_servers config set min-replicas-to-write 2
     eventually expect '*min-replicas-to-write*' rollcall patch --reboot always --dry-run
     on_servers config set min-replicas-to-write 0
+}
+
+# The release that accepts the risk gets its turn on the primary that refuses all others.
+no_replica() {
+    note_fault
+    on_servers config set replica-priority 0 save '3600 1'
+    on_servers config rewrite
+    eventually expect '*"cannot_drain": "*no-replica*' rollcall group get "$GROUP" -o json
+    rollcall upgrade "$GROUP" --to "$(installed_version m1 "$flavor-server")" --set accept=no-replica --yes --timeout 5m
+    on_servers config set replica-priority 100 save ''
+    on_servers config rewrite
 }
