@@ -19,8 +19,18 @@ restart_group() { answers 0 succeeded rollout restart "$1" --watch --fail-on-pau
 # plan_says MACHINE PATTERN
 plan_says() { eventually answers 0 "$2" node drain "$1" --dry-run; }
 
+# Unrelated machines often have these addresses.
+add_common_addresses() {
+    local machine
+    for machine in $MEMBERS; do
+        nsenter --net -t "$(init_of $machine)" sh -ec 'ip link add nat0 up type bridge
+            ip address add 10.0.2.15/24 dev nat0; ip address add 169.254.20.10/32 dev nat0'
+    done
+}
+
 discover_servers() {
     start_cluster
+    add_common_addresses
     install_from_debian "$MEMBERS" redis-server
     configure m1
     configure m2 'replicaof 10.0.0.1 6379'
@@ -43,6 +53,8 @@ discover_servers() {
 
 restart_lone_server() {
     configure m3 'port 0' 'unixsocket /run/redis/redis.sock' 'save ""' 'dbfilename lone.rdb'
+    # A backup is no replica.
+    on m3 redis-cli -s /run/redis/redis.sock --rdb /var/tmp/backup.rdb
     answers 0 "pack redis.*healthy" adopt lone --nodes m3 --yes
     hurry_group lone
     plan_says m3 "lone.default forgets all keys"
@@ -64,7 +76,25 @@ restart_without_config_command() {
     echo 'save 60 1' >>"$SITE/m1/etc/redis/redis.conf"
     stop_agent m1
     start_agent m1
-    eventually answers 0 "it saves nothing" node get m1
+    eventually answers 0 "it saves nothing: add*to its file*run SAVE, and restart it by hand" node get m1
+    on m1 sh -ec 'redis-cli -a secret set kept again; redis-cli -a secret save; systemctl restart redis-server'
+    eventually expect_not '*it saves nothing*' rollcall node get m1 -o json
+    await_link m2
+    restart_group pair
+    eventually expect again on m2 redis-cli get kept
+    count_absent_replica
+}
+
+# No health check has seen this replica.
+count_absent_replica() {
+    stop_agent m3
+    configure m3 'port 6379'
+    configure m2 'replicaof 10.0.0.3 6379' 'masterauth ""'
+    await_link m2
+    on m2 redis-cli replicaof no one
+    eventually expect '*connected_slaves:0*' on m3 redis-cli info replication
+    start_agent m3
+    eventually answers 0 "a restart can empty it and its replicas" node get m3
 }
 
 # The pair has had no rollout. The lone server has, and runs as another user than the pack's.

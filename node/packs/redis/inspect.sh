@@ -4,14 +4,12 @@
 . "$ROLLCALL_PKG_PATH/lib.sh"
 . "$ROLLCALL_PKG_PATH/obstacles.sh"
 
-pass_on_accepted_risks
-# The health check needs them before the step begins.
-if [ -n "$accept" ]; then print_line "$accept" >"$data/announced-risks"; else forget announced-risks; fi
+announce_accepted_risks
 require_programs "$cli"
 require_files config_file password_file tls_ca_file tls_cert_file tls_key_file
 # A run's command or a package may have replaced the file since `drain`. A new password in it locks the hooks out.
 if [ -s "$data/drained-state" ]; then
     read_own_state || info=$(cat "$data/drained-state")
     find_obstacle
-    [ -z "$obstacle" ] || fail "$obstacle"
+    require_no_obstacle
 fi

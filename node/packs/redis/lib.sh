@@ -9,7 +9,7 @@
 . "$ROLLCALL_PKG_PATH/info.sh"
 
 # Redis 6 takes one pattern in each command.
-read_own_state() { read_own_info "$(printf 'CONFIG GET %s\n' save shutdown-on-sigterm dir dbfilename 'append*name')"; }
+read_own_state() { read_own_info "INFO commandstats$newline$(printf 'CONFIG GET %s\n' save shutdown-on-sigterm dir dbfilename 'append*name')"; }
 
 # has_line TEXT: in $info.
 has_line() { case $info$newline in *"$newline$1$newline"*) ;; *) false ;; esac; }

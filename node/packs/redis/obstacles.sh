@@ -3,18 +3,15 @@
 # shellcheck disable=SC2154 # lib.sh sets the variables.
 
 . "$ROLLCALL_PKG_PATH/persistence.sh"
+. "$ROLLCALL_PKG_PATH/refusals.sh"
 
 upgrade="rollcall upgrade ${ROLLCALL_GROUP%.default}"
 
-# add_obstacle RISK MESSAGE: the first risk that is not accepted counts. BOUND: the agent keeps 200 characters.
-add_obstacle() {
-    [ -n "$obstacle" ] || is_accepted "$1" || obstacle="$2; or set accept = \"$1\""
-}
-
 # A replica that is away counts, because it copies the empty primary when it returns.
+# Replicas send PSYNC. A backup with `redis-cli --rdb` sends SYNC, and has no port.
 has_had_replicas() {
     [ ! -e "$data/had-replicas" ] || return 0
-    ! { has_line connected_slaves:0 && has_line sync_full:0 && has_line sync_partial_ok:0; } || return 1
+    print_line "$info" | grep -qE '^(cmdstat_psync:|slave[0-9]+:ip=[^,]*,port=[1-9])' || return 1
     remember had-replicas || true
 }
 
@@ -56,7 +53,6 @@ check_keys() {
 
 # Sets $obstacle, which may be empty. Needs `read_own_state`.
 find_obstacle() {
-    obstacle=''
     judge_persistence
     check_mode
     check_next_role
@@ -67,8 +63,5 @@ find_obstacle() {
 require_safe_stop() {
     read_own_state || case $problem in *"Connection refused"*) not_listening "$own" ;; *) state_unknown "$problem" ;; esac
     find_obstacle
-    [ -n "$obstacle" ] || return 0
-    # What another rollout has accepted may have kept the health check from reporting this.
-    forget announced-risks
-    state_unknown "$obstacle"
+    require_no_obstacle
 }

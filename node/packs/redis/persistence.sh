@@ -18,10 +18,12 @@ changed_files() (
     read_included "$(print_line "$info" | sed -n 's/^config_file://p')" 0
 )
 
+has_config_command() { has_line dbfilename; }
+
 # Sets $settings to the running server's, or fails. A server without CONFIG has those that its files had at its start.
 read_running_settings() {
     settings=$info
-    ! has_line dbfilename || return 0
+    ! has_config_command || return 0
     run_id=$(field run_id)
     settings=$(cat "$data/started-with" 2>/dev/null)
     [ "${settings%%"$newline"*}" != "$run_id" ] || return 0
@@ -57,26 +59,41 @@ has_failed_to_save() {
     has_line rdb_last_bgsave_status:err && saves_at_stop
 }
 
+# describe_loss CAUSE REMEDY REMEDY_WITHOUT_CONFIG
+describe_loss() {
+    if has_config_command; then
+        loss="$1: $2"
+    elif [ -n "$conf_appends" ] && has_line aof_enabled:0; then
+        # A restart by hand would ignore the snapshot.
+        loss="only its file has appendonly: remove that line"
+    else
+        loss="$1: $3"
+    fi
+}
+
 # Sets $persistence to kept, none, unknown, failing or mismatch. Except for kept, $loss has the cause and the remedy.
 judge_persistence() {
     persistence=mismatch
     loss=''
+    restart='stop its clients, run SAVE, and restart it by hand'
     if ! read_running_settings; then
         persistence=unknown
-        loss="it has no CONFIG, and its file has changed since its start: run SAVE, and restart it by hand"
+        describe_loss "it has no CONFIG, and its file has changed since its start" '' "$restart"
     elif has_line aof_enabled:0 && ! saves_at_stop; then
         persistence=none
-        loss='it saves nothing: run CONFIG SET save "3600 1" and CONFIG REWRITE'
-        case $(running shutdown-on-sigterm) in *nosave*) loss="shutdown-on-sigterm is nosave: change that with CONFIG SET" ;; esac
+        case $(running shutdown-on-sigterm) in
+            *nosave*) describe_loss "shutdown-on-sigterm is nosave" "change that with CONFIG SET" "remove that from its file, $restart" ;;
+            *) describe_loss "it saves nothing" 'run CONFIG SET save "3600 1" and CONFIG REWRITE' "add \"save 3600 1\" to its file, $restart" ;;
+        esac
     elif [ -n "$unreadable_file" ]; then
         loss="the hooks can't read $unreadable_file: let them, or set config_file"
     elif has_failed_to_save || [ ! -w "$(running dir)" ]; then
         persistence=failing
         loss="it can't save: see its log, repair its folder, and run BGSAVE"
     elif [ -n "$conf_appends" ] && has_line aof_enabled:0; then
-        loss="only its file has appendonly: run CONFIG SET appendonly yes"
+        describe_loss "only its file has appendonly" "run CONFIG SET appendonly yes" ''
     elif [ -z "$conf_appends" ] && ! saves_at_stop; then
-        loss="its file lacks appendonly: run CONFIG REWRITE"
+        describe_loss "its file lacks appendonly" "run CONFIG REWRITE" 'add "appendonly yes"'
     elif ! reads_the_files_that_it_writes; then
         loss="its file names other data files than it writes: correct dir and the file names"
     else
