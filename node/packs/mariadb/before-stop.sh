@@ -1,10 +1,13 @@
-# The checks before every way down. They need lib.sh.
+# Why the server must not stop. The health check reports what lasts, and the hooks before a stop check it again. Needs lib.sh.
 # shellcheck shell=sh
 # shellcheck disable=SC2154 # lib.sh sets the variables.
 
-# BOUND: the search for MEMORY tables reads the definition of every table. A hook has one minute.
+. "$ROLLCALL_PKG_PATH/refusals.sh"
+. "$ROLLCALL_PKG_PATH/memory-tables.sh"
+
+# BOUND: a hook before a stop has one minute.
 # shellcheck disable=SC2034 # server.sh uses it.
-query_seconds=45
+[ "$hook_name" = health-check ] || query_seconds=45
 
 # is_set_at_next_start NAME: whether the option files or the unit's MYSQLD_OPTS turn this option on.
 is_set_at_next_start() {
@@ -16,27 +19,23 @@ is_set_at_next_start() {
             END { exit !is_set }'
 }
 
-require_no_galera() {
+check_galera() {
     if has_loaded_galera; then
-        refuse galera "it runs Galera, whose quorum this pack does not guard: run rollcall upgrade $ROLLCALL_GROUP --pack galera"
+        add_obstacle galera "it runs Galera, whose quorum this pack does not guard: run rollcall upgrade $ROLLCALL_GROUP --pack galera"
     elif is_set_at_next_start wsrep-on && is_set_at_next_start wsrep-provider; then
-        refuse galera "its next start would load Galera: turn wsrep_on off, or start the cluster yourself and change to the pack galera"
+        add_obstacle galera "its next start would load Galera: turn wsrep_on off, or start the cluster yourself and change to the pack galera"
     fi
 }
 
 # A source that has failed passes, because the turn may be its repair.
-require_replication() {
+check_source() {
     case $state in
-        stopped) refuse stopped-replica "its replication from $host is stopped, and a restart may start it: $stopped_advice" ;;
-        connecting)
-            [ -e "$data/never-healthy" ] ||
-                refuse no-source "it can't reach $host, so it could not replicate after a restart, and may hold the last writes"
-            ;;
+        stopped | paused) add_obstacle stopped-replica "its replication from $host is stopped, and a restart may start it: $stopped_advice" ;;
     esac
 }
 
-require_no_rows_in_memory() {
-    ! is_accepted cache || return 0
+check_rows_in_memory() {
+    [ -z "$obstacle" ] && ! is_waived cache || return 0
     if $has_binary_log && [ -e "$data/had-replicas" ]; then
         effect="here and on its replicas"
     elif [ "$source_count" != 0 ]; then
@@ -44,19 +43,34 @@ require_no_rows_in_memory() {
     else
         return 0
     fi
-    # The first read after a start logs a TRUNCATE. On a replica, that would be a transaction which its primary lacks.
-    sql "$(is_primary || echo 'SET sql_log_bin = 0;') $(cat "$ROLLCALL_PKG_PATH/memory-tables.sql")" || state_unknown "$reply"
-    table=$(print_line "$reply" | sed -n 's/^memory\t//p;T;q')
-    [ -z "$table" ] || refuse cache "a restart would empty the MEMORY table $table $effect: change its engine"
+    if [ "$hook_name" = health-check ]; then recall_memory_table; else find_memory_table || state_unknown "$reply"; fi
+    [ -z "$table" ] || add_obstacle cache "a restart would empty the MEMORY table $table $effect: change its engine"
 }
 
 # Needs `read_state`.
-require_safe_restart() {
-    for_each_source require_replication
+check_restart() {
+    for_each_source check_source
     if is_primary && $is_writable && is_set_at_next_start read-only; then
-        refuse read-only "this primary would start with read_only: remove that from its option files"
+        add_obstacle read-only "this primary would start with read_only: remove that from its option files"
     fi
-    require_no_rows_in_memory
+    check_rows_in_memory
+}
+
+require_no_galera() {
+    check_galera
+    require_no_obstacle
+}
+
+# The health check does not report this, because each restart of the source causes it.
+require_connection() {
+    [ "$state" != connecting ] || [ -e "$data/never-healthy" ] ||
+        refuse no-source "it can't reach $host, so it could not replicate after a restart, and may hold the last writes"
+}
+
+require_safe_restart() {
+    check_restart
+    require_no_obstacle
+    for_each_source require_connection
 }
 
 require_safe_stop() {

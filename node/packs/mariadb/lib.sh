@@ -3,7 +3,7 @@
 
 . "$ROLLCALL_PKG_PATH/server.sh"
 
-require_numbers max_lag_seconds reconnect_seconds
+require_numbers max_lag_seconds reconnect_seconds backup_seconds
 
 # Sets the variables below, or fails with the cause in $reply.
 # shellcheck disable=SC2034 # The hooks use them.
@@ -21,7 +21,7 @@ read_state() {
             replica) replica_hosts="$replica_hosts $rest" replica_count=$((replica_count + 1)) ;;
             source)
                 source_count=$((source_count + 1))
-                [ "${rest%% *}" != stopped ] || stopped_count=$((stopped_count + 1))
+                case ${rest%% *} in stopped | paused) stopped_count=$((stopped_count + 1)) ;; esac
                 ;;
             mutual) is_mutual=true ;;
         esac
@@ -35,7 +35,8 @@ ROWS
     [ "$replica_count" = 0 ] || remember had-replicas || true
 }
 
-# for_each_source COMMAND…: runs it with the variables below. $state is running, connecting, stopped or failed.
+# for_each_source COMMAND…: runs it with the variables below. $state is running, connecting, stopped, failed,
+# or paused if only the SQL thread is stopped.
 # shellcheck disable=SC2034 # The commands use them.
 for_each_source() {
     while read -r kind state host lag error position connection; do

@@ -3,14 +3,20 @@ BEGIN { FS = "\t" }
 
 function field(name) { return $(column[name]) }
 
-function state_of_source() {
-    if (field("Slave_SQL_Running") != "Yes" && field("Last_SQL_Errno") != 0) return "failed"
-    if (field("Slave_IO_Running") == "No" && field("Last_IO_Errno") == 1236) return "failed"
-    if (field("Slave_SQL_Running") != "Yes" || field("Until_Condition") != "None") return "stopped"
+function state_of_connection() {
+    if (field("Slave_IO_Running") == "Yes") return "running"
     if (field("Slave_IO_Running") == "No") return field("Last_IO_Errno") != 0 ? "failed" : "stopped"
-    if (field("Slave_IO_Running") == "Yes" && field("Seconds_Behind_Master") != "NULL") return "running"
     # The source denies the login or the host, which no further attempt changes.
     return field("Last_IO_Errno") ~ /^(1045|1129|1130|1698)$/ ? "failed" : "connecting"
+}
+
+function state_of_source(    connection) {
+    if (field("Slave_SQL_Running") != "Yes" && field("Last_SQL_Errno") != 0) return "failed"
+    if (field("Slave_IO_Running") == "No" && field("Last_IO_Errno") == 1236) return "failed"
+    if (field("Until_Condition") != "None") return "stopped"
+    connection = state_of_connection()
+    if (field("Slave_SQL_Running") != "Yes") return connection ~ /running|connecting/ ? "paused" : "stopped"
+    return connection == "running" && field("Seconds_Behind_Master") == "NULL" ? "connecting" : connection
 }
 
 $1 == "@@version" || ($1 == "Server_id" && $2 == "Host") || ($1 == "Connection_name" && $2 == "Slave_SQL_State") {

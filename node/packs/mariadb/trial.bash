@@ -38,6 +38,19 @@ restore_config() { on "$1" cp /var/tmp/first-config $config_file; }
 restart_only() { rollcall run --group "$GROUP" --nodes "$1" --restart --yes -- "${@:2}"; }
 started_at() { on "$1" systemctl show --value --timestamp=unix -p ExecMainStartTimestamp mariadb | tr -d @; }
 
+obstacle_of() { rollcall group get "$GROUP" -o json | jq -r --arg name "$1" '.members[] | select(.node_name == $name) | "\(.health): \(.cannot_drain)"'; }
+await_no_obstacle() { eventually expect 'healthy: null' obstacle_of "$1"; }
+reboot_plan() { rollcall patch --reboot always --nodes "$1" --dry-run 2>&1 | tr -s ' \n' ' '; }
+
+# plan_names MACHINE RISK
+plan_names() { eventually expect "*accept = \"$2\"*" reboot_plan "$1"; }
+
+# An agent checks its services at once when it starts.
+check_now() { on "$1" sh -c 'systemctl reset-failed rollcall-node; systemctl restart rollcall-node'; }
+
+# change_settings OPTION…
+change_settings() { rollcall upgrade "$GROUP" --to "$(installed_version m1 mariadb-server)" "$@" --yes --timeout 5m; }
+
 # The replica does not replicate by itself after its reboot, and tries the primary only once a minute, which is the default.
 replica_goes_first_and_returns() {
     echo skip-slave-start >>"$SITE/m2$config_file"
@@ -59,9 +72,35 @@ repair_after_a_failed_start() {
     restore_config m2
 }
 
-stopped_replica() {
+# primary_waits REASON
+primary_waits() {
+    rollcall run --group "$GROUP" --nodes m1 --restart --yes --no-watch -- true
+    eventually expect "*$1*" rollcall rollout status "$(open_rollouts)" -o json
+    stop_open_rollouts
+}
+
+stop_replica_in_stages() {
+    as_admin m2 'STOP SLAVE SQL_THREAD'
+    primary_waits 'no other member can serve'
+    expect 'healthy: *stopped-replica*' obstacle_of m2
     as_admin m2 'STOP SLAVE'
-    without_restart eval 'expect_refusal stopped-replica case_restart; as_admin m2 "START SLAVE"'
+    check_now m2
+    eventually expect 'warning: *' obstacle_of m2
+    plan_names m2 stopped-replica
+    primary_waits "can't spare its member"
+    expect_refusal stopped-replica case_restart
+    as_admin m2 'START SLAVE'
+    check_now m2
+    await_no_obstacle m2
+}
+
+stopped_replica() {
+    without_restart stop_replica_in_stages
+    change_settings --set backup_seconds=1
+    as_admin m2 'STOP SLAVE SQL_THREAD'
+    eventually expect 'warning: *' obstacle_of m2
+    change_settings --set accept=stopped-replica
+    change_settings --set accept=
 }
 
 unreachable_source() {
@@ -80,6 +119,10 @@ delayed_replica() {
 refuse_every_way_down() {
     expect_refusal cache restart_only m1 mariadb -e "INSERT INTO trial.\`it's\` VALUES (1)"
     expect '*on its replicas*' cat "$SITE/explained"
+    # As after the adoption, no search has run on the replica.
+    on m2 rm "/var/lib/rollcall-node/svc/$GROUP.default/data/memory-table"
+    plan_names m2 cache
+    plan_names m1 cache
     expect_refusal cache case_restart
     expect_refusal cache rollcall patch --nodes m1 --reboot always --yes
     expect_refusal cache rollcall node drain m1 --yes
@@ -89,14 +132,22 @@ rows_in_memory() {
     as_admin m1 "CREATE TABLE trial.\`it's\` (number INT) ENGINE = MEMORY; CREATE TABLE trial.unused (number INT) ENGINE = MEMORY"
     without_restart refuse_every_way_down
     expect 1 client query 10.0.0.2 "SELECT COUNT(*) FROM \`it's\`"
-    rollcall upgrade "$GROUP" --to "$(installed_version m1 mariadb-server)" --set accept=cache --yes
+    as_admin m1 "ALTER TABLE trial.\`it's\` ENGINE = InnoDB"
+    check_now m1
+    await_no_obstacle m1
+    expect_refusal cache restart_only m1 mariadb -e "ALTER TABLE trial.\`it's\` ENGINE = MEMORY"
+    plan_names m1 cache
+    change_settings --set accept=cache
     expect 0 client query 10.0.0.1 "SELECT COUNT(*) FROM \`it's\`"
     eventually expect 0 client query 10.0.0.2 "SELECT COUNT(*) FROM \`it's\`"
 }
 
 read_only_at_next_start() {
     without_restart expect_refusal read-only restart_only m1 sh -c "echo read_only >>$config_file"
+    plan_names m1 read-only
     restore_config m1
+    check_now m1
+    await_no_obstacle m1
 }
 
 # ORDER: the last trap, because it follows the advice to change the pack.
@@ -104,11 +155,13 @@ galera_appears() {
     printf '%s\n' '[galera]' wsrep-on wsrep_provider=/usr/lib/galera/libgalera_smm.so wsrep_cluster_address=gcomm:// \
         wsrep_node_address=10.0.0.2 binlog_format=row >"$SITE/shared/galera.cnf"
     without_restart expect_refusal galera restart_only m2 sh -c "cat /mnt/galera.cnf >>$config_file"
-    without_restart expect_refusal galera case_restart
+    plan_names m2 galera
+    without_restart expect_refusal galera restart_only m2 true
     on m2 systemctl restart mariadb
     restore_config m2
+    eventually expect 'healthy: it runs Galera*' obstacle_of m2
     eventually is_group_healthy
-    without_restart expect_refusal galera case_restart
+    without_restart expect_refusal galera restart_only m2 true
     expect '*runs Galera*--pack galera*' cat "$SITE/explained"
     on m1 sh -c "sed s/10.0.0.2/10.0.0.1/ /mnt/galera.cnf >>$config_file; systemctl restart mariadb"
     eventually is_group_healthy

@@ -1,0 +1,1 @@
+../redis-sentinel/refusals.sh
