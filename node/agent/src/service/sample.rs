@@ -16,7 +16,7 @@ use crate::context::service::{ServiceContext, new_token};
 use crate::host::process::Exit;
 use crate::tools::hooks::{HookEnd, HookReason};
 use crate::tools::releases::Release;
-use crate::tools::site::Site;
+use crate::tools::site::{Site, can_ask_any};
 use facts::read_facts;
 pub(super) use facts::read_voters;
 use role::{Role, known_role, read_role};
@@ -80,7 +80,7 @@ pub(super) async fn take_sample(
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
     let words = check.as_ref().and_then(|end| end.output.status_lines.get("sites")).unwrap_or_default();
     let sites: Vec<Site> = words.split_whitespace().filter_map(Site::parse).collect();
-    let facts = ServiceFacts { safeguards: read_safeguards(&release, !sites.is_empty()), ..facts };
+    let facts = ServiceFacts { safeguards: read_safeguards(&release, can_ask_any(&sites)), ..facts };
     Sample { health, detail, primary: is_primary, priority, facts, sites }
 }
 

@@ -14,6 +14,9 @@ use reqwest::redirect::Policy;
 use rustls::crypto::CryptoProvider;
 use serde::{Deserialize, Serialize};
 
+/// BOUND: the sites of one service that a turn asks for a first answer.
+pub const MAX_SITES: usize = 20;
+
 /// A site at one listener.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Site {
@@ -45,6 +48,12 @@ impl Site {
         };
         let address = address.parse().ok().filter(|_| name.is_none_or(is_plain))?;
         Some(Self { name: name.map(str::to_owned), address, has_tls: scheme == "https" })
+    }
+
+    /// Whether the machine is known to have the site's address now.
+    #[must_use]
+    pub fn is_local(&self) -> bool {
+        is_local(self.address.ip()) == Ok(true)
     }
 
     /// Sends `GET /`, and waits up to `limit` for the head of the answer.
@@ -89,6 +98,12 @@ impl Site {
     fn scheme(&self) -> &'static str {
         if self.has_tls { "https" } else { "http" }
     }
+}
+
+/// Whether a turn would send a request now. A standby lacks the floating address.
+#[must_use]
+pub fn can_ask_any(sites: &[Site]) -> bool {
+    sites.iter().take(MAX_SITES).any(Site::is_local)
 }
 
 impl fmt::Display for Site {
@@ -139,6 +154,14 @@ mod tests {
     fn address_of_another_machine_is_not_local() {
         assert_eq!(is_local("203.0.113.77".parse().unwrap()), Ok(false));
         assert_eq!(is_local("127.0.0.2".parse().unwrap()), Ok(true));
+    }
+
+    #[test]
+    fn only_a_local_site_among_the_first_can_be_asked() {
+        let mut sites = vec![Site::parse("http://203.0.113.77:80").unwrap(); MAX_SITES];
+        sites.extend(Site::parse("http://127.0.0.1:80"));
+        assert!(!can_ask_any(&sites));
+        assert!(can_ask_any(&sites[1..]));
     }
 
     #[tokio::test]

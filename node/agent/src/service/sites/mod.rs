@@ -23,11 +23,8 @@ use crate::context::node::NodeContext;
 use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
 use crate::service::sample::{DETAIL_BYTES, Sample};
-use crate::tools::site::{Answer, Site};
+use crate::tools::site::{Answer, MAX_SITES, Site};
 use first_answers::{FirstAnswer, FirstAnswers, Verdict};
-
-/// BOUND: the sites of one service that a turn asks for a first answer.
-const MAX_SITES: usize = 20;
 
 /// BOUND: the wait for a first answer. A slower site is not judged.
 const FIRST_LIMIT: Duration = Duration::from_secs(5);
