@@ -12,6 +12,7 @@ fn words(pack: &str, command: &str) -> Vec<String> {
         export ROLLCALL_UNIT_COMMAND=$(printf '%s\n' nginx -p "$PWD" -c nginx/nginx.conf)
         sh -c '. "$ROLLCALL_PKG_PATH/lib.sh"
             uname() {{ echo Web-1.internal; }}
+            hostname() {{ uname; }}
             config_paths() {{ echo haproxy.cfg; }}
             {command}'"#
     ));
@@ -28,9 +29,11 @@ fn nginx_names_one_site_of_each_application_first() {
         "http://api.example.com@127.0.0.2:80",
         "http://www.wiki.example.com@10.9.9.1:8080",
         "https://blog.example.com@127.0.0.1:443",
+        "https://www.shop.example.com@127.0.0.1:443",
         "http://127.0.0.2:80",
         "http://localhost@127.0.0.1:80",
         "http://shop.example.com@127.0.0.2:80",
+        "http://www.shop.example.com@127.0.0.2:80",
     ];
     assert_eq!(words("nginx", "report_sites"), expected);
 }
@@ -58,6 +61,13 @@ fn links_are_the_real_names_of_the_sites() {
 }
 
 #[test]
+fn machine_that_is_named_after_its_site_keeps_that_link() {
+    let links_on = |host| words("haproxy", &format!("uname() {{ echo {host}; }}; {LINKS}")).join(" ");
+    assert_eq!(links_on("shop.internal"), "*.apps.example.com shop.example.com wiki.example.com");
+    assert_eq!(links_on("shop.example.com"), "*.apps.example.com wiki.example.com");
+}
+
+#[test]
 fn backends_are_the_addresses_that_get_requests() {
     assert_eq!(
         words("nginx", BACKENDS).join(" "),
@@ -65,4 +75,21 @@ fn backends_are_the_addresses_that_get_requests() {
     );
     assert_eq!(words("haproxy", BACKENDS), ["/var/lib/haproxy/shop.sock", "10.9.9.9:80", "127.0.0.1:3307"]);
     assert_eq!(words("nginx", "print_routes | print_local_backends | grep -v /"), ["3000", "443", "6432"]);
+}
+
+#[test]
+fn keepalived_names_the_sites_at_its_addresses() {
+    let command = "systemctl() { :; }; needed_units() { :; }; proxy_option() { echo haproxy.cfg; }
+        held_addresses() { echo 10.9.9.2 fd00::2; }
+        started=haproxy.service
+        print_served_sites";
+    let expected = [
+        "https://10.9.9.2:443",
+        "http://[fd00::2]:8080",
+        "https://shop.example.com@10.9.9.2:443",
+        "http://wiki.example.com@[fd00::2]:8080",
+        "http://10.9.9.2:80",
+        "http://shop.example.com@10.9.9.2:80",
+    ];
+    assert_eq!(words("keepalived", command), expected);
 }

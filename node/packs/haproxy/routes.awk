@@ -58,6 +58,8 @@ $1 ~ /^(defaults|frontend|backend|listen)$/ {
 }
 proxy == "" { next }
 $1 == "mode" { mode[proxy] = $2 }
+$1 == "stats" || /use-service[ \t]+prometheus-exporter/ { has_statistics[proxy] }
+$1 ~ /^(server|server-template|use_backend|default_backend)$/ { has_backend[proxy] }
 $1 == "bind" && !/[ \t]accept-(proxy|netscaler-cip)/ { read_bind() }
 $1 == "server" && (target = plain_address($3)) != "" {
     sub(/^\*/, "localhost", target)
@@ -70,6 +72,7 @@ tolower($0) ~ /\(host\)|_sni/ {
 END {
     for (position = 1; position <= proxy_count; position++) {
         proxy = proxies[position]
+        if (proxy in has_statistics && !(proxy in has_backend)) continue
         count = mode[proxy] == "http" ? split(binds[proxy], listeners, " ") : 0
         for (field = 1; field < count; field += 2) {
             print "site", listeners[field], listeners[field + 1], "-", position

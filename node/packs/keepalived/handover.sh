@@ -60,9 +60,15 @@ has_successors() {
     done
 }
 
-# has_no_closed_port ADDRESS/PORT…: sets $port to one that refuses. No answer proves nothing: a firewall may admit only clients.
-has_no_closed_port() {
-    for port; do
-        case $(LC_ALL=C timeout 3 bash -c ': <>"/dev/tcp/$0"' "$port" 2>&1) in *'Connection refused'*) return 1 ;; esac
-    done
+# reject_successor INSTANCES: takes them back after `all_serve` has failed, and records why. Sets $risk.
+reject_successor() {
+    case ${target?} in tcp:*) risk=closed-port ;; *) risk=failing-site ;; esac
+    successor=$(column instance "\$2 == \"${1%% *}\"" 4)
+    witness=${target%"${target##*[/@]}"}$successor:${target##*:}
+    # Another site may answer at the standby's own address.
+    case $(ask "$witness" 2) in bad*) ;; *) witness= ;; esac
+    take_back "$1"
+    set -- $?
+    record_failure $risk "the standby ${fault?}" "$witness"
+    return "$1"
 }

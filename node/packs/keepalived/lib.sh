@@ -6,6 +6,8 @@
 . "$ROLLCALL_PKG_PATH/proxy.sh"
 . "$ROLLCALL_PKG_PATH/daemon.sh"
 . "$ROLLCALL_PKG_PATH/units.sh"
+. "$ROLLCALL_PKG_PATH/targets.sh"
+. "$ROLLCALL_PKG_PATH/failure.sh"
 
 # option_value LETTER NAME: from the running keepalived's arguments.
 option_value() {

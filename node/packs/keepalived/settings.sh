@@ -10,7 +10,7 @@ package=''
 extra_packages=''
 # The units that run only on the holder, separated by spaces, or `none`; else those that the notify scripts name
 started_units=''
-# How long another machine may take to hold the addresses, and then to accept connections
+# How long another machine may take to hold the addresses, and then to serve
 handover_seconds=${ROLLCALL_CONFIG_HANDOVER_SECONDS-'20'}
 # The risks to accept, separated by spaces; a check that refuses names its risk
 accept=${ROLLCALL_CONFIG_ACCEPT-''}

@@ -5,7 +5,8 @@
 #   TRIAL_NOPREEMPT=1  the address stays where it is
 #   TRIAL_NOTIFY=1     keepalived starts and stops the proxy, which binds to the floating address
 #   TRIAL_SEVERAL=1    m2 holds a sync group of two more instances, from included files
-packages='keepalived haproxy'
+#   TRIAL_PHP=1        nginx also serves a shop in PHP, with TLS
+packages="keepalived haproxy${TRIAL_PHP:+ nginx php8.4-fpm php8.4-mbstring openssl}"
 client_packages='curl'
 member_count=2
 cases='upgrade rollback reload restart patch drain dead silent failover'
@@ -13,10 +14,12 @@ config_file=/etc/keepalived/keepalived.conf
 traps='stopped_standby faulty_standby untracked_proxy drained_through_a_reboot agent_dies_in_the_drain invalid_configuration without_vrrp group_of_one'
 [ -z "${TRIAL_NOTIFY:-}" ] || traps='drained_through_a_reboot proxy_patch proxy_that_is_invalid proxy_that_does_not_start'
 [ -z "${TRIAL_SEVERAL:-}" ] || traps='stopped_standby drained_through_a_reboot'
+[ -z "${TRIAL_PHP:-}" ] || traps='bad_php_behind_the_floating_address bad_php_on_the_holder bad_php_behind_a_started_proxy'
 traps+=' discovered'
 drain_hands_over=true
 max_gap=5
 
+FAILURE_FILE=/run/keepalived.no-handover
 FLOATING=10.0.0.100
 ALL_FLOATING="$FLOATING${TRIAL_SEVERAL:+ 10.0.0.101 [fd00::100]}"
 
@@ -50,6 +53,20 @@ add_instances() {
     print_instance six 53 $((50 + $1 * 50)) fd00::100/64 use_vmac >"$folder/six.instance"
 }
 
+# nginx runs on both machines, and listens only on the floating address.
+start_shop() {
+    local machine
+    for machine in $MEMBERS; do
+        echo '<?php echo mb_strlen("shop");' >"$SITE/$machine/var/www/html/index.php"
+        printf '%s\n' "server { listen $FLOATING:443 ssl; server_name shop.example; root /var/www/html; index index.php;" \
+            'ssl_certificate /mnt/tls/tls.crt; ssl_certificate_key /mnt/tls/tls.key;' \
+            'location ~ \.php$ { include snippets/fastcgi-php.conf; fastcgi_pass unix:/run/php/php-fpm.sock; } }' \
+            "server { listen $FLOATING:81; server_name broken.example; return 503; }" >"$SITE/$machine/etc/nginx/sites-available/default"
+        nsenter --net -t "$(init_of "$machine")" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind'
+    done
+    on_each "$MEMBERS" systemctl restart php8.4-fpm nginx
+}
+
 set_up() {
     local number
     for number in 1 2; do
@@ -66,6 +83,7 @@ SCRIPT
         printf '%s\n' 'frontend trial' "bind $([ -n "${TRIAL_NOTIFY:-}" ] && echo $FLOATING:80 || echo :::80 v4v6)" \
             "http-request return status 200 content-type text/plain string 10.0.0.$number" >>"$SITE/m$number/etc/haproxy/haproxy.cfg"
     done
+    [ -z "${TRIAL_PHP:-}" ] || start_shop
     nsenter --net -t "$(init_of m9)" ip address add fd00::9/64 dev host0
     on_each "$MEMBERS" systemctl "$([ -n "${TRIAL_NOTIFY:-}" ] && echo stop || echo restart)" haproxy
     on_each "$MEMBERS" systemctl restart keepalived
@@ -123,6 +141,20 @@ expect_all_guards() {
     expect_guard node drain "$holder" --yes --no-watch
 }
 
+obstacles() { rollcall group get "$GROUP" -o json | jq -r '.members[].cannot_drain // empty'; }
+
+# expect_no_second_try MACHINE PATTERN
+expect_no_second_try() {
+    local handovers
+    eventually expect_nothing_drained
+    eventually expect "$2" obstacles
+    handovers=$(count_in_log "$1" 'Entering BACKUP')
+    rollcall patch --nodes "$1" --reboot always --yes --no-watch
+    eventually expect "*$FAILURE_FILE*" rollcall explain "$(open_rollouts)"
+    stop_open_rollouts
+    expect "$handovers" count_in_log "$1" 'Entering BACKUP'
+}
+
 age_of() { ps -o etimes= -p "$(init_of "$1")"; }
 
 stopped_standby() {
@@ -158,8 +190,9 @@ untracked_proxy() {
     fails 'has taken the addresses back' rollcall node drain "$holder" --yes
     stop_open_rollouts
     eventually client is_primary "$(address_of "$holder")"
+    expect_no_second_try "$holder" "the standby refused connections to $FLOATING:80: *"
     on "$standby" systemctl enable --now haproxy
-    eventually expect_nothing_drained
+    eventually expect '' obstacles
     on_each "$MEMBERS" sh -c "cp /var/tmp/first-config $config_file; systemctl reload keepalived"
 }
 
@@ -234,11 +267,16 @@ bring_back_m2() {
 
 # No budget knows of a standby that was stopped before the adoption.
 group_of_one() {
+    local handovers
     note_fault
     leave_out_m2
     expect_refusal no-successor rollcall patch --nodes m1 --reboot always --yes
     expect_writes
+    expect_no_second_try m1 "no standby took over $FLOATING: *rollcall upgrade $GROUP --set accept=no-successor* if there is none"
     rollcall upgrade "$GROUP" --set accept=no-successor --yes
+    handovers=$(count_in_log m1 'Entering BACKUP')
+    rollcall run --group "$GROUP" --yes -- true
+    expect "$handovers" count_in_log m1 'Entering BACKUP'
     case_restart
     rollcall upgrade "$GROUP" --set accept= --yes
     bring_back_m2
@@ -258,9 +296,13 @@ without_vrrp() {
 discovered() {
     assign ''
     eventually rollcall group delete "$GROUP"
+    on m2 touch /etc/fault
+    eventually fails 'its tracker switch fails' rollcall discover
+    on m2 rm /etc/fault
     eventually expect '*--nodes m1,m2 --pack keepalived*' rollcall discover
     rollcall discover --adopt --yes
     expect '*needed_units*haproxy.service*' rollcall group get keepalived
+    [ -z "${TRIAL_PHP:-}" ] || expect '*needed_units*php8.4-fpm.service*' rollcall group get keepalived
     if [ -n "${TRIAL_NOTIFY:-}" ]; then expect_not '*haproxy*' rollcall group list; else expect '*haproxy*' rollcall group list; fi
 }
 
@@ -315,4 +357,66 @@ proxy_that_does_not_start() {
     fails '@(closed-port|haproxy.service does not run)' rollcall patch --yes
     stop_open_rollouts
     repair_proxy
+    rollcall run --now --nodes "$holder" --yes -- rm -f $FAILURE_FILE
+    eventually expect '' obstacles
+}
+
+# publish_extension EDIT
+publish_extension() {
+    echo >>"$SITE/copies"
+    php_version=$(installed_version m1 php8.4-fpm)+copy$(wc -l <"$SITE/copies")
+    publish_copies "$php_version" "sed -i '/^Depends:/s/+copy[0-9]*)/)/g' DEBIAN/control; $1" php8.4-mbstring
+    set_policy 'needed_units = ["nginx.service", "php8.4-fpm.service"]'
+}
+
+# PHP starts without an extension that it can't load.
+publish_broken_extension() { publish_extension 'truncate -s 0 usr/lib/php/*/mbstring.so'; }
+
+expect_working_shop() { eventually expect 4 on m9 curl -fsSk https://$FLOATING/; }
+
+expect_spared_holder() {
+    stop_open_rollouts
+    expect_not "$php_version" installed_version "$holder" php8.4-mbstring || fail_case "the bad update has reached both machines"
+    expect_working_shop
+}
+
+bad_php_behind_the_floating_address() {
+    find_roles
+    publish_broken_extension
+    fails 'answered 500 for shop.example, and this machine has taken the addresses back' rollcall patch --yes
+    expect_spared_holder
+    eventually expect "the standby answered 500 for shop.example: *$FAILURE_FILE*" obstacles
+    rollcall run --now --nodes "$holder" --yes -- touch -d '13 hours ago' $FAILURE_FILE
+    publish_extension :
+    rollcall patch --yes
+    expect "$php_version" installed_version "$holder" php8.4-mbstring
+}
+
+# With preemption, the address returns to the machine that a person has patched first.
+bad_php_on_the_holder() {
+    find_roles
+    publish_broken_extension
+    rollcall patch --nodes "$holder" --yes --no-watch
+    EVENTUALLY_SECONDS=300 eventually grep -qs 'after its turn, this machine answered 500' "$SITE/$holder/var/lib/rollcall-node/svc/$GROUP.default/logs/undrain.log"
+    expect '?*' open_rollouts
+    publish_extension :
+    on "$holder" sh -ec 'apt-get update; apt-get install -qy php8.4-mbstring; systemctl restart php8.4-fpm'
+    eventually expect '' open_rollouts
+    expect_working_shop
+}
+
+# This nginx also runs on the standby, whose own turn therefore finds the fault.
+bad_php_behind_a_started_proxy() {
+    on_each "$MEMBERS" sh -ec "sed -i s/$FLOATING:// /etc/nginx/sites-available/default; systemctl restart nginx
+        sed -i '/virtual_router_id/a notify_master \"/usr/bin/systemctl start nginx\"\nnotify_fault \"/usr/bin/systemctl stop nginx\"' $config_file
+        systemctl reload keepalived"
+    find_roles
+    publish_broken_extension
+    set_policy 'healthy_deadline = "40s"'
+    fails 'answered 200 before the turn, and now answers 500' rollcall patch --yes
+    expect_spared_holder
+    set_policy 'healthy_deadline = "5m"'
+    publish_extension :
+    rollcall patch --nodes "$standby" --yes
+    on_each "$MEMBERS" sh -c "cp /var/tmp/first-config $config_file; systemctl reload keepalived"
 }

@@ -52,6 +52,14 @@ tracks_started_unit() {
     return 1
 }
 
+# Sets $tracker to one that fails. That of a started unit may fail, because the unit need not run.
+has_failing_tracker() {
+    for tracker in $(failing_trackers); do
+        tracks_started_unit "$tracker" || return 0
+    done
+    return 1
+}
+
 # could_start UNIT: sets $output if not. A proxy may bind to a floating address, so a standby can only validate it.
 could_start() {
     output='it is masked'
@@ -77,19 +85,3 @@ enabled_proxies() {
 }
 
 needed_units() { { tracked_units; notified_units start; enabled_proxies; } | sort -u; }
-
-# Prints ADDRESS/PORT for each held address at which a needed unit listens. BOUND: the first 20.
-print_served_ports() {
-    for candidate in $started $(needed_units); do
-        owners=$(grep -lsF "/$candidate" /proc/[0-9]*/cgroup | sed 's|/proc/|pid=|; s|/cgroup|,|')
-        [ -z "$owners" ] || ss -Hltnp | grep -F "$owners"
-    done | awk -v held="$(held_addresses)" '{
-        host = port = $4
-        sub(/.*:/, "", port)
-        gsub(/:[0-9]+$|\[|\]/, "", host)
-        for (count = split(held, addresses); count > 0; count--) {
-            address = addresses[count]
-            if (address !~ /^fe80:/ && (host == address || host == "*" || host == (address ~ /:/ ? "::" : "0.0.0.0"))) print address "/" port
-        }
-    }' | sort -u | head -n 20
-}

@@ -85,6 +85,7 @@ function read_name(name) {
     if (name !~ /^(\*?\.)?[A-Za-z0-9_][-A-Za-z0-9_.]*$/ || name == "_") return
     sub(/^\./, "", name)
     print "name", name
+    names_of[server] = names_of[server] " " name
     if (!(server in name_of) || (name_of[server] ~ /^\*/ && name !~ /^\*/)) name_of[server] = name
 }
 
@@ -119,21 +120,27 @@ function print_backend(address, port) {
     if (address !~ /\$/) print "backend", (sub(/^unix:/, "", address) || address ~ /:[0-9]+$/ ? address : address ":" port)
 }
 
-function print_sites(server,    addresses, count, number, options, scheme) {
+function print_sites(server, name, application,    addresses, count, number, options, scheme) {
     count = split(server in has_listen ? listeners[server] : "*:80", addresses, " ")
     for (number = 1; number <= count; number++) {
         options = options_of[addresses[number]]
         scheme = options ~ / ssl / || server in has_only_tls ? "https" : "http"
-        if (options !~ / proxy_protocol /)
-            print "site", scheme, addresses[number], (server in name_of ? name_of[server] : "-"), targets_of[server]
+        if (options !~ / proxy_protocol /) print "site", scheme, addresses[number], name, application
     }
+}
+
+# The first name may only redirect to another. Without an application, the others are asked later.
+function print_aliases(server,    names, count, number) {
+    count = split(names_of[server], names, " ")
+    for (number = 1; number <= count; number++) if (names[number] != name_of[server]) print_sites(server, names[number], "")
 }
 
 BEGIN {
     config_folder = ENVIRON["CONFIG_FILE"]
     sub(/[^\/]*$/, "", config_folder)
     read_file(ENVIRON["CONFIG_FILE"])
-    for (number = 1; number <= server; number++) print_sites(number)
+    for (number = 1; number <= server; number++) print_sites(number, number in name_of ? name_of[number] : "-", targets_of[number])
+    for (number = 1; number <= server; number++) if (targets_of[number] != "") print_aliases(number)
     for (target in default_port) {
         if (!(target in members)) print_backend(target, default_port[target])
         else for (number = split(members[target], addresses, " "); number > 0; number--) print_backend(addresses[number], 80)

@@ -10,11 +10,14 @@ report_sites() { print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"; }
 own_name() { uname -n | sed 's/\..*//' | tr '[:upper:]' '[:lower:]'; }
 
 # Reads routes, and prints the names that say which proxies belong together.
+# A site may be named after its machine, as web-1.example.com is. But a machine with a plain word as its name, such as
+# `staging`, may be named after its site, so only its full name is left out.
 print_links() {
-    awk -v own="$(own_name)" '$1 == "name" {
+    awk -v own="$(own_name)" -v full="$(RES_OPTIONS='timeout:1 attempts:1' hostname -f 2>/dev/null || uname -n)" '$1 == "name" {
         name = tolower($2)
         sub(/\.$/, "", name)
-        if (name !~ /^([0-9.]+|_+|default|default_server|localhost\..*|(.*\.)?localhost)$/ && !index("." name ".", "." own ".")) print name
+        if (name == own || name == tolower(full) || (own ~ /[-0-9]/ && index("." name ".", "." own "."))) next
+        if (name !~ /^([0-9.]+|_+|default|default_server|localhost\..*|(.*\.)?localhost)$/) print name
     }' | LC_ALL=C sort -u | sed -n 1,2000p
 }
 

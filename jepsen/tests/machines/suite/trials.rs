@@ -40,7 +40,7 @@ passes! {
     galera_passes: "scripts/trial galera upgrade rollback restart patch drain dead silent failover",
     galera_passes_the_common_cases_and_its_traps: "scripts/trial galera run return twice rewrite long \
         full_stop_waits_for_a_person new_cluster_by_a_command returns_alone series_with_another_package",
-    galera_keeps_its_last_synced_server: "TRIAL_ARBITRATOR=1 scripts/trial galera backup_locks_the_other_server",
+    galera_keeps_its_last_synced_server: "TRIAL_ARBITRATOR=1 scripts/trial galera backup_locks_the_other_server dead_arbitrator",
     generic_passes: "scripts/trial generic",
     haproxy_passes: "scripts/trial haproxy",
     keepalived_passes: "scripts/trial keepalived upgrade rollback reload restart patch drain dead silent failover",
@@ -48,7 +48,10 @@ passes! {
     keepalived_passes_without_preemption: "TRIAL_NOPREEMPT=1 scripts/trial keepalived upgrade rollback reload restart patch drain \
         dead silent failover run return twice rewrite long",
     keepalived_holder_stays_up_without_a_fit_standby: "scripts/trial keepalived stopped_standby faulty_standby \
-        untracked_proxy agent_dies_in_the_drain invalid_configuration without_vrrp group_of_one",
+        agent_dies_in_the_drain invalid_configuration without_vrrp",
+    keepalived_does_not_repeat_a_failed_handover: "scripts/trial keepalived group_of_one untracked_proxy",
+    keepalived_keeps_a_bad_php_from_the_second_machine: "TRIAL_PHP=1 scripts/trial keepalived \
+        bad_php_behind_the_floating_address bad_php_on_the_holder bad_php_behind_a_started_proxy discovered",
     keepalived_starts_its_proxy_and_keeps_a_bad_update_from_the_holder: "TRIAL_NOPREEMPT=1 TRIAL_NOTIFY=1 scripts/trial keepalived \
         drained_through_a_reboot proxy_patch proxy_that_is_invalid proxy_that_does_not_start discovered",
     keepalived_hands_over_several_instances: "TRIAL_SEVERAL=1 scripts/trial keepalived restart drained_through_a_reboot",
@@ -73,6 +76,7 @@ passes! {
     redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover return twice long",
     sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
         "scripts/trial redis-sentinel rewrite run unwritable_file denied_replicaof renamed_config failed_promotion silent_sentinel every_replica_needed",
+    dead_sentinel_is_a_decision: "scripts/trial redis-sentinel dead_sentinel",
     sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart",
     zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
     valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth replaced_file",
