@@ -25,6 +25,7 @@ mod server;
 mod staging;
 #[cfg(test)]
 mod tests;
+mod web_trust;
 
 pub use authority::{Authority, CA_LIFETIME, CERTIFICATE_LIFETIME};
 pub use certificate::{Certificate, Holder, Subject};
@@ -37,6 +38,7 @@ pub use invitation::{Invitation, InvitationError, InvitationKind, Secret};
 pub use key::{KeyId, PrivateKey};
 pub use rustls::pki_types::UnixTime;
 pub use server::server_config;
+pub use web_trust::web_client_config;
 
 /// The name in every peer's certificate. Clients check it whatever address they dial.
 pub const SERVER_NAME: &str = "server.rollcall";

@@ -20,6 +20,7 @@ fn connected_cluster(peer_count: usize, policy: &str) -> (TracedCluster, Alertma
     for (options, result) in [
         (String::new(), "certificate"),
         (format!(" --ca-file {at}/ca.pem"), "401"),
+        (format!(" --ca-file {at}/am.pem"), "401"),
         (
             format!(" --ca-file {at}/ca.pem --basic-auth-file {at}/credentials"),
             "its alerts count once it has run for 3m",

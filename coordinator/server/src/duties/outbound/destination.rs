@@ -37,7 +37,7 @@ pub struct Destination {
     /// They are stored apart from the URL, so [`Self::reveal`] leaves them out.
     pub(super) credentials: Credentials,
     /// The certificates that are trusted in place of the system's.
-    pub(super) private_ca: Option<RootCertStore>,
+    pub(super) private_ca: Option<Vec<CertificateDer<'static>>>,
     /// Made for the first request. Later ones reuse its connections.
     pub(super) client: Arc<OnceLock<Client>>,
 }
@@ -82,11 +82,12 @@ impl Destination {
         }
         let invalid =
             || FieldError::new("ca", "expected certificates in PEM, beginning with -----BEGIN CERTIFICATE-----");
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-            roots.add(certificate.map_err(|_| invalid())?).map_err(|_| invalid())?;
+        let trusted: Vec<_> =
+            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().map_err(|_| invalid())?;
+        for certificate in &trusted {
+            RootCertStore::empty().add(certificate.clone()).map_err(|_| invalid())?;
         }
-        if roots.is_empty() { Err(invalid()) } else { Ok(Self { private_ca: Some(roots), ..self }) }
+        if trusted.is_empty() { Err(invalid()) } else { Ok(Self { private_ca: Some(trusted), ..self }) }
     }
 
     /// Replaces the URL unless `url` is empty, and the header unless `header` is `None`.

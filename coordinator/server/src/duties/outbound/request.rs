@@ -9,7 +9,6 @@ use reqwest::header::{HeaderMap, RETRY_AFTER};
 use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use rustls::sign::SingleCertAndKey;
-use rustls::{ClientConfig, RootCertStore};
 
 use super::Destination;
 use super::failure::describe;
@@ -106,12 +105,12 @@ async fn start_of_body(mut answer: Response) -> String {
 
 /// Trusts the private CA or else the system's certificates, and uses the proxy of the environment. Blocks.
 fn client_for(to: &Destination, connect_timeout: Duration) -> reqwest::Result<Client> {
-    let (url, mut roots) = (&to.url, to.private_ca.clone().unwrap_or_else(RootCertStore::empty));
-    if url.scheme() == "https" && to.private_ca.is_none() {
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    }
-    let tls = ClientConfig::builder_with_provider(rollcall_tls::provider()).with_safe_default_protocol_versions();
-    let tls = tls.expect("ring supports the default versions of TLS").with_root_certificates(roots);
+    let url = &to.url;
+    let tls = rollcall_tls::web_client_config(match &to.private_ca {
+        Some(certificates) => certificates.clone(),
+        None if url.scheme() == "https" => rustls_native_certs::load_native_certs().certs,
+        None => Vec::new(),
+    });
     let tls = match &to.credentials.certificate {
         Some(certificate) => {
             tls.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certificate.signer.clone())))
