@@ -140,7 +140,8 @@ impl Chain<'_> {
             group.name
         );
         let wait = out.until.map(|until| Advice::wait(format!("wait until {}", in_words(until))));
-        let by = AdviceList::from(wait).or(Advice::run(Action::In { node: node.name.clone() }));
+        let by =
+            self.unless_given(node, AdviceList::from(wait).or(Advice::run(Action::In { node: node.name.clone() })));
         self.link(depth, format!("node {}", node.name), "out", text, out.at, by);
     }
 }
