@@ -14,6 +14,7 @@ use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
 use crate::model::task::{JobKind, Task, summary_of};
 use crate::rules::occurrence_groups::mark_of_member;
 use crate::rules::schedule::OpenMachines;
+use crate::rules::suspects::has_ended_turn_well;
 
 /// BOUND: the packages and the groups in one result, and the machines with their reasons. The patch has all.
 const MAX_NAMED: usize = 8;
@@ -39,12 +40,12 @@ impl<'a> Stock<'a> {
     }
 
     pub fn to_result(&self) -> OccurrenceResult {
-        let steps = self.machines.iter().filter_map(|node| self.step_on(node));
-        let patched: Vec<&Step> =
-            steps.filter(|step| step.phase == Phase::Succeeded && !step.machine().is_unchanged).collect();
-        let received =
-            patched.iter().flat_map(|step| self.patch.into_iter().flat_map(|patch| patch.versions_received_by(step)));
-        let packages: BTreeSet<String> = received.map(|version| version.name).collect();
+        let steps = || self.machines.iter().filter_map(|node| self.step_on(node));
+        let patched = steps().filter(|step| step.phase == Phase::Succeeded && !step.machine().is_unchanged);
+        let installed = steps()
+            .filter(|step| has_ended_turn_well(step))
+            .filter_map(|step| Some(self.patch?.packages_installed_by(step)));
+        let packages: BTreeSet<String> = installed.flatten().collect();
         let left = self
             .machines
             .iter()
@@ -74,7 +75,7 @@ impl<'a> Stock<'a> {
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         OccurrenceResult {
             machine_count: count(self.machines.len()),
-            patched_count: count(patched.len()),
+            patched_count: count(patched.count()),
             has_more_packages: packages.len() > MAX_NAMED,
             packages: packages.into_iter().take(MAX_NAMED).collect(),
             left_count: count(left.len()),

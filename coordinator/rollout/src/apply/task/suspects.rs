@@ -40,6 +40,9 @@ impl Transition<'_> {
         // Its restart or reboot also puts the versions of earlier patches to use.
         let dormant =
             self.state.nodes.get(&node).and_then(|member| member.dormant_versions.clone()).unwrap_or_default();
+        let task = &self.state.tasks[&id];
+        let mut installed = task.packages_installed_by(&task.steps[&node]);
+        installed.extend(plan.changes.iter().map(|change| change.name.clone()));
         let earlier = dormant.iter().map(|entry| (&entry.name, &entry.version));
         self.note_received(
             id,
@@ -49,6 +52,8 @@ impl Transition<'_> {
         let count = u32::try_from(plan.changes.len()).unwrap_or(u32::MAX).saturating_add(plan.more_change_count);
         let machine = self.step_mut(id, node).machine_mut();
         machine.received.expected_count = machine.received.expected_count.max(count);
+        let inherited = dormant.iter().map(|entry| &entry.name).filter(|name| !installed.contains(*name));
+        machine.received.inherited.extend(inherited.cloned());
         machine.is_changed = true;
     }
 

@@ -56,6 +56,8 @@ pub(crate) struct ReceivedVersions {
     unlisted: BTreeMap<String, String>,
     /// The most changes that one of its plans had.
     pub expected_count: u32,
+    /// The packages that an earlier patch has installed, and that this step only puts to use.
+    pub inherited: BTreeSet<String>,
 }
 
 record! { Suspects {
@@ -88,10 +90,12 @@ pub(crate) fn summary_of(versions: &BTreeSet<PatchedVersion>) -> String {
 }
 
 impl ReceivedVersions {
-    pub const NONE: Self = Self { listed: Vec::new(), unlisted: BTreeMap::new(), expected_count: 0 };
+    pub const NONE: Self =
+        Self { listed: Vec::new(), unlisted: BTreeMap::new(), expected_count: 0, inherited: BTreeSet::new() };
 
     /// Adds versions by their packages' names.
     pub fn add(&mut self, set: &BTreeMap<String, String>, mut versions: BTreeMap<&String, &String>) {
+        self.inherited.retain(|name| !versions.contains_key(name));
         for (index, (name, version)) in set.iter().enumerate() {
             if versions.get(name) == Some(&version) {
                 versions.remove(name);
@@ -130,6 +134,12 @@ impl Task {
     /// The same, or the whole set while the agent has not named all of them.
     pub(crate) fn versions_possibly_received_by(&self, step: &Step) -> Vec<PatchedVersion> {
         self.versions_of(step, !step.machine().received.is_complete())
+    }
+
+    /// The packages that the step itself has installed.
+    pub(crate) fn packages_installed_by(&self, step: &Step) -> BTreeSet<String> {
+        let names = self.versions_received_by(step).into_iter().map(|version| version.name);
+        names.filter(|name| !step.machine().received.inherited.contains(name)).collect()
     }
 
     fn versions_of(&self, step: &Step, takes_whole_set: bool) -> Vec<PatchedVersion> {
