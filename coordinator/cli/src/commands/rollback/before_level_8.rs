@@ -30,7 +30,7 @@ pub(super) async fn run(args: RollbackArgs, app: &App) -> Outcome {
         return undo(UndoArgs { to_revision, ..args.undo }, app).await;
     };
     let subject = active.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
-    Verb::Abort.run_and_watch(VerbArgs { subject, write: args.undo.write }, Some(&args.undo.watch), app).await
+    Verb::RollBack.run_and_watch(VerbArgs { subject, write: args.undo.write }, Some(&args.undo.watch), app).await
 }
 
 /// The latest rollout that is no restart, reboot or catch-up.

@@ -84,7 +84,7 @@ async fn start(args: UndoArgs, rollout_id: String, app: &App) -> Outcome {
         app.client.call(request, async |channel, request| rollouts(channel).roll_back(request).await).await?;
     let rollout = RolloutView::from(response.rollout.clone().ok_or_else(|| Failure::incomplete_answer("the rollout"))?);
     if rollout.kind == "update" {
-        Verb::Abort.show_or_watch(At { revision: response.revision, item: rollout }, Some(&args.watch), app).await
+        Verb::RollBack.show_or_watch(At { revision: response.revision, item: rollout }, Some(&args.watch), app).await
     } else {
         show_way_back(response, &args.watch, app).await
     }

@@ -25,7 +25,7 @@ pub struct VerbArgs {
     pub write: WriteArgs,
 }
 
-/// A command for an existing rollout.
+/// A command for an existing rollout. `RollBack` is an abort that `rollcall rollback` has ordered.
 #[derive(Debug, Clone)]
 pub enum Verb {
     Approve,
@@ -36,6 +36,7 @@ pub enum Verb {
     Next,
     Stop,
     Abort,
+    RollBack,
     Retry { node: Option<String>, skip_drain: bool, kill: bool },
     Skip { node: String },
 }
@@ -81,7 +82,7 @@ impl Verb {
             app.output.line(&app.output.page().without_revision(&self.line(view)))?;
         }
         let subject = view.item.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
-        let is_meant_to_go_back = matches!(self, Self::Abort) || view.item.is_going_back();
+        let is_meant_to_go_back = matches!(self, Self::Abort | Self::RollBack) || view.item.is_going_back();
         match live::watch(&subject, watch.fail_on_pause, app).await {
             Err(Failure::RolledBack(_)) if is_meant_to_go_back => Ok(Exit::Done),
             outcome => outcome,
@@ -103,7 +104,7 @@ impl Verb {
             Self::Promote { .. } => rollouts.promote(request).await,
             Self::Next => rollouts.next(request).await,
             Self::Stop => rollouts.stop(request).await,
-            Self::Abort => rollouts.abort(request).await,
+            Self::Abort | Self::RollBack => rollouts.abort(request).await,
             Self::Retry { .. } => rollouts.retry(request).await,
             Self::Skip { .. } => rollouts.skip(request).await,
         }
@@ -136,6 +137,8 @@ impl Verb {
             Self::Next => "may take its next step",
             Self::Stop => "stopped",
             Self::Abort => "aborted",
+            Self::RollBack if view.item.status == "denied" => "withdrawn",
+            Self::RollBack => "began its rollback",
             Self::Retry { .. } => "retried",
             Self::Skip { node } => &format!("skipped {node}"),
         };
@@ -156,7 +159,7 @@ impl Verb {
             Self::Abort if rollout.task.is_some() => Some(
                 "nothing is taken back; no further machine begins, and a command or an installation that runs goes on to its end".to_owned(),
             ),
-            Self::Abort if rollout.status == "rolling_back" => {
+            Self::Abort | Self::RollBack if rollout.status == "rolling_back" => {
                 Some(format!("`rollcall rollout status {} --watch` shows it", rollout.rollout_id))
             }
             Self::Stop if rollout.task.is_some() && rollout.steps.iter().any(has_failed_in_job) => {
