@@ -266,6 +266,12 @@ impl UnitState {
         self.result == "timeout" || !(is_accepted || exit.is_clean_stop(self.kill_signal))
     }
 
+    /// Whether its file is gone or masked, as after a package has dropped it.
+    #[must_use]
+    pub fn is_removed(&self) -> bool {
+        matches!(self.load.as_str(), "not-found" | "masked")
+    }
+
     /// Why the unit can't be rolled, and how to fix that.
     #[must_use]
     pub fn problem(&self) -> Option<String> {

@@ -13,7 +13,7 @@ use rollcall_steps::{
 use crate::duties::task::TaskRunner;
 use crate::duties::task::planner::{Planner, without_containers};
 use crate::duties::task::reboot::postpones_reboot;
-use crate::host::systemd::{self, until_booted};
+use crate::host::systemd::{self, Bus, until_booted};
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the restarts of the units that belong to no group.
@@ -142,7 +142,7 @@ impl TaskRunner {
         units.extend(others.map_err(|why| TaskFailure::new(TaskFault::RestartFailed, why))?);
         unforeseen.retain(|group| !plan.groups.contains(group));
         plan.groups.extend(unforeseen);
-        Ok(PatchPlan { restarted_units: units.into_iter().collect(), ..plan })
+        Ok(PatchPlan { restarted_units: without_removed(units).await, ..plan })
     }
 
     /// Restarts units that belong to no group, and returns them.
@@ -178,6 +178,18 @@ impl TaskRunner {
         let detail = format!("{} did not come back after the reboot", check.stale_units.join(" "));
         Err(TaskFailure::new(TaskFault::RestartFailed, detail))
     }
+}
+
+/// The plan foresees a restart of each running unit that a changed package ships, although the new version may drop it.
+async fn without_removed(units: BTreeSet<String>) -> Vec<String> {
+    let mut bus = Bus::default();
+    let mut remaining = Vec::new();
+    for unit in units {
+        if !bus.peek(&unit).await.is_ok_and(|state| state.is_removed()) {
+            remaining.push(unit);
+        }
+    }
+    remaining
 }
 
 async fn stale_in(planner: &Planner, check: &PatchCheck) -> Result<Stale, TaskFailure> {
