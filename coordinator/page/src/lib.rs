@@ -26,5 +26,6 @@ pub use parts::words::title_of;
 pub use site::{SECURITY_HEADERS, Site, serves};
 pub use updates::{
     Doubt, MachineUpdates, OLD_LISTS_SECONDS, PackageRow, UpdateReport, classes_in_words, csv_line, pending_in_words,
+    update_status,
 };
 pub use views::standalone;

@@ -90,7 +90,7 @@ fn list_of(variant: usize) -> v1::UpdateList {
         offered: "1.2.4-1+deb12u1".to_owned(),
         class: "security".to_owned(),
         status: "pending".to_owned(),
-        units: Vec::new(),
+        ..Default::default()
     };
     v1::UpdateList { packages: (0..UPDATES_PER_MACHINE).map(update).collect(), ..Default::default() }
 }

@@ -44,6 +44,12 @@ pub struct PackageRow<'a> {
     pub nodes: Vec<&'a str>,
 }
 
+/// An update's status for people. A version that the cluster bars is not pending.
+#[must_use]
+pub fn update_status<'a>(status: &'a str, barred: &'a str) -> &'a str {
+    if barred.is_empty() { status } else { barred }
+}
+
 impl MachineUpdates {
     /// Its counts, or why they are unknown.
     #[must_use]
@@ -136,6 +142,7 @@ impl UpdateReport {
                 &update.installed,
                 &update.offered,
                 &update.status,
+                &update.barred,
                 &update.units,
             )
         });
@@ -175,9 +182,9 @@ impl UpdateReport {
             return csv_line([node, "", "", "", "", "", status, "", &note]);
         }
         let line =
-            |v1::PackageUpdate { name, source, installed, offered, class, status, units }: &v1::PackageUpdate| {
-                let note = gap.as_deref().unwrap_or_default();
-                csv_line([node, name, source, installed, offered, class, status, &units.join(" "), note])
+            |v1::PackageUpdate { name, source, installed, offered, class, status, units, barred }: &v1::PackageUpdate| {
+                let notes: Vec<&str> = gap.as_deref().into_iter().chain([barred.as_str()]).filter(|note| !note.is_empty()).collect();
+                csv_line([node, name, source, installed, offered, class, status, &units.join(" "), &notes.join("; ")])
             };
         self.updates_of(machine).map(line).collect()
     }

@@ -7,7 +7,7 @@ use crate::parts::filters;
 use crate::parts::patch::last_patch;
 use crate::parts::words::{brief, counted, node_link, node_links, plain, spaced};
 use crate::route::{Route, ViewName, number};
-use crate::{MachineUpdates, Problem, UpdateReport};
+use crate::{MachineUpdates, Problem, UpdateReport, update_status};
 
 /// The path of the same updates as CSV.
 pub const DOWNLOAD: &str = "updates.csv";
@@ -55,13 +55,13 @@ fn by_package(route: &Route, report: &UpdateReport, from: u32, is_complete: bool
                 thead { tr { th { "Package" } th { "Installed" } th { "Offered" } th { "Class" } th { "Status" } th { "Machines" } } }
                 tbody {
                     @for row in rows {
-                        @let v1::PackageUpdate { name, installed, offered, class, status, units, .. } = row.update;
+                        @let v1::PackageUpdate { name, installed, offered, class, status, units, barred, .. } = row.update;
                         tr {
                             td { (brief(name)) }
                             td { (brief(installed)) }
                             td { @if !offered.is_empty() { span.narrow { "→ " } (brief(offered)) } }
                             td { @if class == "security" { strong { (class) } } @else { (brief(class)) } }
-                            td { (brief(&spaced(status))) @if !units.is_empty() { div.soft { (brief(&units.join(", "))) } } }
+                            td { (brief(&spaced(update_status(status, barred)))) @if !units.is_empty() { div.soft { (brief(&units.join(", "))) } } }
                             td.main { (some_nodes(&row.nodes)) }
                         }
                     }

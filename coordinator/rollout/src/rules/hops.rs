@@ -6,7 +6,7 @@
 
 use rollcall_ident::{HopBan, HopRules, ReleaseIdent, ident_version};
 
-use crate::model::state::{Group, Service, State};
+use crate::model::state::{Group, Node, Service, State};
 
 /// The public setting of a pack's release with the version of the service's package.
 const VERSION_SETTING: &str = "version";
@@ -43,6 +43,29 @@ pub(crate) fn package_version_of<'a>(state: &'a State, group: &'a Group, release
 pub(crate) fn system_package_of<'a>(state: &'a State, group: &Group) -> Option<&'a String> {
     let release = group.target.as_ref().or_else(|| group.adopted_releases().next())?;
     state.store.get(release)?.settings.get(PACKAGE_SETTING).filter(|package| !package.is_empty())
+}
+
+impl State {
+    /// The system packages of the node's groups, each with a version whose release is in quarantine.
+    #[must_use]
+    pub fn quarantined_versions_on<'a>(&'a self, node: &'a Node) -> Vec<(&'a str, &'a str)> {
+        let mut versions = Vec::new();
+        for (group, _) in self.groups_of(node) {
+            let Some(package) = system_package_of(self, group) else { continue };
+            let is_barred = |release: &&ReleaseIdent| {
+                *release.package() == group.package
+                    && self.quarantined(&group.name, &release.with_config(group.config)).is_some()
+            };
+            // Another release with the same version may have become the target since.
+            let target = group.target.as_ref().filter(|target| !is_barred(target));
+            let allowed = target.and_then(|target| package_version_of(self, group, target));
+            let barred =
+                self.quarantine.keys().filter(is_barred).filter_map(|release| package_version_of(self, group, release));
+            versions
+                .extend(barred.filter(|version| Some(*version) != allowed).map(|version| (package.as_str(), version)));
+        }
+        versions
+    }
 }
 
 /// The member's hop to a release, if the pack of that release forbids it.

@@ -83,6 +83,9 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
         app.output.note(&format!("a restart or a reboot is due on {}", some_names(app.output.page(), &owing)));
         app.output.note("`rollcall updates --by machine` says which");
     }
+    if report.machines().iter().flat_map(|machine| report.updates_of(machine)).any(|update| !update.barred.is_empty()) {
+        app.output.note("`rollcall quarantine list` says why a version is quarantined or suspect");
+    }
     let unmatched = report.unmatched(&packages);
     for pattern in &unmatched {
         app.output.note(&format!("no machine that has answered has a package {pattern}"));

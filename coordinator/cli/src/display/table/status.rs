@@ -48,6 +48,10 @@ impl View for At<StatusView> {
         blocks.extend((!status.schedules.is_empty()).then(|| schedules_table(page, &status.schedules)));
         blocks
             .extend(status.pending.as_ref().map(|pending| wrap(&pending_text(pending), page.width.max(20)).join("\n")));
+        if status.has_barred_versions && status.pending.as_ref().is_some_and(|pending| pending.with_updates > 0) {
+            let note = "these counts include any version in quarantine; see `rollcall quarantine list`";
+            blocks.push(wrap(note, page.width.max(20)).join("\n"));
+        }
         blocks.push(peers_table(page, &status.peers));
         blocks.join("\n\n")
     }
@@ -78,7 +82,7 @@ fn heading(status: &StatusView, page: &Page) -> String {
     } else if status.concerns.is_empty() && status.other_error_count > 0 {
         lines.extend(indented("→ `rollcall doctor` finds other errors", page));
     }
-    // Within the budget, an unhealthy member raises no concern.
+    // Within the budget, an unhealthy member raises a concern only once that has lasted.
     let unwell = status.groups.iter().filter(|group| group.needs.is_none());
     let unwell: Vec<_> = unwell.filter_map(|group| Some((&group.name, *group.standings.get("unhealthy")?))).collect();
     for (group, count) in first_of(page, &unwell, MAX_CONCERNS).0 {

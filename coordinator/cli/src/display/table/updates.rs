@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_page::MachineUpdates;
+use rollcall_page::{MachineUpdates, update_status};
 
 use super::{NONE, or_none, short_minute, some_names, some_of};
 use crate::display::output::{Page, Tone, View, cell, table, table_with_optional};
@@ -27,13 +27,14 @@ impl View for UpdatesView<'_> {
 
 fn by_package(view: &UpdatesView<'_>, page: &Page) -> String {
     let rows = view.packages.iter().map(|row| {
+        let status = update_status(row.status, row.barred);
         let units = if row.units.is_empty() { String::new() } else { format!(": {}", row.units.join(" ")) };
         [
             cell(row.name, Tone::Plain),
             cell(row.installed, Tone::Plain),
             cell(or_none(row.offered), Tone::Plain),
             cell(row.class, if row.class == "security" { Tone::Warning } else { Tone::Plain }),
-            cell(row.status, if row.status == "pending" { Tone::Plain } else { Tone::Warning }),
+            cell(status, if status == "pending" { Tone::Plain } else { Tone::Warning }),
             cell(some_names(page, &row.nodes) + &units, Tone::Plain),
         ]
     });
@@ -42,7 +43,7 @@ fn by_package(view: &UpdatesView<'_>, page: &Page) -> String {
 
 fn by_machine(view: &UpdatesView<'_>, page: &Page) -> String {
     let packages = |machine: &MachineUpdates| {
-        let names = view.report.updates_of(machine).map(|update| match update.status.as_str() {
+        let names = view.report.updates_of(machine).map(|update| match update_status(&update.status, &update.barred) {
             "pending" => update.name.clone(),
             status => format!("{} ({})", update.name, status.replace('_', " ")),
         });

@@ -34,6 +34,9 @@ pub struct StatusView {
     /// The errors of `doctor` that are no concerns, if its checks of this revision have ended.
     #[serde(skip)]
     pub other_error_count: usize,
+    /// A release is in quarantine, or a version is suspect.
+    #[serde(skip)]
+    pub has_barred_versions: bool,
 }
 
 /// Something that needs a person.
@@ -121,6 +124,7 @@ impl StatusView {
             tasks,
             pending: overview.pending.map(PendingTotalsView::from),
             other_error_count: findings.filter(|finding| finding.severity == "error").count(),
+            has_barred_versions: overview.restrictions.iter().any(|ban| matches!(&*ban.kind, "quarantine" | "suspect")),
             now_at: wall(view.now.as_ref()),
             now_at_cluster_ms: cluster_ms(view.now.as_ref()),
             cluster_id: view.cluster_id,

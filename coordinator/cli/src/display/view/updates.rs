@@ -32,6 +32,9 @@ pub struct PackageUpdateView<'a> {
     pub offered: Option<&'a str>,
     pub class: &'a str,
     pub status: &'a str,
+    /// `quarantined` or `suspect`.
+    #[serde(skip_serializing_if = "str::is_empty")]
+    pub barred: &'a str,
     pub units: &'a [String],
     pub nodes: Vec<&'a str>,
 }
@@ -101,6 +104,7 @@ impl<'a> UpdatesView<'a> {
             offered: Some(update.offered.as_str()).filter(|version| !version.is_empty()),
             class: &update.class,
             status: &update.status,
+            barred: &update.barred,
             units: &update.units,
             nodes,
         };

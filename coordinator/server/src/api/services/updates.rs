@@ -70,8 +70,29 @@ fn answered(state: &State, answer: v1::InspectResponse) -> Option<v1::NodeUpdate
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let v1::Inventory { updates, problem, .. } = answer.inventory.unwrap_or_default();
     Some(match updates {
-        Some(list) => v1::NodeUpdates { list: Some(list), ..last_reported(node, "named", "") },
+        Some(list) => {
+            v1::NodeUpdates { list: Some(with_barred_versions(list, state, node)), ..last_reported(node, "named", "") }
+        }
         None if problem.is_empty() => last_reported(node, "unanswered", TOO_OLD),
         None => last_reported(node, "unanswered", &problem),
     })
+}
+
+/// Marks the offered versions that are in quarantine or suspect, which the agent does not know.
+fn with_barred_versions(mut list: v1::UpdateList, state: &State, node: &Node) -> v1::UpdateList {
+    for update in &mut list.packages {
+        let is_suspect = state.suspects_for(node).any(|(_, suspects)| suspects.contains(&update.name, &update.offered));
+        update.barred = if is_suspect { "suspect" } else { "" }.to_owned();
+    }
+    for (package, version) in state.quarantined_versions_on(node) {
+        // A group also owns the packages that are built with its own.
+        let own = list.packages.iter().find(|update| update.name == package && !update.source.is_empty());
+        let source = own.map_or(package, |own| &own.source).to_owned();
+        for update in &mut list.packages {
+            if update.offered == version && (update.name == package || update.source == source) {
+                "quarantined".clone_into(&mut update.barred);
+            }
+        }
+    }
+    list
 }

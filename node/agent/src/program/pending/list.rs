@@ -72,6 +72,7 @@ fn row(pending: &Pending, update: &Update) -> v1::PackageUpdate {
         class: class_of(Some(&update.urgency)).to_owned(),
         status: status.to_owned(),
         units,
+        barred: String::new(),
     }
 }
 
