@@ -1,6 +1,8 @@
 //! `patch`, `run` and `node drain` with real package managers. The cases are in `patches.sh`, `whole-machine.sh`,
 //! `noise.sh`, `keep-going.sh` and `schedules.sh`.
 
+use rollcall_harness::machines::Suite;
+
 use super::reader;
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
@@ -99,6 +101,19 @@ fn schedule_patches_by_itself_and_says_when_it_cannot() {
     let machines = SystemdMachines::start();
     println!("{}", machines.run(". schedules.sh; run_cases apt 'm1 m2' $SCHEDULE_CASES"));
     reader::follow(&machines, &Page::load(SCHEDULES_PAGE));
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn joining_machine_restarts_only_if_it_differs() {
+    SystemdMachines::start().run(". joining.sh; run_cases apt 'm1 m2 m3' $JOINING_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn reports_name_barred_versions_and_reach_a_self_signed_receiver() {
+    SystemdMachines::offering(Suite::Default, &["socat", "ca-certificates"])
+        .run(". reports.sh; run_cases apt 'm1 m2' $REPORT_CASES");
 }
 
 #[test]

@@ -13,7 +13,7 @@ impl Engine {
         self.append(&[Event::HooksSwapped(to.clone())]).await?;
         // CRASH: without this record, a later step to this release runs `install` again.
         let kept = UnitRecord::update(&self.context.layout, |record| {
-            if record.installation == Some(Installation::complete(&from)) {
+            if from.is_placeholder() || record.installation == Some(Installation::complete(&from)) {
                 record.installation = Some(Installation::complete(&to));
             }
         });
