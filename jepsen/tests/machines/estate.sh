@@ -10,7 +10,6 @@
 . grouping.sh
 
 MEMBERS="m1 m2 m3 m4 m5"
-FLOATING=10.0.0.100
 PHP=php8.4-fpm
 
 start_shops() {
@@ -47,25 +46,7 @@ start_balancers() {
     for machine in m4 m5; do
         printf '%s\n' 'listen shop' '    bind :80' '    option redispatch' '    server m2 10.0.0.2:80 check' '    server m3 10.0.0.3:80 check' \
             >>"$SITE/$machine/etc/haproxy/haproxy.cfg"
-        cat >"$SITE/$machine/etc/keepalived/keepalived.conf" <<END
-global_defs {
-    script_user root
-    enable_script_security
-}
-vrrp_instance VI_1 {
-    state BACKUP
-    interface host0
-    virtual_router_id 51
-    priority $((110 - ${machine#m}))
-    advert_int 1
-    virtual_ipaddress {
-        $FLOATING/24
-    }
-    notify_master "/usr/bin/systemctl start haproxy"
-    notify_backup "/usr/bin/systemctl stop haproxy"
-    notify_fault "/usr/bin/systemctl stop haproxy"
-}
-END
+        configure_keepalived $machine 'notify_master "/usr/bin/systemctl start haproxy"' notify_{backup,fault}' "/usr/bin/systemctl stop haproxy"'
     done
     on_each "m4 m5" sh -ec 'systemctl --quiet disable --now haproxy; systemctl restart keepalived'
 }

@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2086 # The machines expand the quoted text, and lists of machines are split into words.
-# Which groups `discover` proposes. The cases need `start_cluster`, and only the last depends on others.
+# Which groups `discover` proposes. The cases need `start_cluster`, and only the last two depend on others.
 # shellcheck source=/dev/null
 . scheduled-upgrades.sh
 
+FLOATING=10.0.0.100
 LISTENER='/usr/bin/perl -MIO::Socket::INET -e "@all = IO::Socket::INET->new(LocalPort => shift, Listen => 5); sleep"'
 
 # proposal_for UNIT [OPTION…]: the commands or the reasons, one on each line.
@@ -49,6 +50,27 @@ serve_site() {
         printf '%s\n' 'server {' 'listen 80;' "server_name $2 www.$2;" 'root /var/www/html;' "${@:3}" '}' >"$SITE/$machine/etc/nginx/sites-enabled/$2.conf"
     done
     on_each "$1" systemctl restart nginx
+}
+
+# configure_keepalived MACHINE [LINE…]: the machine with the lowest number holds the address.
+configure_keepalived() {
+    cat >"$SITE/$1/etc/keepalived/keepalived.conf" <<END
+global_defs {
+    script_user root
+    enable_script_security
+}
+vrrp_instance VI_1 {
+    state BACKUP
+    interface host0
+    virtual_router_id 51
+    priority $((110 - ${1#m}))
+    advert_int 1
+    virtual_ipaddress {
+        $FLOATING/24
+    }
+$(printf '    %s\n' "${@:2}")
+}
+END
 }
 
 daemons_of_every_machine_are_shown_and_left_to_patch() {
@@ -120,6 +142,35 @@ later_proxy_joins_its_partner_and_waits_while_that_is_down() {
     answers 0 "nothing changed" adopt nginx --needs cron --yes
 }
 
+proxy_with_its_own_group_restarts_only_after_its_address_has_moved() {
+    local before
+    install_from_debian "m2 m3" keepalived
+    configure_keepalived m2
+    configure_keepalived m3
+    on_each "m2 m3" systemctl restart keepalived
+    eventually expect "*$FLOATING*" on m2 ip address
+    answers 0 "--pack keepalived --needs nginx.service" discover --adopt --yes
+    hurry nginx
+    hurry keepalived
+    publish_nginx "$(installed_version m1 nginx)+1"
+    answers 0 "keepalived.default: drained*succeeded" upgrade nginx --yes
+    expect '*Entering MASTER*' on m3 journalctl --unit keepalived
+
+    eventually expect "*$FLOATING*" on m2 ip address
+    before=$(process_of nginx m2)
+    on m3 systemctl stop keepalived
+    eventually answers 0 critical group get keepalived
+    rollcall node hold m3 --reason test
+    set_policy nginx 'max_unavailable = 2'
+    rollcall rollout restart nginx
+    rollcall rollout skip nginx --node m3
+    eventually answers 0 "keepalived.default, which can't spare" explain nginx
+    expect "$before" process_of nginx m2
+    rollcall rollout stop nginx
+    on m3 systemctl start keepalived
+    rollcall node release m3
+}
+
 # count_installations PACKAGE VERSION: the machines that have ever unpacked it.
 count_installations() {
     { grep -l " upgrade $1:.* $2\$" "$SITE"/m?/var/log/dpkg.log || true; } | wc -l
@@ -128,7 +179,7 @@ count_installations() {
 bad_version_reaches_one_machine_of_two_groups() {
     local bad
     expect '*nginx-2:m1 nginx:m2,m3*' groups_and_members
-    bad=$(installed_version m1 nginx)+1
+    bad=$(installed_version m1 nginx)+2
     publish_bad_nginx "$bad"
     set_schedule
     rollcall schedule start nightly
@@ -138,7 +189,8 @@ bad_version_reaches_one_machine_of_two_groups() {
 
 GROUPING_CASES="daemons_of_every_machine_are_shown_and_left_to_patch units_that_a_patch_only_lists_are_not_adopted spared_unit_is_not_adopted
     unit_file_in_etc_gets_the_package_of_its_name excluded_service_is_not_adopted guessed_check_sees_the_listener_without_a_connection
-    staging_and_production_are_apart later_proxy_joins_its_partner_and_waits_while_that_is_down bad_version_reaches_one_machine_of_two_groups"
+    staging_and_production_are_apart later_proxy_joins_its_partner_and_waits_while_that_is_down
+    proxy_with_its_own_group_restarts_only_after_its_address_has_moved bad_version_reaches_one_machine_of_two_groups"
 
 run_grouping_cases() {
     local name MEMBERS="m1 m2 m3"

@@ -122,8 +122,13 @@ impl Transition<'_> {
         group: Group,
     ) {
         let group = Group { assignment, proposed_assignment, modified_revision: self.revision, ..group };
-        self.touch(&group.name);
-        self.state.groups.insert(group.name.clone(), group);
+        let name = group.name.clone();
+        self.touch(&name);
+        self.state.groups.insert(name.clone(), group);
+        // Another group may need the unit, which changes the order of steps.
+        if self.state.has(Feature::Schedules) {
+            self.touch_all_members(&name);
+        }
     }
 }
 

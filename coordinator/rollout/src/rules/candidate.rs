@@ -11,6 +11,7 @@ use crate::model::state::{
     Group, Node, PackagePlan, Prefetch, Rollout, RolloutKind, Service, State, Step, Urgency, Way,
 };
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::needed_units::{add_needing_groups, has_needs};
 
 /// A step with everything that the gates read.
 #[derive(Clone, Copy)]
@@ -115,7 +116,7 @@ impl<'a> Candidate<'a> {
         if self.reboots() && !is_planted(Planted::RebootUnasked) { Scope::Machine } else { self.scope_without_reboot() }
     }
 
-    /// Its own service, those that systemd stops with it, and those that its packages affect.
+    /// Its own service, those that systemd stops with it, those that its packages affect, and those that need any of them.
     pub fn scope_without_reboot(&self) -> Scope {
         let dependents = self.service.facts.dependent_groups.iter().filter(|_| !is_planted(Planted::DependentsUnasked));
         let mut groups: Vec<GroupName> = std::iter::once(&self.group.name).chain(dependents).cloned().collect();
@@ -124,18 +125,26 @@ impl<'a> Candidate<'a> {
                 groups.push(group.clone());
             }
         }
+        if has_needs(self.state, self.node) {
+            let restarted = self.plan().map_or(&[][..], |plan| &plan.restarted_units);
+            add_needing_groups(self.state, self.node, restarted, &mut groups);
+        }
         Scope::Services(groups)
     }
 
     /// Whether the step may take down more than its own service.
     pub fn has_wide_scope(&self) -> bool {
-        self.reboots() || !self.service.facts.dependent_groups.is_empty() || !self.affected_groups().is_empty()
+        self.reboots()
+            || !self.service.facts.dependent_groups.is_empty()
+            || !self.affected_groups().is_empty()
+            || has_needs(self.state, self.node)
     }
 
     /// Whether the step takes down the node's service of another `group`.
     pub fn takes_down(&self, group: &GroupName) -> bool {
         let is_named = || self.service.facts.dependent_groups.contains(group) || self.affected_groups().contains(group);
-        *group != self.group.name && (self.reboots() || is_named())
+        let needs_it = || has_needs(self.state, self.node) && self.scope_without_reboot().contains(group);
+        *group != self.group.name && (self.reboots() || is_named() || needs_it())
     }
 
     fn affected_groups(&self) -> &'a [GroupName] {

@@ -32,6 +32,7 @@ pub(crate) mod leaving;
 pub(crate) mod level;
 pub(crate) mod lock_queue;
 pub(crate) mod members;
+pub(crate) mod needed_units;
 pub(crate) mod node_gates;
 pub(crate) mod notices;
 pub(crate) mod occurrence_groups;

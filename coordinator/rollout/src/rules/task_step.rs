@@ -12,6 +12,7 @@ use crate::model::task::{
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
+use crate::rules::needed_units::add_needing_groups;
 use crate::rules::patch_terms::postponement;
 use crate::rules::quorum::may_reach_a_peers_key;
 use crate::rules::suspects::awaited_decision;
@@ -274,25 +275,20 @@ pub(crate) fn uses_every_budget(state: &State, kind: JobKind, plan: Option<&Patc
 
 impl Job {
     /// What a turn with this plan takes down on the node.
-    pub(crate) fn planned_scope(&self, state: &State, node: &Node, plan: Option<&PatchPlan>) -> Scope {
+    #[must_use]
+    pub fn planned_scope(&self, state: &State, node: &Node, plan: Option<&PatchPlan>) -> Scope {
         match (self, plan) {
             (Self::Patch(_), Some(plan)) if plan.reboot.is_empty() => {
                 let mut groups = plan.groups.clone();
-                if !plan.restarted_units.is_empty() {
-                    let needing = state.groups_of(node).map(|(group, _)| group).filter(|group| {
-                        group.policy.needs_any_of(&plan.restarted_units) && !plan.groups.contains(&group.name)
-                    });
-                    groups.extend(needing.map(|group| group.name.clone()));
-                }
+                add_needing_groups(state, node, &plan.restarted_units, &mut groups);
                 Scope::Services(groups)
             }
-            (job, _) => job.scope_on(node),
+            (job, _) => job.scope_on(state, node),
         }
     }
 
     /// What the job takes down on the node. A patch's plan can narrow that.
-    #[must_use]
-    pub fn scope_on(&self, node: &Node) -> Scope {
+    fn scope_on(&self, state: &State, node: &Node) -> Scope {
         let run = match self {
             Self::Patch(_) | Self::Drain(_) => return Scope::Machine,
             Self::RunNow(_) => return Scope::Services(Vec::new()),
@@ -301,7 +297,11 @@ impl Job {
         let Some(group) = &run.group else { return Scope::Machine };
         let service = node.services.get(group).filter(|_| run.restarts);
         let dependents = service.into_iter().flat_map(|service| &service.facts.dependent_groups);
-        Scope::Services([group].into_iter().chain(dependents).cloned().collect())
+        let mut groups = [group].into_iter().chain(dependents).cloned().collect();
+        if run.restarts {
+            add_needing_groups(state, node, &[], &mut groups);
+        }
+        Scope::Services(groups)
     }
 }
 

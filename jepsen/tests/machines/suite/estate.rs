@@ -3,7 +3,7 @@
 use super::tasks::machines_offering;
 
 const USUAL_PACKAGES: &[&str] =
-    &["nginx", "memcached", "postfix", "prometheus-node-exporter", "bird2", "libpam-systemd"];
+    &["nginx", "memcached", "postfix", "prometheus-node-exporter", "bird2", "libpam-systemd", "keepalived"];
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
@@ -14,6 +14,6 @@ fn discover_groups_partners_and_leaves_daemons_to_patch() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn discovery_and_a_schedule_keep_an_estate_patched() {
-    let packages = [USUAL_PACKAGES, &["php-fpm", "libssl3t64", "mariadb-server", "keepalived", "haproxy"]].concat();
+    let packages = [USUAL_PACKAGES, &["php-fpm", "libssl3t64", "mariadb-server", "haproxy"]].concat();
     machines_offering(&packages).run(". estate.sh; run_estate");
 }

@@ -84,6 +84,7 @@ fn action(job: &Job, plan: Option<&PatchPlan>, group: &GroupName, service: &Serv
         Job::Patch(_) if !plan?.reboot.is_empty() => Some("stopped for the reboot"),
         Job::Patch(_) if plan?.groups.contains(group) => Some(renewal(service)),
         Job::Patch(_) => Some("left running while a needed unit restarts,"),
+        Job::Run(run) if run.group.as_ref().is_some_and(|own| own != group) => None,
         Job::Run(run) if run.restarts => Some("restarted"),
         Job::Run(run) if run.reloads => Some("reloaded"),
         Job::Run(_) | Job::RunNow(_) => None,

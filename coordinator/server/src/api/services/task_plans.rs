@@ -30,7 +30,7 @@ pub(super) fn machine_plans(
             (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
             (None, Job::Patch(_)) => to_ask.push(node),
             (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
-                let scope = job.scope_on(node);
+                let scope = job.planned_scope(state, node, None);
                 let drained_groups = running_groups(node, |group| scope.contains(group));
                 let mut warnings =
                     if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
@@ -58,8 +58,9 @@ pub(super) fn machine_plans(
         answers.push(inspection::ask(api, sessions, state, request, None, nodes)?);
     }
     let state = state.clone();
+    let job = start.job.clone();
     let asked = stream::select_all(answers)
-        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, answer, keeps_going))));
+        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, &job, answer, keeps_going))));
     Ok(known.chain(asked).boxed())
 }
 
@@ -163,19 +164,20 @@ fn losses_on(state: &State, node: &Node, groups: &[String], stop: Stop) -> Vec<S
     members.filter_map(|(name, member)| loss_of_clients(state.groups().get(name)?, member, stop)).collect()
 }
 
-fn planned(state: &State, answer: v1::InspectResponse, keeps_going: bool) -> Option<v1::MachinePlan> {
+fn planned(state: &State, job: &Job, answer: v1::InspectResponse, keeps_going: bool) -> Option<v1::MachinePlan> {
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let outline = outline(state, node);
     let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
     Some(match patch {
         Some(plan) => {
-            let needs_unit = |name: &GroupName| {
-                state.groups().get(name).is_some_and(|group| group.policy.needs_any_of(&plan.restarted_units))
+            let restarts = PatchPlan {
+                reboot: plan.reboot.clone(),
+                groups: plan.groups.iter().filter_map(|group| group.parse().ok()).collect(),
+                restarted_units: plan.restarted_units.clone(),
+                ..PatchPlan::default()
             };
-            let is_in_scope = |group: &GroupName| {
-                !plan.reboot.is_empty() || plan.groups.contains(&group.to_string()) || needs_unit(group)
-            };
-            let drained_groups = running_groups(node, is_in_scope);
+            let scope = job.planned_scope(state, node, Some(&restarts));
+            let drained_groups = running_groups(node, |group| scope.contains(group));
             let mut warnings = warnings_on(state, &drained_groups);
             warnings.extend(refusals_on(node, &drained_groups));
             warnings.extend(warnings_of_suspects(state, node, &plan, keeps_going));
