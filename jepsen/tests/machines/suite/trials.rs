@@ -77,7 +77,7 @@ passes! {
     sentinel_starts_no_second_primary_and_refuses_handovers_that_would_fail:
         "scripts/trial redis-sentinel rewrite run unwritable_file denied_replicaof renamed_config failed_promotion silent_sentinel every_replica_needed",
     dead_sentinel_is_a_decision: "scripts/trial redis-sentinel dead_sentinel",
-    sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart",
+    sentinel_hands_over_with_host_names_and_an_acl_user: "TRIAL_NAMED=1 scripts/trial redis-sentinel return return restart no_replica",
     zookeeper_folder_passes: "scripts/trial jepsen/tests/machines/zookeeper",
     valkey_sentinel_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis-sentinel upgrade drain missing_masterauth replaced_file",
     rabbitmq_goes_from_3_12_to_4: "folder=jepsen/tests/machines/rabbitmq-hops
