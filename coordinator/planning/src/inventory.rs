@@ -81,6 +81,7 @@ impl Inspected {
         let discovery = self.inventory.discovery.clone().ok_or("its agent or its peer is older than 0.5")?;
         let sighting = |found: v1::DiscoveredService| Sighting {
             node: self.name.clone(),
+            is_from_older_release: !discovery.has_links,
             // An older agent does not say.
             is_only_listed: found.only_listed || rollcall_ident::is_only_listed(&found.unit),
             unit: found.unit,

@@ -10,11 +10,14 @@ use serde::Serialize;
 
 use crate::commands::adopt;
 use crate::display::view::GroupView;
-use crate::flows::guided::{ConsentArgs, SelectorArgs, inspect, say};
+use crate::flows::guided::{ConsentArgs, SelectorArgs, inspect, say, warn_of};
 use crate::input::args::{Format, ListArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::groups;
+
+const OLDER_RELEASE: &str = "its agent or its peer is older than 0.6, so it may miss sites, needed units and the packs redis, \
+                             mariadb and keepalived; upgrade Rollcall before you adopt these";
 
 /// List the services that run on the machines and are not adopted, each with its adopt command
 #[derive(Debug, clap::Args)]
@@ -160,8 +163,8 @@ fn existing_group(group: GroupView) -> ExistingGroup {
     let adopted = assignment
         .into_iter()
         .flat_map(|assignment| assignment.adopted.into_values().map(|adoption| adoption.unit).chain(assignment.unit));
-    let pack = group.members.into_iter().find_map(|member| member.pack);
-    ExistingGroup { name: group.name, pack, units: adopted.collect() }
+    let pack = group.members.iter().find_map(|member| member.pack.clone());
+    ExistingGroup { name: group.name, pack, units: adopted.collect(), member_count: group.members.len() }
 }
 
 /// Runs the command.
@@ -198,6 +201,8 @@ pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
             "warning: it is unknown what runs on these machines, so a cluster may lack members{unknown}"
         ));
     }
+    let older = answers.iter().filter(|node| node.inventory.discovery.as_ref().is_some_and(|found| !found.has_links));
+    warn_of(older.map(|node| (node.name.as_str(), OLDER_RELEASE.to_owned())), app);
     let listing = listing_of(&view.items);
     let mut has_failed = false;
     if clusters.iter().all(|cluster| cluster.adoption.is_err()) {

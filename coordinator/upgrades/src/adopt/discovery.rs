@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::is_machine_daemon;
+use rollcall_ident::{is_machine_daemon, is_only_listed};
 
 use super::grouping::{Partners, Sighting, partners_among};
 
 /// The pack for any package.
 const GENERIC: &str = "generic";
+
+/// The pack whose handover interrupts the clients if no standby takes over.
+const KEEPALIVED: &str = "keepalived";
 
 /// Linux chooses a port from here on for a server that asks for any, so it changes with a restart.
 const FIRST_EPHEMERAL_PORT: u32 = 32768;
@@ -21,6 +24,8 @@ pub struct ExistingGroup {
     pub pack: Option<String>,
     /// The units that its members were adopted with.
     pub units: BTreeSet<String>,
+    /// How many members it has.
+    pub member_count: usize,
 }
 
 /// Units of no group that belong together.
@@ -98,6 +103,8 @@ struct Estate<'a> {
     groups: &'a [ExistingGroup],
     by_node: BTreeMap<&'a str, Vec<&'a Sighting>>,
     by_group: BTreeMap<&'a str, Vec<&'a Sighting>>,
+    /// For each pack, a node with a unit of no group about which it can't tell.
+    unsure: BTreeMap<&'a str, &'a str>,
     /// The last number of a new group's name, by its stem.
     last_numbers: BTreeMap<String, u32>,
 }
@@ -105,7 +112,9 @@ struct Estate<'a> {
 impl<'a> Estate<'a> {
     fn of(sightings: &'a [Sighting], groups: &'a [ExistingGroup]) -> Self {
         let by_group = groups.iter().map(|group| (group.name.as_str(), Vec::new())).collect();
-        let mut estate = Self { groups, by_node: BTreeMap::new(), by_group, last_numbers: BTreeMap::new() };
+        let unsure = sightings.iter().filter(|sighting| sighting.group.is_empty() && !sighting.problem.is_empty());
+        let unsure = unsure.map(|sighting| (sighting.pack.as_str(), sighting.node.as_str())).collect();
+        let mut estate = Self { groups, by_node: BTreeMap::new(), by_group, unsure, last_numbers: BTreeMap::new() };
         for sighting in sightings {
             estate.by_node.entry(&sighting.node).or_default().push(sighting);
             estate.by_group.entry(&sighting.group).or_default().push(sighting);
@@ -129,6 +138,11 @@ impl<'a> Estate<'a> {
         let group = self.group_for(partners).map_err(|doubt| {
             NotAdopted::Unknown(format!("{doubt}; to choose its group, run `rollcall adopt GROUP --nodes {nodes}`"))
         })?;
+        if first.pack == KEEPALIVED && members.len() == 1 && group.is_none() {
+            return Err(NotAdopted::Unsupported(format!(
+                "no standby was found; start it, or run `rollcall adopt GROUP --nodes {nodes} --pack {KEEPALIVED} --set accept=no-successor`"
+            )));
+        }
         let name = group.clone().unwrap_or_else(|| self.free_name(first));
         let mut arguments = vec![name, "--nodes".to_owned(), nodes];
         let mut add = |option: &str, value: &str| arguments.extend([option.to_owned(), value.to_owned()]);
@@ -149,8 +163,8 @@ impl<'a> Estate<'a> {
             add("--unit", &first.unit);
         }
         // An operator may have removed a unit that the earlier members need.
-        let known = group.map(|group| needed_units(&self.by_group[group.as_str()])).unwrap_or_default();
-        needed_units(members).difference(&known).for_each(|unit| add("--needs", unit));
+        let known = group.map(|group| self.needed_units(&self.by_group[group.as_str()])).unwrap_or_default();
+        self.needed_units(members).difference(&known).for_each(|unit| add("--needs", unit));
         Ok(arguments)
     }
 
@@ -167,6 +181,12 @@ impl<'a> Estate<'a> {
             unsupported(&format!("on {node}, {}; adopt it yourself to agree to that", NotAdopted::OnlyListed))
         } else if !first.problem.is_empty() {
             Err(NotAdopted::Unknown(format!("the pack {} can't tell its cluster: {}", first.pack, first.problem)))
+        } else if let Some(other) = self.unsure.get(first.pack.as_str()).filter(|_| !first.links.is_empty()) {
+            Err(NotAdopted::Unknown(format!(
+                "{other} can't tell, and may be its partner; --nodes can leave {other} out"
+            )))
+        } else if first.pack.is_empty() && first.is_from_older_release && self.is_known_to_newer_agent(first) {
+            Err(NotAdopted::Unknown("it may have a partner with a pack; upgrade its agent to 0.6 first".to_owned()))
         } else if members.iter().map(|member| &member.node).collect::<BTreeSet<_>>().len() < members.len() {
             unsupported("a machine has several of its members, but a group has one on each machine")
         } else if first.pack.is_empty() && first.package.is_empty() {
@@ -191,24 +211,47 @@ impl<'a> Estate<'a> {
         }
         let is_generic = |group: &ExistingGroup| group.pack.as_deref() == Some(GENERIC);
         match Vec::from_iter(names)[..] {
-            [] => alike.clone().find_map(|group| self.doubt_about(&group.name)).map_or(Ok(None), Err),
+            [] => alike.clone().find_map(|group| self.doubt_about(group, first)).map_or(Ok(None), Err),
             // A user's pack may count on one cluster in its group.
             [name] if first.is_recognized() || alike.clone().all(is_generic) => Ok(Some(name.to_owned())),
             ref several => Err(format!("it may belong to {}", several.join(" or "))),
         }
     }
 
-    /// Why it is unknown which cluster a group is.
-    fn doubt_about(&self, group: &str) -> Option<String> {
-        let members = &self.by_group[group];
-        match members.iter().find(|member| !member.problem.is_empty()) {
-            Some(Sighting { node, problem, .. }) => {
-                Some(format!("it may belong to {group}, whose member {node} can't tell: {problem}"))
-            }
-            None => {
-                members.is_empty().then(|| format!("it may belong to {group}, whose members are down or do not answer"))
-            }
+    /// Why it is unknown whether the group has a partner of `newcomer`.
+    fn doubt_about(&self, group: &ExistingGroup, newcomer: &Sighting) -> Option<String> {
+        let name = &group.name;
+        let members = &self.by_group[name.as_str()];
+        if let Some(Sighting { node, problem, .. }) = members.iter().find(|member| !member.problem.is_empty()) {
+            return Some(format!("it may belong to {name}, whose member {node} can't tell: {problem}"));
         }
+        // Any member names the cluster, but each has its own links.
+        let needed_count = if newcomer.links.is_empty() { 1 } else { group.member_count.max(1) };
+        let telling = members
+            .iter()
+            .filter(|member| member.is_recognized() || !member.is_from_older_release || newcomer.links.is_empty());
+        (telling.count() < needed_count)
+            .then(|| format!("it may belong to {name}, of which a member is down or does not tell"))
+    }
+
+    /// Whether a newer agent has a pack for a unit of the same name, so that the two may be partners.
+    fn is_known_to_newer_agent(&self, older: &Sighting) -> bool {
+        let knows =
+            |other: &&Sighting| other.unit == older.unit && other.is_recognized() && !other.is_from_older_release;
+        self.by_node.values().flatten().any(knows)
+    }
+
+    /// A needed unit may get no group, so its own needs count too.
+    fn needed_units(&self, members: &[&Sighting]) -> BTreeSet<String> {
+        let mut units = BTreeSet::new();
+        for member in members {
+            let direct = [&member.needed_units[..], &member.started_units].concat();
+            let needed = self.neighbours_of(member).filter(|other| direct.contains(&other.unit));
+            units.extend(needed.flat_map(|other| other.needed_units.clone()));
+            units.extend(direct);
+        }
+        units.retain(|unit| !is_only_listed(unit));
+        units
     }
 
     /// `redis` for the pack `redis-cluster`, and `redis-2` if that is taken.
@@ -225,10 +268,6 @@ impl<'a> Estate<'a> {
             }
         }
     }
-}
-
-fn needed_units<'a>(members: &[&'a Sighting]) -> BTreeSet<&'a String> {
-    members.iter().flat_map(|member| member.needed_units.iter().chain(&member.started_units)).collect()
 }
 
 /// A port on which all members listen, also after a restart.

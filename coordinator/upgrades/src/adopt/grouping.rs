@@ -27,6 +27,8 @@ pub struct Sighting {
     pub started_units: Vec<String>,
     /// A patch would not restart it.
     pub is_only_listed: bool,
+    /// Its agent or its peer is older than 0.6, and knows fewer packs and no links.
+    pub is_from_older_release: bool,
     /// Why the pack can't tell.
     pub problem: String,
     /// The TCP ports on which it listens.

@@ -18,7 +18,12 @@ fn sightings(lines: &[&str]) -> Vec<Sighting> {
 }
 
 fn group(name: &str, pack: &str, unit: &str) -> ExistingGroup {
-    ExistingGroup { name: name.to_owned(), pack: Some(pack.to_owned()), units: [unit.to_owned()].into() }
+    ExistingGroup {
+        name: name.to_owned(),
+        pack: Some(pack.to_owned()),
+        units: [unit.to_owned()].into(),
+        member_count: 1,
+    }
 }
 
 /// `silent` are the groups without a sighting. The advice of a refusal is cut off.
@@ -103,8 +108,32 @@ fn service_gets_no_group_of_its_own_while_a_possible_partner_is_down() {
     let found = sightings(&["b nginx nginx shop", "b redis redis x"]);
     let silent = [group("web.prod", "nginx", "nginx"), group("shards.prod", "redis-cluster", "redis")];
     let expected =
-        ["it may belong to web.prod, whose members are down or do not answer", "redis --nodes b --pack redis"];
+        ["it may belong to web.prod, of which a member is down or does not tell", "redis --nodes b --pack redis"];
     assert_eq!(commands_beside(&silent, &found), expected);
+}
+
+#[test]
+fn proxy_waits_for_every_member_that_may_share_its_site() {
+    let found = sightings(&["a nginx nginx staging web.all", "c nginx nginx shop"]);
+    let of_two = ExistingGroup { member_count: 2, ..group("web.all", "nginx", "nginx") };
+    assert_eq!(
+        commands_beside(&[of_two], &found),
+        ["it may belong to web.all, of which a member is down or does not tell"]
+    );
+}
+
+#[test]
+fn proxy_is_not_adopted_alone_while_another_cannot_name_its_sites() {
+    let mut found = sightings(&["a nginx nginx shop", "b nginx nginx"]);
+    found[1].problem = "no config".to_owned();
+    assert_eq!(commands(&found)[0], "b can't tell, and may be its partner");
+}
+
+#[test]
+fn older_agent_does_not_split_a_primary_from_its_replica() {
+    let mut found = sightings(&["a redis redis x", "b redis"]);
+    found[1].is_from_older_release = true;
+    assert_eq!(commands(&found), ["redis-2 --nodes a --pack redis", "it may have a partner with a pack"]);
 }
 
 #[test]
@@ -116,13 +145,22 @@ fn later_unit_without_a_pack_joins_the_generic_group_of_its_name() {
 
 #[test]
 fn daemons_listed_units_and_started_proxies_get_no_group() {
-    let mut found =
-        sightings(&["a keepalived keepalived x", "a nginx nginx", "b nginx nginx shop", "a bird", "a postfix"]);
+    let mut found = sightings(&[
+        "a keepalived keepalived x",
+        "a nginx nginx",
+        "b nginx nginx shop",
+        "a bird",
+        "a postfix",
+        "c keepalived keepalived x",
+        "d keepalived keepalived y",
+    ]);
     found[0].started_units = vec!["nginx".to_owned()];
+    found[1].needed_units = vec!["uwsgi".to_owned(), "docker".to_owned()];
     found[2].needed_units = vec!["php-fpm".to_owned()];
     found[3].is_only_listed = true;
     let expected = [
-        "keepalived --nodes a --pack keepalived --needs nginx",
+        "keepalived --nodes a,c --pack keepalived --needs nginx --needs uwsgi",
+        "no standby was found",
         "nginx --nodes b --pack nginx --needs php-fpm",
         "a patch only lists it, but an upgrade would restart it",
         "it is a usual daemon of every machine",

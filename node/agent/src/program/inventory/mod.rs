@@ -68,7 +68,8 @@ impl Inspector {
             if query.discover && inventory.managed {
                 match discover(&node, &layout.packages(), |_| true).await {
                     Ok(found) => {
-                        inventory.discovery = Some(Discovery { services: found.into_iter().map(to_wire).collect() })
+                        inventory.discovery =
+                            Some(Discovery { services: found.into_iter().map(to_wire).collect(), has_links: true })
                     }
                     Err(problem) => inventory.problem = problem,
                 }
