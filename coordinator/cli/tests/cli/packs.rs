@@ -76,7 +76,7 @@ fn values_reach_the_hooks_as_text() {
 fn bad_input_is_named_and_writes_nothing() {
     let depot = tempfile::tempdir().unwrap();
     for (name, ident, settings, cause) in [
-        ("redis", IDENT, &[][..], "redis-cluster"),
+        ("valkey", IDENT, &[][..], "redis-cluster"),
         ("etcd", "acme/../1", &[], "origin/name/version"),
         ("etcd", "acme/db/5:7.0", &[], "--set version="),
         ("etcd", IDENT, &["s3cr3t"], "KEY=VALUE"),

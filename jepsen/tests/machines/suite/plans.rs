@@ -21,7 +21,7 @@ fn advice_of_doctor_releases_needless_groups_while_a_machine_is_off() {
 
 #[test]
 #[ignore = "needs earlier releases, which only --slow and --full build"]
-fn groups_that_an_earlier_discovery_has_guessed_are_released() {
+fn groups_that_an_earlier_release_has_guessed_are_released() {
     for old in earlier_release::find_all().unwrap() {
         let script = format!(". plans.sh; release_groups_of_earlier_discovery '{}'", old.folder.display());
         // A thread stays in the network of its machines.
