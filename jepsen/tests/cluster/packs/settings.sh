@@ -89,7 +89,7 @@ check_unit_packs() {
         if [[ $PACK = redis* ]]; then
             feed_paths_to_preflight
         else
-            ! configurable_keys | grep -vxE 'accept|handover_seconds|max_lag_seconds|reconnect_seconds' || die "$PACK takes these keys"
+            ! configurable_keys | grep -vxE 'accept|backup_seconds|handover_seconds|max_lag_seconds|reconnect_seconds' || die "$PACK takes these keys"
         fi
     done
 }
