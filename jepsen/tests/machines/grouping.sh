@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2016,SC2086 # The machines expand the quoted text, and lists of machines are split into words.
+# shellcheck disable=SC2016,SC2034,SC2086 # The machines expand the quoted text, adoption.sh reads MEMBERS, and lists are split into words.
 # Which groups `discover` proposes. The cases need `start_cluster`, and only the last two depend on others.
 # shellcheck source=/dev/null
 . scheduled-upgrades.sh
