@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{is_machine_daemon, is_only_listed};
+use rollcall_ident::{PACK_REVISIONS, is_machine_daemon, is_only_listed};
 
 use super::grouping::{Partners, Sighting, partners_among};
 
@@ -290,6 +290,10 @@ pub fn pack_for(group: &str, nodes: &[&str], sightings: &[Sighting]) -> Result<S
     let is_named = |pack: &&str| pack.split('-').any(|word| word == service);
     if all.iter().any(is_named) {
         common.retain(is_named);
+    }
+    if common.len() > 1 {
+        // The packs that 0.5 lacks must not make its commands ambiguous.
+        common.retain(|pack| PACK_REVISIONS.iter().any(|(earlier, _)| earlier == pack));
     }
     let [pack] = common[..] else {
         let nodes_of =

@@ -83,6 +83,13 @@ fn pack_is_the_one_that_every_node_has_or_that_the_group_names() {
 }
 
 #[test]
+fn plain_redis_beside_another_service_is_chosen_only_by_name() {
+    let found = sightings(&["a postgresql postgresql x", "a redis redis y"]);
+    assert_eq!(pack_for("db.default", &["a"], &found).unwrap(), "postgresql");
+    assert_eq!(pack_for("redis.default", &["a"], &found).unwrap(), "redis");
+}
+
+#[test]
 fn proxies_are_apart_only_if_both_name_sites_and_share_none() {
     let named = ["a nginx nginx shop", "b nginx nginx staging", "c nginx nginx blog", "d nginx nginx shop,blog"];
     assert_eq!(commands(&sightings(&named)), ["nginx --nodes a,c,d --pack nginx", "nginx-2 --nodes b --pack nginx"]);
