@@ -9,15 +9,25 @@ finish_rollout() {
     rollcall rollout status $GROUP --watch --fail-on-pause
 }
 
+rollout_state() {
+    rollcall rollout status $GROUP -o json | jq -r .status
+}
+
 resume_if_paused() {
-    [ "$(rollcall rollout status $GROUP -o json | jq -r .status)" != paused ] || rollcall rollout resume $GROUP
+    [ "$(rollout_state)" != paused ] || rollcall rollout resume $GROUP
 }
 
 # A rollout pauses if a fault hits a member that it has finished. A person would resume it after the repair.
 finish_rollout_after_fault() {
     EVENTUALLY_SECONDS=300 eventually is_group_healthy
     resume_if_paused
-    rollcall rollout status $GROUP --watch
+    # The repaired member may still block the rollout, which ends a watch as a pause does.
+    EVENTUALLY_SECONDS=600 eventually finishes_or_pauses
+    finish_rollout
+}
+
+finishes_or_pauses() {
+    finish_rollout || [ "$(rollout_state)" = paused ]
 }
 
 is_group_healthy() {
