@@ -18,7 +18,8 @@ read_info() {
 # field NAME: its value in $info, if that is a plain word.
 field() { print_line "$info" | sed -n "s/^$1:\([A-Za-z0-9.:_-]*\)\$/\1/p"; }
 number() { print_line "$info" | sed -n "s/^$1:\([0-9]*\)\$/\1/p"; }
-online_replicas() { print_line "$info" | sed -n 's/^slave[0-9]*:ip=\([^,]*\),port=\([0-9]*\),state=online.*/\1:\2/p'; }
+# After a power cut, the old connection of a replica stays online until repl-timeout.
+online_replicas() { print_line "$info" | sed -n 's/^slave[0-9]*:ip=\([^,]*\),port=\([0-9]*\),state=online.*/\1:\2/p' | sort -u; }
 is_watched() { case $info in *" name=sentinel-"*) ;; *) false ;; esac; }
 
 # read_own_info [MORE_COMMANDS]

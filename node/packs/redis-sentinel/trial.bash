@@ -165,6 +165,8 @@ dead_sentinel() {
     machine=m${address##*.}
     on "$machine" systemctl kill --signal STOP "$flavor-sentinel"
     expect_degraded "m1 reports: the sentinel $address:26379 does not answer" on "$machine" systemctl kill --signal CONT "$flavor-sentinel"
+    on_each "$MEMBERS" systemctl kill --signal STOP "$flavor-sentinel"
+    expect_degraded "no sentinel announces itself" on_each "$MEMBERS" systemctl kill --signal CONT "$flavor-sentinel"
 }
 
 every_replica_needed() {

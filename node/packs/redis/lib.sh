@@ -15,8 +15,7 @@ read_own_state() { read_own_info "INFO commandstats$newline$(printf 'CONFIG GET 
 has_line() { case $info$newline in *"$newline$1$newline"*) ;; *) false ;; esac; }
 
 # A backup with `redis-cli --rdb` looks like a replica without a port.
-# After a power cut, the old connection of a replica stays online until repl-timeout.
-replica_count() { online_replicas | sort -u | grep -cv ':0$'; }
+replica_count() { online_replicas | grep -cv ':0$'; }
 
 # Replaces the replica's $info with its primary's answer, which may be an error. Fails if there is none.
 # The hook then stays logged in as the replica is.

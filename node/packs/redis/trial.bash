@@ -9,7 +9,7 @@ cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/$flavor/$flavor.conf
 # The last one changes the group's pack.
 traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command slow_primary replicas_locked_out cluster_mode_appears cache'
-[ -n "${TRIAL_SECURE:-}" ] || traps+=' sentinel_appears'
+[ -n "${TRIAL_SECURE:-}" ] || traps+=' replica_connected_twice sentinel_appears'
 
 # add_lines MACHINE LINE…
 add_lines() { printf '%s\n' "${@:2}" >>"$SITE/$1$config_file"; }
@@ -221,6 +221,14 @@ replicas_locked_out() {
     restore_file m1
     expect_no_obstacle m2
     expect_no_obstacle m3
+}
+
+# A replica's power cut leaves such a connection behind. The primary's restart ends it.
+replica_connected_twice() {
+    on m2 systemd-run bash -c 'exec 3<>/dev/tcp/10.0.0.1/6379; echo REPLCONF listening-port 6379 >&3; read -r <&3; echo SYNC >&3; cat <&3 >/dev/null'
+    eventually expect '*online*online*online*' primary info replication
+    restart_primary true
+    has_both_replicas || fail_case "the restart has succeeded without the replicas"
 }
 
 cluster_mode_appears() {

@@ -70,7 +70,8 @@ passes! {
     redis_passes: "scripts/trial redis upgrade rollback restart patch drain dead silent run return twice rewrite long",
     redis_primary_that_saves_nothing_stays_up_unless_it_is_a_cache: "scripts/trial redis saves_nothing night_leaves_the_primary cache",
     redis_checks_its_next_start_and_awaits_its_replicas:
-        "scripts/trial redis next_start file_replaced_by_a_command slow_primary replicas_locked_out cluster_mode_appears sentinel_appears",
+        "scripts/trial redis next_start file_replaced_by_a_command slow_primary replicas_locked_out cluster_mode_appears \
+         replica_connected_twice sentinel_appears",
     valkey_passes_with_passwords_and_tls: "TRIAL_FLAVOR=valkey TRIAL_SECURE=1 scripts/trial redis upgrade drain",
     redis_cluster_passes: "scripts/trial redis-cluster",
     redis_sentinel_passes: "scripts/trial redis-sentinel upgrade rollback restart patch drain dead silent failover return twice long",
