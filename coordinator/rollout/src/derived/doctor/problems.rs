@@ -10,12 +10,15 @@ use super::{Finding, Severity, of_group};
 use crate::derived::explain::Degradation;
 use crate::model::concern::Subject;
 use crate::model::problem::{DEGRADED_CHECK, MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK};
-use crate::model::state::State;
+use crate::model::state::{Group, State};
 use crate::rules::concerns::{concerns, groups_with_errors};
 use crate::rules::quorum::{nodes_of, possible_loss};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
 const SHORTEST_PROBLEM: Millis = Millis::from_secs(20);
+
+/// A group that is degraded again within this time is flapping, and has not recovered.
+const SHORTEST_RECOVERY: Millis = Millis::from_secs(60);
 
 /// BOUND: a decision starts only while there are fewer problems than this, which leaves room for errors.
 const MAX_PROBLEMS_FOR_DECISION: usize = MAX_PROBLEMS / 2;
@@ -56,11 +59,21 @@ const CHECKS_OF_CAUSES: [&str; 9] = [
 pub struct LastingErrors {
     /// The findings that nothing covers, and when each was first found.
     found_at: BTreeMap<ProblemKey, ClusterTime>,
+    /// The groups that are degraded, or were within `SHORTEST_RECOVERY`.
+    losses: BTreeMap<ProblemKey, RecentLoss>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct RecentLoss {
+    recovered_at: Option<ClusterTime>,
+    is_flapping: bool,
 }
 
 impl LastingErrors {
     /// The problems that have started or ended, by the findings of a run at `now`.
     pub fn follow(&mut self, state: &State, now: ClusterTime, findings: &[Finding]) -> ProblemChanges {
+        let degradations = degradations(state);
+        self.follow_losses(now, &degradations);
         // Without a leader nothing is logged, and `status` says that itself.
         let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
         let counts = |finding: &Finding| finding.severity == Severity::Error || finding.check == REMINDER_CHECK;
@@ -73,28 +86,38 @@ impl LastingErrors {
         };
         // Nobody knows whether the disk of a silent peer is still full, or the service of a silent node still unhealthy.
         let has_ended = |key: &&ProblemKey| match key.degraded_group() {
+            Some(_) if self.losses.get(*key).is_some_and(|loss| loss.is_flapping) => false,
             Some(name) => state.groups.get(&name).is_none_or(|group| Degradation::has_ended(state, group)),
             None => errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject) && !is_away(&key.subject),
         };
         let ended: Vec<ProblemKey> = state.problems.keys().filter(has_ended).cloned().collect();
 
         let troubled = if errors.is_empty() { BTreeSet::new() } else { troubled_groups(state, now) };
-        let degraded = degraded_groups(state, now);
+        let degraded = unreported(state, now, degradations);
         let uncovered = errors.iter().copied().filter(|it| !is_covered(state, it, &errors, &troubled)).chain(&degraded);
         let uncovered: BTreeMap<ProblemKey, &Finding> = uncovered.map(|it| (key_of(it), it)).collect();
-        self.found_at = uncovered.keys().map(|key| (key.clone(), *self.found_at.get(key).unwrap_or(&now))).collect();
+        let may_return = |key: &ProblemKey| self.losses.get(key).is_some_and(|loss| loss.recovered_at.is_some());
+        self.found_at.retain(|key, _| uncovered.contains_key(key) || may_return(key));
         let mut started = Vec::new();
         for (key, finding) in &uncovered {
             let limit = if key.is_decision() { MAX_PROBLEMS_FOR_DECISION } else { MAX_PROBLEMS };
             let has_room = state.problems.len() + started.len() < limit + ended.len();
-            if has_room
-                && now.since(self.found_at[key]) >= patience_for(state, key)
-                && !state.problems.contains_key(key)
-            {
+            let found_at = *self.found_at.entry(key.clone()).or_insert(now);
+            if has_room && now.since(found_at) >= patience_for(state, key) && !state.problems.contains_key(key) {
                 started.push(problem_of(state, finding, &errors));
             }
         }
         ProblemChanges { started, ended }
+    }
+
+    fn follow_losses(&mut self, now: ClusterTime, degradations: &Degradations<'_>) {
+        self.losses.retain(|key, loss| {
+            degradations.contains_key(key) || now.since(*loss.recovered_at.get_or_insert(now)) < SHORTEST_RECOVERY
+        });
+        for key in degradations.keys() {
+            let loss = self.losses.entry(key.clone()).or_default();
+            loss.is_flapping |= loss.recovered_at.take().is_some();
+        }
     }
 }
 
@@ -104,19 +127,27 @@ fn patience_for(state: &State, key: &ProblemKey) -> Millis {
     group.map_or(SHORTEST_PROBLEM, |group| group.policy.progress_deadline.max(SHORTEST_PROBLEM))
 }
 
-/// The groups that are degraded now, and have neither that problem nor an error. `doctor` names one only once that has lasted.
-fn degraded_groups(state: &State, now: ClusterTime) -> Vec<Finding> {
+type Degradations<'a> = BTreeMap<ProblemKey, (&'a Group, Degradation)>;
+
+fn degradations(state: &State) -> Degradations<'_> {
     // An older peer would take the problem for an error.
     if !state.has(Feature::Schedules) {
-        return Vec::new();
+        return BTreeMap::new();
     }
+    let degraded = state.groups.values().filter_map(|group| Some((group, Degradation::of(state, group)?)));
+    degraded.map(|(group, degradation)| (ProblemKey::of_degraded(&group.name), (group, degradation))).collect()
+}
+
+/// Those whose group has neither that problem nor an error. `doctor` names one only once it has lasted.
+fn unreported(state: &State, now: ClusterTime, mut degradations: Degradations<'_>) -> Vec<Finding> {
     let with_errors = LazyCell::new(|| groups_with_errors(state, &concerns(state, now)));
-    let unreported =
-        state.groups.values().filter(|group| !state.problems.contains_key(&ProblemKey::of_degraded(&group.name)));
-    let findings = unreported.filter_map(|group| {
-        let Degradation { text, advice } =
-            Degradation::of(state, group).filter(|_| !with_errors.contains(&group.name))?;
-        Some(Finding { severity: Severity::Warning, check: DEGRADED_CHECK, subject: of_group(group), text, advice })
+    degradations.retain(|key, (group, _)| !state.problems.contains_key(key) && !with_errors.contains(&group.name));
+    let findings = degradations.into_values().map(|(group, Degradation { text, advice })| Finding {
+        severity: Severity::Warning,
+        check: DEGRADED_CHECK,
+        subject: of_group(group),
+        text,
+        advice,
     });
     findings.collect()
 }

@@ -62,10 +62,10 @@ fn unavailable_members<'a>(state: &'a State, group: &'a Group) -> impl Iterator<
     group.unavailable.keys().map(|id| &state.nodes[id]).filter(|node| node.out.is_none())
 }
 
-/// The first member that reports the fact. `None` while a member is out, because the lost part may run on that machine.
+/// The first member that reports the fact. `None` while a member is under repair, because the lost part may run on that machine.
 fn reporter<'a>(state: &'a State, group: &'a Group) -> Option<&'a Node> {
     let reporting =
         state.members(group).filter(|(node, service)| !service.facts.degraded.is_empty() && node.session().is_some());
     let first = reporting.map(|(node, _)| node).min_by_key(|node| &node.name)?;
-    state.members(group).all(|(node, _)| node.out.is_none()).then_some(first)
+    state.members(group).all(|(node, _)| !state.is_set_aside(group, node)).then_some(first)
 }
