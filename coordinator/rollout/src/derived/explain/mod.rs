@@ -424,7 +424,9 @@ impl Chain<'_> {
                         self.kill(rollout.id, step, depth + 1);
                     }
                 }
-                None if rollout.unchanged.contains_key(&node.id) => {
+                None if rollout.unchanged.contains_key(&node.id)
+                    || node.services[&group].release.as_ref() == Some(&rollout.target) =>
+                {
                     let text = format!("it runs {} already, so it has no step in {}", rollout.target, rollout.id);
                     let subject = format!("node {}", node.name);
                     self.link(depth + 1, subject, "unchanged", text, rollout.started_at, Advice::none());
