@@ -52,7 +52,7 @@ impl PlanNote {
 pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
     let is_unknown = |service: &Service| service.release.as_ref().is_some_and(|it| *it.package() != group.package);
     let no_way_back = |service: &Service| {
-        let text = "it runs no release of this package, so a rollback is refused; `rollcall adopt`, or `adopt` in the agent's config, names one";
+        let text = "it runs no release of this package, so a rollback may be refused; `rollcall adopt`, or `adopt` in the agent's config, names one";
         if is_unknown(service) { text.to_owned() } else { String::new() }
     };
     let sets_unknown = |node: &Node, service: &Service| {
