@@ -34,8 +34,9 @@ pub enum Refusal {
     RolloutActive { group: String, rollout: String, status: String, version: String },
     #[error(
         "{version} is the newest version, but its rollout {rollout}{} {fate}\n  \
-         wait for a newer one, try again with `rollcall upgrade {group} --to {version}`, or name the installed version with --to",
-        other_group.as_ref().map(|other| format!(" in {other}")).unwrap_or_default()
+         wait for a newer one, try again with `rollcall upgrade {group} --to {version}`, or {}",
+        other_group.as_ref().map(|other| format!(" in {other}")).unwrap_or_default(),
+        Self::KEEP_VERSION_ADVICE
     )]
     VersionFailed { group: String, version: String, rollout: String, other_group: Option<String>, fate: Fate },
     #[error(
@@ -85,6 +86,9 @@ pub enum Refusal {
 }
 
 impl Refusal {
+    /// How a command does its other work without a version that has failed.
+    pub const KEEP_VERSION_ADVICE: &str = "name the installed version with --to";
+
     /// Its reason in the API.
     #[must_use]
     pub fn name(&self) -> &'static str {

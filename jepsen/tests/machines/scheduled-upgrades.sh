@@ -100,6 +100,12 @@ failed_version_is_tried_once_and_then_is_a_concern() {
     expect "$process" process_of shop m1 m2
     expect_installed shop 4 4
     eventually answers 1 "in a row have left the upgrade of shop.default" status
+    expect_groups 'shop.default left: *exclude the package from the schedule'
+    set_schedule --exclude shop
+    run_occurrence complete
+    expect_groups 'shop.default withheld: *the schedule excludes shop'
+    eventually expect_not '*in a row have left*' rollcall status
+    set_schedule
     daemon shop 6
     run_occurrence complete
     expect_installed shop 6 6

@@ -11,19 +11,29 @@ use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State}
 use crate::model::task::PatchWait;
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
-use crate::rules::hops::is_one_way_hop;
+use crate::rules::hops::{is_one_way_hop, system_package_of};
 
 impl ScheduleSpec {
+    fn exclusion_test(&self) -> impl Fn(&str) -> bool {
+        let excluded: Vec<glob::Pattern> =
+            self.patch.rules.excluded.iter().filter_map(|pattern| pattern.parse().ok()).collect();
+        move |name| excluded.iter().any(|pattern| pattern.matches(name))
+    }
+
+    /// The group's own package, if the schedule excludes it.
+    #[must_use]
+    pub fn excluded_package_of<'a>(&self, state: &'a State, group: &Group) -> Option<&'a String> {
+        system_package_of(state, group).filter(|name| self.exclusion_test()(name))
+    }
+
     /// Why the schedule may not carry out this plan of a member.
     #[must_use]
     pub fn objection_to(&self, state: &State, group: &Group, node: &Node, plan: &PackagePlan) -> Option<Cause> {
         if let Some(name) = plan.held.first() {
             return Some(Cause::PackageHeld { name: name.clone() });
         }
-        let excluded: Vec<glob::Pattern> =
-            self.patch.rules.excluded.iter().filter_map(|pattern| pattern.parse().ok()).collect();
-        let is_excluded = |name: &str| excluded.iter().any(|pattern| pattern.matches(name));
-        if let Some(change) = plan.changes.iter().find(|change| names_of(change).any(is_excluded)) {
+        let is_excluded = self.exclusion_test();
+        if let Some(change) = plan.changes.iter().find(|change| names_of(change).any(&is_excluded)) {
             return Some(Cause::PackageExcluded { name: change.name.clone() });
         }
         let mut moved_groups = plan.moved_groups.iter().filter_map(|name| state.groups.get(name));
@@ -38,7 +48,9 @@ impl ScheduleSpec {
         if let Some((rollout, _)) = suspected {
             return Some(Cause::PlanHasSuspects { rollout: *rollout });
         }
-        if plan.more_change_count > 0 && (!excluded.is_empty() || state.suspects_for(node).next().is_some()) {
+        if plan.more_change_count > 0
+            && (!self.patch.rules.excluded.is_empty() || state.suspects_for(node).next().is_some())
+        {
             return Some(Cause::PlanTooLong);
         }
         may_hide_holds(node).then_some(Cause::HoldsUnknown)

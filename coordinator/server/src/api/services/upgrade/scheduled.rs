@@ -96,8 +96,19 @@ impl ScheduledUpgrade<'_> {
                 Code::PermissionDenied | Code::FailedPrecondition | Code::InvalidArgument | Code::NotFound
             ),
         };
-        let status = Status::from(error);
-        if may_pass { Err(status) } else { Ok(Finding::NoUpgrade(GroupOutcome::Left, status.message().to_owned())) }
+        if may_pass { Err(error.into()) } else { Ok(self.after_refusal(error)) }
+    }
+
+    fn after_refusal(&self, error: PlanError) -> Finding {
+        // There is no plan that could be checked for exclusions.
+        let group = self.state.groups().get(self.group);
+        if let Some(package) = group.and_then(|group| self.schedule.spec.excluded_package_of(self.state, group)) {
+            return Finding::NoUpgrade(GroupOutcome::Withheld, format!("the schedule excludes {package}"));
+        }
+        let why = Status::from(error)
+            .message()
+            .replace(Refusal::KEEP_VERSION_ADVICE, "exclude the package from the schedule");
+        Finding::NoUpgrade(GroupOutcome::Left, why)
     }
 
     fn is_patch_pending(&self) -> bool {
