@@ -55,6 +55,16 @@ self_signed_receiver_works_once_the_system_trusts_it() {
     eventually answers 1 "does not trust its certificate" notify test own
     on m1 sh -ec 'cp /mnt/own.crt /usr/local/share/ca-certificates; update-ca-certificates; systemctl restart rollcall-coordinator'
     eventually rollcall notify test own
+    expect_refused_certificate "has no subjectAltName" -addext basicConstraints=CA:FALSE
+    expect_refused_certificate "older than X.509 version 3" -x509v1
+}
+
+# expect_refused_certificate WORDS OPTION…: the trusted certificate signs it.
+expect_refused_certificate() {
+    on m1 openssl req -config /dev/null -new -key /mnt/key -subj /O=leaf/CN=localhost -out /mnt/own.crt "${@:2}" \
+        -CA /usr/local/share/ca-certificates/own.crt -CAkey /mnt/key
+    on m1 systemctl restart receiver
+    eventually answers 1 "$1" notify test own
 }
 
 REPORT_CASES="rollback_says_that_it_has_begun quarantined_version_is_not_shown_as_pending

@@ -112,11 +112,12 @@ impl Payload {
         let Message { summary, cause, advice } = &self.message;
         let [summary, cause, advice] = [summary, cause, &advice.to_string()].map(|text| for_slack(text));
         let name = self.cluster_name.as_ref().map(|name| format!(" ({})", for_slack(name))).unwrap_or_default();
+        let cause = if cause.is_empty() { String::new() } else { format!("\nCause: {cause}") };
         // The page's URL has no character that Slack needs escaped.
         let link = self.url.as_ref().map(|url| format!("\nPage: {url}")).unwrap_or_default();
         // Without `mrkdwn`, users' text can't change the formatting either.
         json!({
-            "text": format!("Rollcall{name}: {summary}\nCause: {cause}\nNext: {advice}{link}"),
+            "text": format!("Rollcall{name}: {summary}{cause}\nNext: {advice}{link}"),
             "mrkdwn": false,
             "unfurl_links": false,
             "unfurl_media": false,
@@ -187,6 +188,13 @@ mod tests {
         assert_eq!(lines.len(), 3);
         assert_eq!(lines[1], "Cause: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
         assert_eq!(body["mrkdwn"], false);
+    }
+
+    #[test]
+    fn message_without_a_cause_has_no_such_line() {
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
+        payload.message.cause.clear();
+        assert!(!payload.body(MessageFormat::Slack).contains("Cause"));
     }
 
     #[test]

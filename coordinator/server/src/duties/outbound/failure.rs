@@ -44,12 +44,19 @@ fn of_cause(cause: &(dyn Error + 'static)) -> Option<String> {
 
 fn of_tls(error: &rustls::Error) -> String {
     use CertificateError::{
-        Expired, ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYet, NotValidYetContext,
+        Expired, ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYet, NotValidYetContext, Other,
     };
     let text = match error {
         rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. }) => "its certificate has expired",
         rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
             "its certificate is not valid yet by the peer's clock"
+        }
+        rustls::Error::InvalidCertificate(NotValidForNameContext { presented, .. }) if presented.is_empty() => {
+            "its certificate has no subjectAltName"
+        }
+        // rustls has no variant for this error of its verifier.
+        rustls::Error::InvalidCertificate(Other(cause)) if cause.to_string() == "UnsupportedCertVersion" => {
+            "its certificate is older than X.509 version 3; make one with a subjectAltName"
         }
         rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }) => {
             "its certificate is for another host name"
