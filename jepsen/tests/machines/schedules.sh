@@ -22,7 +22,7 @@ schedule_begins_late_and_outlasts_the_reboot_of_its_only_peer() {
     boot=$(boot_id m1)
     library libnightly 2 'touch /run/reboot-required'
     opens_at=$((($(date +%s) + 80) / 60 * 60))
-    answers 0 "removal of old kernels*2 machines now: m1, m2*m1: the peer is upgraded too*schedule nightly set" \
+    answers 0 "removal of old kernels*it reboots the machines that need it*2 machines now: m1, m2*m1: the peer is upgraded too*schedule nightly set" \
         schedule set nightly --start "$(TZ=Asia/Tokyo date -d @$opens_at +%H:%M)" --length 1h --time-zone Asia/Tokyo --yes
     on m1 systemctl stop rollcall-coordinator
     eventually eval '(($(date +%s) > opens_at))'

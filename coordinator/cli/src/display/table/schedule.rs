@@ -99,6 +99,9 @@ fn command_line(schedule: &ScheduleView) -> String {
 impl View for SchedulePreviewView {
     fn to_table(&self, page: &Page) -> String {
         let mut sentences = vec![outlook(&self.schedule), format!("it installs {}", self.installs)];
+        if self.schedule.reboot == "if-needed" {
+            sentences.push("it reboots the machines that need it".to_owned());
+        }
         if !self.machines.is_empty() {
             let machines = counted(self.machine_count as usize, "machine");
             sentences.push(format!("it selects {machines} now: {}", some_of(page, &self.machines, ", ")));

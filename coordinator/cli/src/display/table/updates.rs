@@ -19,6 +19,7 @@ impl View for UpdatesView<'_> {
                 format!("no update is pending on {machines}\n`rollcall patch --dry-run` refreshes their package lists")
             }
             0 if self.complete => format!("no such update is pending on {machines}"),
+            0 if !self.is_filtered => format!("unknown: {machines} named no update, but the answers are incomplete"),
             0 => format!("unknown: {machines} named no such update, but the answers are incomplete"),
             _ => by_package(self, page),
         }
