@@ -23,7 +23,7 @@ start_hosts() {
         on "$name" "hostname $name
             ip address add 10.0.0.$host_count/24 dev eth0; ip link set eth0 up; ip link set lo up
             mount --bind machine-id /etc/machine-id
-            for folder in /etc/rollcall /srv /var/lib; do mount -t tmpfs -o mode=755 tmpfs \$folder; done
+            mount_own_folders
             cp $HOSTS/scripts/package.d/{coordinator,node}.toml /etc/rollcall" || return
         case $name in
             peer-*) on "$name" systemctl restart rollcall-coordinator ;;
@@ -31,6 +31,16 @@ start_hosts() {
         esac
     done
 }
+
+# Runs on a host. The checkout and cargo's target folder stay visible, also if they are below one of these folders.
+mount_own_folders() (
+    checkout=$(realpath "$HOSTS/scripts/..")
+    target=$(realpath "$HOSTS/target/debug/..")
+    exec 3<"$checkout" 4<"$target"
+    for folder in /etc/rollcall /srv /var/lib; do mount -t tmpfs -o mode=755 tmpfs $folder; done
+    [ -d "$checkout/scripts" ] || { mkdir -p "$checkout" && mount --no-canonicalize --bind /proc/self/fd/3 "$checkout"; }
+    [ -d "$HOSTS/target/debug" ] || { mkdir -p "$target" && mount --no-canonicalize --bind /proc/self/fd/4 "$target"; }
+)
 
 # on NAME COMMAND…
 on() {
@@ -59,4 +69,4 @@ systemctl() {
     echo $! >"$2.pid"
 }
 
-export -f eventually sudo systemctl
+export -f eventually mount_own_folders sudo systemctl
