@@ -114,6 +114,19 @@ patch_leaves_evidence_and_a_blocked_update() {
     [ "$MANAGER" != apt ] || answers 0 "tools 2 3 unclassified blocked m1" updates
 }
 
+query_is_answered_while_a_patch_installs() {
+    rm -f "$SITE/shared/locked"
+    package slow 4
+    after_install='touch /mnt/locked; while [ -e /mnt/locked ]; do sleep 0.1; done'
+    ship
+    index_packages
+    answers 0 succeeded patch --yes --reboot never &
+    eventually test -e "$SITE/shared/locked"
+    eventually answers 0 "" updates slow
+    rm "$SITE/shared/locked"
+    wait $!
+}
+
 due_reboot_and_other_updaters_show() {
     local timer=dnf-automatic-install updater=dnf-automatic
     expect "null 0" pending '"\(.reboot) \(.other_updaters | length)"'
@@ -147,4 +160,5 @@ idle_agent_does_not_look() {
 
 PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a_held_one_counts_apart
     installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
-    patch_leaves_evidence_and_a_blocked_update due_reboot_and_other_updaters_show idle_agent_does_not_look"
+    patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs due_reboot_and_other_updaters_show
+    idle_agent_does_not_look"

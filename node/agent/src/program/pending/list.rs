@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use tokio::sync::watch;
 
 use super::Look;
+use super::deferral::Deferral;
 use super::summary::{packages_of_groups, summarize};
 use crate::duties::roster::Services;
 use crate::duties::task::class_of;
@@ -21,13 +22,19 @@ const MAX_UNITS: usize = 20;
 
 /// Follows the agent's looks.
 #[derive(Debug, Clone)]
-pub struct Looks(pub(super) watch::Receiver<Look>);
+pub struct Looks {
+    pub(super) latest: watch::Receiver<Look>,
+    pub(super) deferral: Deferral,
+}
 
 impl Looks {
     /// # Errors
     /// Why the agent can't name them now.
     pub async fn list(mut self, query: &v1::UpdatesQuery, services: &Services) -> Result<v1::UpdateList, String> {
-        let next = async { self.0.wait_for(Option::is_some).await.ok().and_then(|look| look.clone()) };
+        if self.latest.borrow().is_none() {
+            self.deferral.end_for_query();
+        }
+        let next = async { self.latest.wait_for(Option::is_some).await.ok().and_then(|look| look.clone()) };
         let found = tokio::time::timeout(PATIENCE, next).await;
         let found = found.map_err(|_| "its packages are changing, or its agent still looks at them; ask again")?;
         let found = found.ok_or("its agent does not report on system packages")?;

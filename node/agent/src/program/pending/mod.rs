@@ -4,6 +4,7 @@
 //! A worker does the looking, so the idle agent holds only descriptors and the last result.
 
 mod changes;
+mod deferral;
 mod list;
 mod summary;
 
@@ -16,6 +17,7 @@ use rollcall_steps::Report;
 use tokio::sync::watch;
 
 use self::changes::Changes;
+use self::deferral::Deferral;
 pub use self::list::Looks;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
@@ -33,16 +35,22 @@ pub struct PendingReporter {
     services: watch::Receiver<Services>,
     folders: Folders,
     latest: watch::Sender<Look>,
+    deferral: Deferral,
 }
 
 impl PendingReporter {
     /// `folders` are those of the machine's patches.
-    pub fn new(node: Arc<NodeContext>, services: watch::Receiver<Services>, folders: Folders) -> Self {
-        Self { node, services, folders, latest: watch::Sender::new(None) }
+    pub fn new(
+        node: Arc<NodeContext>,
+        services: watch::Receiver<Services>,
+        folders: Folders,
+        is_patching: watch::Receiver<bool>,
+    ) -> Self {
+        Self { node, services, folders, latest: watch::Sender::new(None), deferral: Deferral::new(is_patching) }
     }
 
     pub fn looks(&self) -> Looks {
-        Looks(self.latest.subscribe())
+        Looks { latest: self.latest.subscribe(), deferral: self.deferral.clone() }
     }
 
     /// `is_wanted` changes with each session. `has_evidence` changes when the cluster begins to keep all fields of a
@@ -50,7 +58,7 @@ impl PendingReporter {
     pub async fn run(self, mut is_wanted: watch::Receiver<bool>, has_evidence: watch::Receiver<bool>) {
         if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
             tokio::select! {
-                () = keep_looking(&self.folders, &self.node.spared_units, &self.latest) => {}
+                () = keep_looking(&self.folders, &self.node.spared_units, &self.latest, &self.deferral) => {}
                 () = self.report(is_wanted, has_evidence) => {}
             }
         }
@@ -88,7 +96,7 @@ pub(super) fn is_system_service() -> bool {
 }
 
 /// Returns only on a machine without apt and dnf.
-async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Look>) {
+async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Look>, deferral: &Deferral) {
     let mut inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
         Ok(inputs) => inputs,
         Err(error) => return tracing::info!(%error, "pending updates are not reported"),
@@ -106,6 +114,7 @@ async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Send
             Ok(changes) => changes.settled(&processes, || drop(latest.send_replace(None))).await,
             Err(_) => std::future::pending().await,
         }
+        deferral.until_look_is_due().await;
         // A refresh may have added the folder of a repository.
         inputs = ask(Question::PendingInputs, LIMIT).await.unwrap_or(inputs);
     }
