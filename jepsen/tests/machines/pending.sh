@@ -27,11 +27,11 @@ declare_security_update() {
     if [ "$MANAGER" = apt ]; then
         # Only its Release file says what this mirror is.
         local list=$SITE/apt/mirror/Packages
-        mkdir "${list%/*}"
+        [ -d "${list%/*}" ] || echo 'deb [trusted=yes] file:/srv/apt mirror/' >>"$SITE/m1/etc/apt/sources.list"
+        mkdir -p "${list%/*}"
         sed -n "/^Package: $1\$/,/^\$/p" "$SITE/apt/Packages" >"$list"
         printf 'Label: Debian-Security\nDate: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" \
             "$(sha256sum <"$list" | cut -d ' ' -f 1)" "$(stat -c %s "$list")" >"${list%/*}/Release"
-        echo 'deb [trusted=yes] file:/srv/apt mirror/' >>"$SITE/m1/etc/apt/sources.list"
     else
         cat >"$SITE/shared/updateinfo.xml" <<END
 <updates><update type="security" status="final"><id>TEST-1</id><title>A fix</title><pkglist><collection>
@@ -127,6 +127,49 @@ query_is_answered_while_a_patch_installs() {
     wait $!
 }
 
+# publish_security_update NAME VERSION
+publish_security_update() {
+    package "$1" "$2" && ship
+    index_packages
+    declare_security_update "$1" "$2"
+}
+
+# security_after_night OPTION…: runs a schedule, and prints where its result has security updates pending.
+security_after_night() {
+    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --reboot never --yes "$@" >/dev/null
+    rollcall schedule start nightly >/dev/null
+    eventually expect complete eval 'rollcall schedule list nightly -o json | jq -r ".items[0].occurrences[0].status"' || return
+    rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0] | .summary, .details[]' |
+        sed -n 's/.*security updates are pending on //p'
+}
+
+# The machine has no service, so no soak gives its agent time for a look. Each plan leaves out the blocked update.
+night_names_exactly_the_security_updates_that_remain() {
+    [ "$MANAGER" = apt ] || return 0
+    publish_security_update slow 5
+    refresh_lists
+    expect_counts "1 1 0"
+    expect '' security_after_night
+    publish_security_update slow 6
+    expect m1 security_after_night --exclude slow
+    rollcall schedule remove nightly
+}
+
+unfinished_installation_stays_pending() {
+    [ "$MANAGER" = apt ] || return 0
+    package slow 7
+    after_install='[ ! -e /mnt/fail ]'
+    ship
+    index_packages
+    refresh_lists
+    touch "$SITE/shared/fail"
+    fails 'error processing package slow' install_update slow
+    eventually answers 0 "slow 7 7 unclassified pending m1" updates slow
+    rm "$SITE/shared/fail"
+    on m1 dpkg --configure -a
+    expect_counts "0 0 0"
+}
+
 due_reboot_and_other_updaters_show() {
     local timer=dnf-automatic-install updater=dnf-automatic
     expect "null 0" pending '"\(.reboot) \(.other_updaters | length)"'
@@ -160,5 +203,6 @@ idle_agent_does_not_look() {
 
 PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a_held_one_counts_apart
     installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
-    patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs due_reboot_and_other_updaters_show
-    idle_agent_does_not_look"
+    patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs
+    night_names_exactly_the_security_updates_that_remain unfinished_installation_stays_pending
+    due_reboot_and_other_updaters_show idle_agent_does_not_look"

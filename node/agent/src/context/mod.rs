@@ -6,6 +6,7 @@ pub mod driver_kind;
 pub mod fresh_checks;
 pub mod hook_configs;
 pub mod known_sites;
+pub mod look_timing;
 pub mod node;
 pub mod outbox;
 pub mod package_state;

@@ -8,6 +8,7 @@ use rollcall_steps::Fences;
 use tokio::sync::watch;
 
 use crate::context::known_sites::KnownSites;
+use crate::context::look_timing::LookTiming;
 use crate::context::outbox::Outbox;
 use crate::context::sequencer::Sequencer;
 use crate::host::systemd::{UnitName, UnitState};
@@ -55,6 +56,8 @@ pub struct NodeContext {
     pub sequencer: Sequencer,
     /// The sites that each turn asks.
     pub sites: KnownSites,
+    /// When the agent looks for pending updates.
+    pub look_timing: LookTiming,
     /// The agent's metrics.
     pub metrics: Metrics,
 }

@@ -81,12 +81,10 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     tasks.spawn(async move {
         tokio::join!(reporter.sequencer.report_to(&reporter.outbox), locks.run());
     });
-    let runners = TaskRunners::open(&node, &layout, roster.services())?;
-    let is_patching = runners.is_patching();
-    tasks.spawn(runners.run());
+    tasks.spawn(TaskRunners::open(&node, &layout, roster.services())?.run());
     let own_groups = config.services.iter().map(|service| service.group.to_string()).collect();
     let packages = TaskFolder::of(&layout).packages();
-    let pending = PendingReporter::new(Arc::clone(&node), roster.services(), packages.clone(), is_patching);
+    let pending = PendingReporter::new(Arc::clone(&node), roster.services(), packages.clone());
     let router = Router::new(
         roster.services(),
         Inspector::new(Arc::clone(&node), Arc::clone(&assignments), own_groups, layout.clone(), pending.looks()),
@@ -176,6 +174,7 @@ pub(crate) fn node_context(
         in_use: Mutex::default(),
         sequencer: Sequencer::new(boot_id),
         sites: Default::default(),
+        look_timing: Default::default(),
         metrics: Metrics::default(),
     })
 }

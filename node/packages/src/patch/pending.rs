@@ -15,7 +15,7 @@ use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
 use crate::known_sources::dead_source_mark;
-use crate::manager::{Installed, Manager, detect};
+use crate::manager::{Installed, Manager, Package, detect};
 use crate::patterns::Patterns;
 use crate::plan::Pin;
 use crate::processes::{Processes, ReplacedFiles, Users, without_usr};
@@ -104,6 +104,7 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     let manager = detect()?;
     let installed = manager.installed()?;
     let mut updates = newer_packages(manager.as_ref(), &installed)?;
+    updates.extend(unfinished_packages(&installed, &updates));
     let processes = Processes::scan()?;
     let replaced = processes.replaced_files(Some(manager.as_ref()))?;
     let stale = processes.users_among(&replaced);
@@ -158,6 +159,20 @@ fn newer_packages(manager: &dyn Manager, installed: &Installed) -> Result<Vec<Up
         status: UpdateStatus::Pending,
     });
     Ok(offers.iter().flat_map(of_package).chain(obsolete).collect())
+}
+
+/// The packages whose installation has not finished, and that `newer` lacks. The package manager takes them for current.
+fn unfinished_packages(installed: &Installed, newer: &[Update]) -> Vec<Update> {
+    let unfinished =
+        installed.0.iter().filter(|(name, package)| !package.is_complete && !newer.iter().any(|it| it.name == **name));
+    let update = |(name, package): (&String, &Package)| Update {
+        name: name.clone(),
+        installed: package.version.clone(),
+        offered: package.version.clone(),
+        urgency: Urgency::Unclassified,
+        status: UpdateStatus::Pending,
+    };
+    unfinished.map(update).collect()
 }
 
 /// The version that a patch would take or leave out, and a security update beyond it that the machine's rules keep back.

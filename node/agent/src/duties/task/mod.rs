@@ -47,7 +47,6 @@ const DISK_RETRY_LIMIT: Duration = Duration::from_secs(10);
 pub struct TaskRunners {
     in_turn: TaskRunner,
     now: TaskRunner,
-    is_patching: watch::Sender<bool>,
 }
 
 /// Performs the actions of one lane.
@@ -77,22 +76,12 @@ impl TaskRunners {
         let now = TaskRunner::open(TaskLane::Now, node, layout, services)?;
         let kills = in_turn.folder.load_kills()?;
         node.sequencer.change(|sequence| sequence.tasks.kills = kills);
-        Ok(Self { in_turn, now, is_patching: watch::Sender::new(false) })
-    }
-
-    /// True while the agent downloads, installs or restarts for a patch.
-    pub fn is_patching(&self) -> watch::Receiver<bool> {
-        self.is_patching.subscribe()
+        Ok(Self { in_turn, now })
     }
 
     /// Runs until the agent ends.
     pub async fn run(self) {
-        tokio::join!(
-            self.report(),
-            self.in_turn.act(&self.is_patching),
-            self.in_turn.answer_unit_checks(),
-            self.now.act_side_by_side()
-        );
+        tokio::join!(self.report(), self.in_turn.act(), self.in_turn.answer_unit_checks(), self.now.act_side_by_side());
     }
 
     /// Sends each report when it becomes due, and again in each session.
@@ -131,7 +120,7 @@ impl TaskRunner {
         Ok(Self { lane, node: Arc::clone(node), folder, services, doubted, fence_at_start })
     }
 
-    async fn act(&self, is_patching: &watch::Sender<bool>) {
+    async fn act(&self) {
         self.node.confirmed().await;
         let mut may_have_downloads = true;
         loop {
@@ -142,12 +131,12 @@ impl TaskRunner {
             let action = next.await;
             may_have_downloads = action.is_some();
             let order = action.as_ref().and_then(|action| self.order(action.id()));
-            is_patching.send_replace(order.is_some_and(|order| order.job.kind() == JobKind::Patch));
+            self.node.look_timing.set_patching(order.is_some_and(|order| order.job.kind() == JobKind::Patch));
             match action {
                 Some(action) => self.perform(&action).await,
                 None => self.planner().discard().await,
             }
-            is_patching.send_replace(false);
+            self.node.look_timing.set_patching(false);
         }
     }
 

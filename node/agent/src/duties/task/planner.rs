@@ -42,7 +42,12 @@ impl Planner {
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
         let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules).await? };
-        let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
+        let patch: rollcall_packages::PatchPlan =
+            ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
+        if patch.plan.changes.is_empty() && !patch.left_out.is_empty() {
+            // A schedule may end with this answer.
+            self.node.look_timing.until_reported().await;
+        }
         self.describe(&patch, rules, BTreeSet::new()).await
     }
 

@@ -16,10 +16,10 @@ use tokio::time::timeout;
 use crate::host::process::Process;
 
 /// An installation or a refresh counts as over when it has written nothing for this long.
-pub(super) const QUIET: Duration = Duration::from_secs(2);
+const QUIET: Duration = Duration::from_secs(2);
 
 /// BOUND: how long changes without a pause put a look off.
-pub(super) const LONGEST_DELAY: Duration = Duration::from_secs(300);
+const LONGEST_DELAY: Duration = Duration::from_secs(300);
 
 /// BOUND: the processes that are watched. The end of one causes a look, which names the next ones.
 const MAX_PROCESSES: usize = 64;

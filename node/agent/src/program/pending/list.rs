@@ -1,6 +1,7 @@
 //! Answers a query for the names of the pending updates, from the last look.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_packages::{Pending, Update, UpdateStatus, Urgency};
@@ -8,8 +9,8 @@ use rollcall_proto::v1;
 use tokio::sync::watch;
 
 use super::Look;
-use super::deferral::Deferral;
 use super::summary::{packages_of_groups, summarize};
+use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::class_of;
 
@@ -24,7 +25,7 @@ const MAX_UNITS: usize = 20;
 #[derive(Debug, Clone)]
 pub struct Looks {
     pub(super) latest: watch::Receiver<Look>,
-    pub(super) deferral: Deferral,
+    pub(super) node: Arc<NodeContext>,
 }
 
 impl Looks {
@@ -32,7 +33,7 @@ impl Looks {
     /// Why the agent can't name them now.
     pub async fn list(mut self, query: &v1::UpdatesQuery, services: &Services) -> Result<v1::UpdateList, String> {
         if self.latest.borrow().is_none() {
-            self.deferral.end_for_query();
+            self.node.look_timing.request_look();
         }
         let next = async { self.latest.wait_for(Option::is_some).await.ok().and_then(|look| look.clone()) };
         let found = tokio::time::timeout(PATIENCE, next).await;

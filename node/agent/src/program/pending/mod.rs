@@ -4,7 +4,6 @@
 //! A worker does the looking, so the idle agent holds only descriptors and the last result.
 
 mod changes;
-mod deferral;
 mod list;
 mod summary;
 
@@ -14,10 +13,9 @@ use std::time::Duration;
 
 use rollcall_packages::{Folders, Pending};
 use rollcall_steps::Report;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use self::changes::Changes;
-use self::deferral::Deferral;
 pub use self::list::Looks;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
@@ -35,22 +33,16 @@ pub struct PendingReporter {
     services: watch::Receiver<Services>,
     folders: Folders,
     latest: watch::Sender<Look>,
-    deferral: Deferral,
 }
 
 impl PendingReporter {
     /// `folders` are those of the machine's patches.
-    pub fn new(
-        node: Arc<NodeContext>,
-        services: watch::Receiver<Services>,
-        folders: Folders,
-        is_patching: watch::Receiver<bool>,
-    ) -> Self {
-        Self { node, services, folders, latest: watch::Sender::new(None), deferral: Deferral::new(is_patching) }
+    pub fn new(node: Arc<NodeContext>, services: watch::Receiver<Services>, folders: Folders) -> Self {
+        Self { node, services, folders, latest: watch::Sender::new(None) }
     }
 
     pub fn looks(&self) -> Looks {
-        Looks { latest: self.latest.subscribe(), deferral: self.deferral.clone() }
+        Looks { latest: self.latest.subscribe(), node: Arc::clone(&self.node) }
     }
 
     /// `is_wanted` changes with each session. `has_evidence` changes when the cluster begins to keep all fields of a
@@ -58,10 +50,11 @@ impl PendingReporter {
     pub async fn run(self, mut is_wanted: watch::Receiver<bool>, has_evidence: watch::Receiver<bool>) {
         if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
             tokio::select! {
-                () = keep_looking(&self.folders, &self.node.spared_units, &self.latest, &self.deferral) => {}
+                () = keep_looking(&self.folders, &self.node, &self.latest) => {}
                 () = self.report(is_wanted, has_evidence) => {}
             }
         }
+        self.node.look_timing.set_report_outdated(false);
         // Queries then get their refusal at once.
         drop(self);
         std::future::pending().await
@@ -69,8 +62,12 @@ impl PendingReporter {
 
     async fn report(&self, mut is_wanted: watch::Receiver<bool>, mut has_evidence: watch::Receiver<bool>) {
         let (mut looks, mut progress, mut sent) = (self.latest.subscribe(), self.node.outbox.progress(), None);
+        let mut awaited_reply: Option<oneshot::Receiver<()>> = None;
         loop {
+            let is_outdated = looks.borrow().is_none() || awaited_reply.is_some();
+            self.node.look_timing.set_report_outdated(is_outdated && *is_wanted.borrow());
             tokio::select! {
+                Some(_) = async { Some(awaited_reply.as_mut()?.await) } => awaited_reply = None,
                 _ = looks.changed() => {}
                 // A service may have adopted packages.
                 _ = progress.changed() => {}
@@ -81,7 +78,9 @@ impl PendingReporter {
             let found = if *has_evidence.borrow() { found } else { Arc::new(summary::with_blocked_as_pending(&found)) };
             let summary = summary::summarize(&found, &summary::packages_of_groups(&self.services.borrow()));
             if sent.replace(summary.clone()).as_ref() != Some(&summary) {
-                self.node.outbox.push(Report::Pending(Box::new(summary)), None);
+                let (replied, reply) = oneshot::channel();
+                self.node.outbox.push(Report::Pending(Box::new(summary)), Some(Box::new(|_| drop(replied))));
+                awaited_reply = Some(reply);
             }
         }
     }
@@ -96,7 +95,7 @@ pub(super) fn is_system_service() -> bool {
 }
 
 /// Returns only on a machine without apt and dnf.
-async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Sender<Look>, deferral: &Deferral) {
+async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sender<Look>) {
     let mut inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
         Ok(inputs) => inputs,
         Err(error) => return tracing::info!(%error, "pending updates are not reported"),
@@ -105,7 +104,7 @@ async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Send
         // ORDER: watch first, so that a change during the look causes another.
         let changes = Changes::watch(&inputs);
         let found: Result<Pending, String> = match &changes {
-            Ok(_) => ask(Question::Pending(folders.clone(), spared.to_vec()), LIMIT).await,
+            Ok(_) => ask(Question::Pending(folders.clone(), node.spared_units.clone()), LIMIT).await,
             Err(error) => Err(format!("can't watch the packages: {error}. Restart the agent")),
         };
         let processes = found.as_ref().map(|found| found.processes.clone()).unwrap_or_default();
@@ -114,7 +113,7 @@ async fn keep_looking(folders: &Folders, spared: &[String], latest: &watch::Send
             Ok(changes) => changes.settled(&processes, || drop(latest.send_replace(None))).await,
             Err(_) => std::future::pending().await,
         }
-        deferral.until_look_is_due().await;
+        node.look_timing.until_look_is_due().await;
         // A refresh may have added the folder of a repository.
         inputs = ask(Question::PendingInputs, LIMIT).await.unwrap_or(inputs);
     }

@@ -19,11 +19,21 @@ impl TaskRunner {
             let check = sequencer.until(|sequence| sequence.tasks.due_unit_check()).await;
             let time = if check.is_in_turn { CheckTime::InTurn } else { CheckTime::Later };
             let withdrawn = sequencer.until(|sequence| (sequence.tasks.due_unit_check() != Some(check)).then_some(()));
+            let checked = async {
+                if check.is_in_turn && self.has_left_updates_out() {
+                    self.node.look_timing.until_reported().await;
+                }
+                self.check_units(time).await
+            };
             tokio::select! {
                 () = withdrawn => {}
-                result = self.check_units(time) => sequencer.change(|sequence| sequence.tasks.note_unit_check(check, result)),
+                result = checked => sequencer.change(|sequence| sequence.tasks.note_unit_check(check, result)),
             }
         }
+    }
+
+    fn has_left_updates_out(&self) -> bool {
+        self.planner().folders.prepared_patch().is_ok_and(|patch| patch.is_some_and(|it| !it.left_out.is_empty()))
     }
 
     /// Begins the units' soak, after the restarts or the reboot. A cluster that asks for no check gets its result now.

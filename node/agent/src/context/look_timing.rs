@@ -1,0 +1,113 @@
+//! Fits the looks for pending updates around the agent's own patch.
+//!
+//! A look during the patch's work would slow it, and be outdated at once. But a schedule's result takes from the last report
+//! whether a security update remains, so that report must reach the cluster before the machine counts as done.
+
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+
+/// The pause after which a patch's work counts as over. The cluster's next order comes sooner.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// BOUND: how long a look waits for a patch, and a patch for a look.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// What the patch and the looks know of each other.
+#[derive(Debug, Default)]
+pub struct LookTiming {
+    is_patching: watch::Sender<bool>,
+    is_report_outdated: watch::Sender<bool>,
+    request: Notify,
+}
+
+impl LookTiming {
+    /// Says whether the agent downloads, installs or restarts for a patch.
+    pub fn set_patching(&self, is_patching: bool) {
+        self.is_patching.send_replace(is_patching);
+    }
+
+    /// Says whether the machine has changed since the look that the cluster has confirmed.
+    pub fn set_report_outdated(&self, is_outdated: bool) {
+        self.is_report_outdated.send_replace(is_outdated);
+    }
+
+    /// Ends the wait of the look that is due, or else that of the next one.
+    pub fn request_look(&self) {
+        self.request.notify_one();
+    }
+
+    /// Completes at once if no patch works, and otherwise when the patch has paused.
+    pub async fn until_look_is_due(&self) {
+        let mut is_patching = self.is_patching.subscribe();
+        let has_paused = async {
+            let mut works = *is_patching.borrow();
+            while works {
+                let _ = is_patching.wait_for(|works| !works).await;
+                works = timeout(PAUSE, is_patching.wait_for(|works| *works)).await.is_ok();
+            }
+        };
+        tokio::select! {
+            // ORDER: a request must not stay for a later wait.
+            biased;
+            () = self.request.notified() => {}
+            _ = timeout(PATIENCE, has_paused) => {}
+        }
+    }
+
+    /// Completes when the cluster has a report of the machine as it is now.
+    pub async fn until_reported(&self) {
+        let mut is_outdated = self.is_report_outdated.subscribe();
+        let _ = timeout(PATIENCE, is_outdated.wait_for(|is_outdated| !is_outdated)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    type Event = fn(&LookTiming);
+
+    const BEGIN: Event = |timing| timing.set_patching(true);
+    const END: Event = |timing| timing.set_patching(false);
+    const CHANGE: Event = |timing| timing.set_report_outdated(true);
+    const REPORT: Event = |timing| timing.set_report_outdated(false);
+
+    /// The seconds that `wait` takes. Each event follows the one before by its seconds.
+    async fn seconds_of(wait: impl AsyncFn(&LookTiming), first: Event, events: &[(u64, Event)]) -> u64 {
+        let (timing, began) = (LookTiming::default(), Instant::now());
+        first(&timing);
+        let happen = async {
+            for (seconds, event) in events {
+                sleep(Duration::from_secs(*seconds)).await;
+                event(&timing);
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = wait(&timing) => began.elapsed().as_secs(),
+            () = happen => unreachable!(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn look_waits_for_a_pause_of_the_patch_a_request_or_its_limit() {
+        let wait = LookTiming::until_look_is_due;
+        assert_eq!(seconds_of(wait, END, &[]).await, 0);
+        assert_eq!(seconds_of(wait, BEGIN, &[(10, END)]).await, 12);
+        assert_eq!(seconds_of(wait, BEGIN, &[(10, END), (1, BEGIN), (10, END)]).await, 23);
+        assert_eq!(seconds_of(wait, BEGIN, &[(7, LookTiming::request_look)]).await, 7);
+        assert_eq!(seconds_of(wait, BEGIN, &[]).await, 30);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patch_waits_for_an_outdated_report_up_to_its_limit() {
+        let wait = LookTiming::until_reported;
+        assert_eq!(seconds_of(wait, REPORT, &[]).await, 0);
+        assert_eq!(seconds_of(wait, CHANGE, &[(3, REPORT)]).await, 3);
+        assert_eq!(seconds_of(wait, CHANGE, &[]).await, 30);
+    }
+}
