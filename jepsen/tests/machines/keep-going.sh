@@ -135,7 +135,7 @@ bad_version_reaches_no_second_machine() {
     answers 0 "$bad*libbad 2*m2 broke" quarantine list
     rollcall rollout stop "$bad"
     answers 0 "suspect versions: libbad 2" status
-    eventually answers 0 "libbad 1 2 * suspect m1" updates libbad --nodes m1
+    eventually answers 0 "libbad $(full_version 1) $(full_version 2) * suspect m1" updates libbad --nodes m1
 
     package dependent 1 && ship
     install_shipped m1 dependent
