@@ -134,10 +134,14 @@ publish_security_update() {
     declare_security_update "$1" "$2"
 }
 
-# security_after_night OPTION…: runs a schedule, and prints where its result has security updates pending.
-security_after_night() {
+# start_night OPTION…
+start_night() {
     rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --reboot never --yes "$@" >/dev/null
     rollcall schedule start nightly >/dev/null
+}
+
+# Prints where the night's result has security updates pending.
+security_after_night() {
     eventually expect complete eval 'rollcall schedule list nightly -o json | jq -r ".items[0].occurrences[0].status"' || return
     rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0] | .summary, .details[]' |
         sed -n 's/.*security updates are pending on //p'
@@ -149,9 +153,22 @@ night_names_exactly_the_security_updates_that_remain() {
     publish_security_update slow 5
     refresh_lists
     expect_counts "1 1 0"
+    start_night
     expect '' security_after_night
     publish_security_update slow 6
-    expect m1 security_after_night --exclude slow
+    start_night --exclude slow
+    expect m1 security_after_night
+    start_night
+    expect '' security_after_night
+    # A refresh that fails holds the lock, so the machine finds the update only inside the patch.
+    publish_security_update slow 6.1
+    on m1 apt-get -qq update -o 'APT::Update::Pre-Invoke::=touch /mnt/locked; while [ -e /mnt/locked ]; do sleep 0.1; done; false' &
+    eventually test -e "$SITE/shared/locked"
+    start_night --exclude slow
+    eventually answers 0 "patch r* running 0/1" status
+    rm "$SITE/shared/locked"
+    wait $! || true
+    expect m1 security_after_night
     rollcall schedule remove nightly
 }
 
@@ -165,6 +182,11 @@ unfinished_installation_stays_pending() {
     touch "$SITE/shared/fail"
     fails 'error processing package slow' install_update slow
     eventually answers 0 "slow 7 7 unclassified pending m1" updates slow
+    package slow 8 missing && ship
+    index_packages
+    refresh_lists
+    eventually answers 0 "slow 7 8 unclassified blocked m1" updates slow
+    answers 0 "slow 7 7 unclassified pending m1" updates slow
     rm "$SITE/shared/fail"
     on m1 dpkg --configure -a
     expect_counts "0 0 0"

@@ -56,9 +56,12 @@ impl LookTiming {
         }
     }
 
-    /// Completes when the cluster has a report of the machine as it is now.
+    /// Completes when the cluster has a report of the machine as it is now. A look that waits for the patch begins at once.
     pub async fn until_reported(&self) {
         let mut is_outdated = self.is_report_outdated.subscribe();
+        if *is_outdated.borrow() {
+            self.request_look();
+        }
         let _ = timeout(PATIENCE, is_outdated.wait_for(|is_outdated| !is_outdated)).await;
     }
 }
@@ -109,5 +112,18 @@ mod tests {
         assert_eq!(seconds_of(wait, REPORT, &[]).await, 0);
         assert_eq!(seconds_of(wait, CHANGE, &[(3, REPORT)]).await, 3);
         assert_eq!(seconds_of(wait, CHANGE, &[]).await, 30);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patch_and_look_do_not_wait_for_each_other() {
+        let look = async |timing: &LookTiming| {
+            timing.until_look_is_due().await;
+            REPORT(timing);
+        };
+        let both = async |timing: &LookTiming| {
+            CHANGE(timing);
+            tokio::join!(look(timing), timing.until_reported());
+        };
+        assert_eq!(seconds_of(both, BEGIN, &[]).await, 0);
     }
 }

@@ -161,10 +161,11 @@ fn newer_packages(manager: &dyn Manager, installed: &Installed) -> Result<Vec<Up
     Ok(offers.iter().flat_map(of_package).chain(obsolete).collect())
 }
 
-/// The packages whose installation has not finished, and that `newer` lacks. The package manager takes them for current.
+/// The packages whose installation has not finished, and that are not pending in `newer`. The package manager takes them for
+/// current.
 fn unfinished_packages(installed: &Installed, newer: &[Update]) -> Vec<Update> {
-    let unfinished =
-        installed.0.iter().filter(|(name, package)| !package.is_complete && !newer.iter().any(|it| it.name == **name));
+    let is_pending = |name: &str| newer.iter().any(|it| it.name == name && it.status == UpdateStatus::Pending);
+    let unfinished = installed.0.iter().filter(|(name, package)| !package.is_complete && !is_pending(name));
     let update = |(name, package): (&String, &Package)| Update {
         name: name.clone(),
         installed: package.version.clone(),

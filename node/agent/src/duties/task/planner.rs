@@ -42,12 +42,7 @@ impl Planner {
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
         let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules).await? };
-        let patch: rollcall_packages::PatchPlan =
-            ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
-        if patch.plan.changes.is_empty() && !patch.left_out.is_empty() {
-            // A schedule may end with this answer.
-            self.node.look_timing.until_reported().await;
-        }
+        let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
         self.describe(&patch, rules, BTreeSet::new()).await
     }
 
@@ -250,6 +245,10 @@ impl Planner {
             ..PatchPlan::default()
         };
         let plan = plan.with_reboot(rules.reboot, patch.reboot.as_ref().map(ToString::to_string));
+        if patch.is_empty() && plan.groups.is_empty() && !reboots && !plan.left_out.is_empty() {
+            // The machine counts as done with this plan, and a schedule may end.
+            self.node.look_timing.until_reported().await;
+        }
         Ok(plan.with_kernels(patch.expected_kernel.as_deref(), &rustix::system::uname().release().to_string_lossy()))
     }
 }
