@@ -38,7 +38,8 @@ export RABBITMQ_ENABLED_PLUGINS_FILE=/etc/rabbitmq/enabled_plugins RABBITMQ_MNES
 cd && exec "$build/lib/rabbitmq/sbin/$tool" "\$@"
 END
     done
-    printf '%s\n' '[Service]' Type=notify NotifyAccess=all User=rabbitmq ExecStart=/usr/sbin/rabbitmq-server \
+    # On a busy host, three servers need longer than systemd's 90 s to form a cluster.
+    printf '%s\n' '[Service]' Type=notify NotifyAccess=all TimeoutStartSec=600 User=rabbitmq ExecStart=/usr/sbin/rabbitmq-server \
         'ExecStop=/usr/sbin/rabbitmqctl shutdown' | with_file /usr/lib/systemd/system/rabbitmq-server.service
     after_install='id rabbitmq || useradd --system --home /var/lib/rabbitmq rabbitmq
         install -d -o rabbitmq /etc/rabbitmq /var/log/rabbitmq /var/lib/rabbitmq /var/lib/rabbitmq/mnesia
