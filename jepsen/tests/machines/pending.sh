@@ -140,11 +140,11 @@ start_night() {
     rollcall schedule start nightly >/dev/null
 }
 
-# Prints where the night's result has security updates pending.
+# Prints where the night's result has security updates pending, and where they are unknown.
 security_after_night() {
     eventually expect complete eval 'rollcall schedule list nightly -o json | jq -r ".items[0].occurrences[0].status"' || return
     rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0] | .summary, .details[]' |
-        sed -n 's/.*security updates are pending on //p'
+        sed -n 's/.*security updates are pending on //p; s/.*unknown whether security updates remain/unknown/p'
 }
 
 # The machine has no service, so no soak gives its agent time for a look. Each plan leaves out the blocked update.
@@ -169,6 +169,34 @@ night_names_exactly_the_security_updates_that_remain() {
     rm "$SITE/shared/locked"
     wait $! || true
     expect m1 security_after_night
+    rollcall schedule remove nightly
+}
+
+# Only a scan calls dpkg-query at the lowest priority.
+night_says_unknown_after_a_slow_or_a_failed_scan() {
+    [ "$MANAGER" = apt ] || return 0
+    on m1 cp /usr/bin/dpkg-query /root
+    install /dev/stdin "$SITE/m1/usr/bin/dpkg-query" <<'END'
+#!/bin/sh
+if [ "$(nice)" = 19 ]; then
+    while [ -e /mnt/slow-scan ]; do sleep 0.5; done
+    [ ! -e /mnt/failing-scan ] || exit 2
+fi
+exec /root/dpkg-query "$@"
+END
+    expect_counts "1 1 0"
+    touch "$SITE/shared/slow-scan"
+    start_night
+    expect "unknown on m1" security_after_night
+    rm "$SITE/shared/slow-scan"
+    expect_counts "0 0 0"
+    touch "$SITE/shared/failing-scan"
+    publish_security_update slow 6.2
+    start_night --exclude slow
+    expect "unknown on m1" security_after_night
+    on m1 mv /root/dpkg-query /usr/bin
+    start_night
+    expect '' security_after_night
     rollcall schedule remove nightly
 }
 
@@ -226,5 +254,5 @@ idle_agent_does_not_look() {
 PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a_held_one_counts_apart
     installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
     patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs
-    night_names_exactly_the_security_updates_that_remain unfinished_installation_stays_pending
-    due_reboot_and_other_updaters_show idle_agent_does_not_look"
+    night_names_exactly_the_security_updates_that_remain night_says_unknown_after_a_slow_or_a_failed_scan
+    unfinished_installation_stays_pending due_reboot_and_other_updaters_show idle_agent_does_not_look"

@@ -11,7 +11,7 @@ use crate::model::schedule::{
     OccurrenceOutcome, OccurrenceResult, Schedule,
 };
 use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
-use crate::model::task::{JobKind, Task, summary_of};
+use crate::model::task::{JobKind, PendingUpdates, Task, summary_of};
 use crate::rules::occurrence_groups::mark_of_member;
 use crate::rules::schedule::OpenMachines;
 use crate::rules::suspects::has_ended_turn_well;
@@ -82,7 +82,8 @@ impl<'a> Stock<'a> {
             left: left.into_iter().take(MAX_LEFT).collect(),
             with_dead_source,
             suspect_versions: summary_of(&suspect_versions),
-            with_security_updates: self.names_where(|node| self.has_security_update(node)),
+            with_security_updates: self.names_with_remaining(PendingUpdates::has_security_update),
+            without_scan: self.names_with_remaining(|pending| !pending.problem.is_empty()),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
             ..OccurrenceResult::new(self.occurrence.clone(), outcome, self.state.now.wall_time)
@@ -151,8 +152,15 @@ impl<'a> Stock<'a> {
         self.patch?.steps.get(&node.id)
     }
 
+    /// The machines whose last report matches, and on which updates may remain.
+    fn names_with_remaining(&self, matches: impl Fn(&PendingUpdates) -> bool) -> NameList {
+        self.names_where(|node| {
+            node.pending.as_deref().is_some_and(|pending| matches(pending) && self.may_lack_updates(node, pending))
+        })
+    }
+
     /// The report may be older than a step that has left out nothing, or only what an upgrade has installed.
-    fn has_security_update(&self, node: &Node) -> bool {
+    fn may_lack_updates(&self, node: &Node, pending: &PendingUpdates) -> bool {
         let is_upgraded = |group: &str| {
             self.parts_on(node).any(|part| {
                 let is_changed = mark_of_member(self.state, part, node).0.outcome == MachineOutcome::Changed;
@@ -165,7 +173,6 @@ impl<'a> Stock<'a> {
             .step_on(node)
             .filter(|step| step.phase == Phase::Succeeded)
             .and_then(|step| step.machine().plan.as_ref());
-        let Some(pending) = node.pending.as_ref().filter(|pending| pending.has_security_update()) else { return false };
         match done {
             Some(plan) => {
                 plan.more_left_out_count > 0 || plan.left_out.iter().any(|update| !is_upgraded(&update.detail))
@@ -219,9 +226,13 @@ pub(crate) fn times_left(schedule: &Schedule, node: &Node) -> u32 {
 /// Whether receivers hear of a result. They hear once of what only stays pending. A miss or a halt is a concern instead.
 pub(crate) fn is_news(schedule: &Schedule, result: &OccurrenceResult) -> bool {
     let last_run = schedule.results.iter().rfind(|earlier| earlier.outcome.has_run());
-    let is_pending = !result.with_security_updates.named().is_empty() || !result.groups_to_upgrade.is_empty();
+    let is_pending = !result.with_security_updates.named().is_empty()
+        || !result.without_scan.named().is_empty()
+        || !result.groups_to_upgrade.is_empty();
     let is_known = last_run.is_some_and(|run| {
-        run.with_security_updates == result.with_security_updates && run.groups_to_upgrade == result.groups_to_upgrade
+        run.with_security_updates == result.with_security_updates
+            && run.without_scan == result.without_scan
+            && run.groups_to_upgrade == result.groups_to_upgrade
     });
     let has_trouble = result.outcome.has_run() && result.outcome != OccurrenceOutcome::Complete;
     let has_upgrade = result.groups.iter().any(|part| part.rollout.is_some());

@@ -1,7 +1,8 @@
 //! Fits the looks for pending updates around the agent's own patch.
 //!
 //! A look during the patch's work would slow it, and be outdated at once. But a schedule's result takes from the last report
-//! whether a security update remains, so that report must reach the cluster before the machine counts as done.
+//! whether a security update remains, so that report must reach the cluster before the machine counts as done. If the look
+//! takes too long, the agent reports that the updates are unknown.
 
 use std::time::Duration;
 
@@ -14,12 +15,16 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// BOUND: how long a look waits for a patch, and a patch for a look.
 const PATIENCE: Duration = Duration::from_secs(30);
 
+/// BOUND: how long a patch then waits for the cluster to confirm that the updates are unknown.
+const CONFIRMATION_LIMIT: Duration = Duration::from_secs(5);
+
 /// What the patch and the looks know of each other.
 #[derive(Debug, Default)]
 pub struct LookTiming {
     is_patching: watch::Sender<bool>,
     is_report_outdated: watch::Sender<bool>,
     request: Notify,
+    overdue: Notify,
 }
 
 impl LookTiming {
@@ -62,7 +67,15 @@ impl LookTiming {
         if *is_outdated.borrow() {
             self.request_look();
         }
-        let _ = timeout(PATIENCE, is_outdated.wait_for(|is_outdated| !is_outdated)).await;
+        if timeout(PATIENCE, is_outdated.wait_for(|is_outdated| !is_outdated)).await.is_err() {
+            self.overdue.notify_one();
+            let _ = timeout(CONFIRMATION_LIMIT, is_outdated.wait_for(|is_outdated| !is_outdated)).await;
+        }
+    }
+
+    /// Completes when a patch stops waiting for the look.
+    pub async fn until_look_is_overdue(&self) {
+        self.overdue.notified().await;
     }
 }
 
@@ -111,7 +124,20 @@ mod tests {
         let wait = LookTiming::until_reported;
         assert_eq!(seconds_of(wait, REPORT, &[]).await, 0);
         assert_eq!(seconds_of(wait, CHANGE, &[(3, REPORT)]).await, 3);
-        assert_eq!(seconds_of(wait, CHANGE, &[]).await, 30);
+        assert_eq!(seconds_of(wait, CHANGE, &[]).await, 35);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn patch_goes_on_once_an_overdue_look_is_reported() {
+        let both = async |timing: &LookTiming| {
+            let report = async {
+                timeout(PATIENCE * 2, timing.until_look_is_overdue()).await.unwrap();
+                sleep(Duration::from_secs(1)).await;
+                REPORT(timing);
+            };
+            tokio::join!(report, timing.until_reported());
+        };
+        assert_eq!(seconds_of(both, CHANGE, &[]).await, 31);
     }
 
     #[tokio::test(start_paused = true)]

@@ -59,6 +59,8 @@ pub struct OccurrenceResult {
     pub with_dead_source: NameList,
     /// The machines whose last reports have security updates.
     pub with_security_updates: NameList,
+    /// The machines that may have some, because their last scan has failed or is overdue.
+    pub without_scan: NameList,
     /// The first adopted groups whose packages have updates, and which the schedule does not upgrade.
     pub groups_to_upgrade: Vec<GroupName>,
     /// Why its patch was stopped.
@@ -130,7 +132,7 @@ record! { OccurrenceResult {
     optional: [
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
-        13 left_group_count, 14 suspect_versions,
+        13 left_group_count, 14 suspect_versions, 15 without_scan,
     ],
 }}
 
@@ -180,6 +182,7 @@ impl OccurrenceResult {
             left_count: 0,
             with_dead_source: NameList::default(),
             with_security_updates: NameList::default(),
+            without_scan: NameList::default(),
             groups_to_upgrade: Vec::new(),
             stopped_because: None,
             groups: Vec::new(),
@@ -264,6 +267,9 @@ impl OccurrenceResult {
         }
         if !self.with_security_updates.named().is_empty() {
             clauses.push(format!("security updates are pending on {}", self.with_security_updates));
+        }
+        if !self.without_scan.named().is_empty() {
+            clauses.push(format!("it is unknown whether security updates remain on {}", self.without_scan));
         }
         if !self.groups_to_upgrade.is_empty() {
             let groups: Vec<&str> = self.groups_to_upgrade.iter().map(GroupName::as_str).collect();

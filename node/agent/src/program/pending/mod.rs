@@ -24,7 +24,7 @@ use crate::tools::package_worker::{Question, ask};
 /// BOUND: the time for one look, which has the lowest priority.
 const LIMIT: Duration = Duration::from_secs(600);
 
-/// The result of the last look. `None` from a change of the machine until the next look has ended.
+/// The result of the last look. `None` from a change of the machine until the next look has ended or is overdue.
 type Look = Option<Arc<Result<Pending, String>>>;
 
 /// Looks at the machine, and reports each changed summary.
@@ -69,6 +69,7 @@ impl PendingReporter {
             tokio::select! {
                 Some(_) = async { Some(awaited_reply.as_mut()?.await) } => awaited_reply = None,
                 _ = looks.changed() => {}
+                () = self.node.look_timing.until_look_is_overdue() => self.note_overdue_look(),
                 // A service may have adopted packages.
                 _ = progress.changed() => {}
                 Ok(()) = is_wanted.changed() => sent = None,
@@ -83,6 +84,13 @@ impl PendingReporter {
                 awaited_reply = Some(reply);
             }
         }
+    }
+
+    /// The cluster must not take the earlier counts for current.
+    fn note_overdue_look(&self) {
+        self.latest.send_modify(|look| {
+            look.get_or_insert_with(|| Arc::new(Err("the agent's scan for updates has not ended yet".to_owned())));
+        });
     }
 }
 

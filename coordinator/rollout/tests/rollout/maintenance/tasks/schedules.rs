@@ -174,6 +174,19 @@ fn pending_security_update_is_told_once_and_is_a_concern_after_14_days() {
     fleet.expect("node-out c; ? doctor => not machines_overdue");
 }
 
+#[test]
+fn failed_scan_is_told_once_as_unknown_unless_the_patch_has_left_nothing_out() {
+    let mut fleet = fleet_after(&format!("receiver ops; {NIGHTLY}; clock 3h"));
+    let failed_scan = PendingUpdates { problem: "apt has failed".to_owned(), ..PendingUpdates::default() };
+    fleet.world.report("a", Report::Pending(failed_scan.into())).unwrap();
+    fleet.expect("schedule no-work; clock 1d; schedule no-work; clock 1d; ? queue ops => [finished]");
+    fleet.expect("? message ops => it is unknown whether security updates remain on a");
+    fleet.expect("needs abcd; schedule work; settle; clock 3h; run; ? schedule last => patched 4 of 4");
+    let results = &fleet.world.state.schedules()[&nightly()].results;
+    let unknown_counts: Vec<usize> = results.iter().map(|result| result.without_scan.named().len()).collect();
+    assert_eq!(unknown_counts, [1, 1, 0]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: crate::sampled(24), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
