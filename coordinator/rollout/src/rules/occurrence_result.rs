@@ -11,7 +11,7 @@ use crate::model::schedule::{
     OccurrenceOutcome, OccurrenceResult, Schedule,
 };
 use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
-use crate::model::task::{JobKind, PendingUpdates, Task, summary_of};
+use crate::model::task::{JobKind, Task, summary_of};
 use crate::rules::occurrence_groups::mark_of_member;
 use crate::rules::schedule::OpenMachines;
 use crate::rules::suspects::has_ended_turn_well;
@@ -19,6 +19,14 @@ use crate::rules::suspects::has_ended_turn_well;
 /// BOUND: the packages and the groups in one result, and the machines with their reasons. The patch has all.
 const MAX_NAMED: usize = 8;
 const MAX_LEFT: usize = 32;
+
+/// What a result says about the security updates that remain on a machine.
+#[derive(PartialEq, Eq)]
+enum SecurityUpdates {
+    NotReported,
+    Pending,
+    Unknown,
+}
 
 /// An occurrence whose machines were asked.
 pub(crate) struct Stock<'a> {
@@ -82,8 +90,8 @@ impl<'a> Stock<'a> {
             left: left.into_iter().take(MAX_LEFT).collect(),
             with_dead_source,
             suspect_versions: summary_of(&suspect_versions),
-            with_security_updates: self.names_with_remaining(PendingUpdates::has_security_update),
-            without_scan: self.names_with_remaining(|pending| !pending.problem.is_empty()),
+            with_security_updates: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Pending),
+            without_scan: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
             ..OccurrenceResult::new(self.occurrence.clone(), outcome, self.state.now.wall_time)
@@ -152,15 +160,8 @@ impl<'a> Stock<'a> {
         self.patch?.steps.get(&node.id)
     }
 
-    /// The machines whose last report matches, and on which updates may remain.
-    fn names_with_remaining(&self, matches: impl Fn(&PendingUpdates) -> bool) -> NameList {
-        self.names_where(|node| {
-            node.pending.as_deref().is_some_and(|pending| matches(pending) && self.may_lack_updates(node, pending))
-        })
-    }
-
     /// The report may be older than a step that has left out nothing, or only what an upgrade has installed.
-    fn may_lack_updates(&self, node: &Node, pending: &PendingUpdates) -> bool {
+    fn security_updates_on(&self, node: &Node) -> SecurityUpdates {
         let is_upgraded = |group: &str| {
             self.parts_on(node).any(|part| {
                 let is_changed = mark_of_member(self.state, part, node).0.outcome == MachineOutcome::Changed;
@@ -173,14 +174,24 @@ impl<'a> Stock<'a> {
             .step_on(node)
             .filter(|step| step.phase == Phase::Succeeded)
             .and_then(|step| step.machine().plan.as_ref());
-        match done {
-            Some(plan) => {
-                plan.more_left_out_count > 0 || plan.left_out.iter().any(|update| !is_upgraded(&update.detail))
-            }
-            None if self.patch.is_none() && pending.blocked_count == 0 && !pending.groups_with_updates.is_empty() => {
-                !pending.groups_with_updates.iter().all(|group| is_upgraded(group.as_str()))
-            }
-            None => true,
+        let has_got_all = done.is_some_and(|plan| {
+            plan.more_left_out_count == 0 && plan.left_out.iter().all(|update| is_upgraded(&update.detail))
+        });
+        let Some(pending) = node.pending.as_ref().filter(|_| !has_got_all) else { return SecurityUpdates::NotReported };
+        let predates_upgrades = !pending.groups_with_updates.is_empty()
+            && pending.groups_with_updates.iter().all(|group| is_upgraded(group.as_str()));
+        let may_leave_out =
+            || !self.schedule.spec.patch.rules.excluded.is_empty() || self.state.suspects_for(node).next().is_some();
+        if !pending.problem.is_empty() {
+            SecurityUpdates::Unknown
+        } else if !pending.has_security_update() {
+            SecurityUpdates::NotReported
+        } else if self.patch.is_some() || pending.blocked_count > 0 || !predates_upgrades {
+            SecurityUpdates::Pending
+        } else if may_leave_out() {
+            SecurityUpdates::Unknown
+        } else {
+            SecurityUpdates::NotReported
         }
     }
 

@@ -59,7 +59,7 @@ pub struct OccurrenceResult {
     pub with_dead_source: NameList,
     /// The machines whose last reports have security updates.
     pub with_security_updates: NameList,
-    /// The machines that may have some, because their last scan has failed or is overdue.
+    /// The machines that may have some, because their last scan has failed, is overdue, or is older than their upgrade.
     pub without_scan: NameList,
     /// The first adopted groups whose packages have updates, and which the schedule does not upgrade.
     pub groups_to_upgrade: Vec<GroupName>,
