@@ -23,8 +23,26 @@ const CONFIRMATION_LIMIT: Duration = Duration::from_secs(5);
 pub struct LookTiming {
     is_patching: watch::Sender<bool>,
     is_report_outdated: watch::Sender<bool>,
+    /// The calls of `until_reported` that have not ended.
+    waiter_count: watch::Sender<usize>,
     request: Notify,
     overdue: Notify,
+}
+
+/// Counts as a waiter until it is dropped.
+struct Waiter<'a>(&'a watch::Sender<usize>);
+
+impl<'a> Waiter<'a> {
+    fn new(count: &'a watch::Sender<usize>) -> Self {
+        count.send_modify(|count| *count += 1);
+        Self(count)
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.0.send_modify(|count| *count -= 1);
+    }
 }
 
 impl LookTiming {
@@ -43,9 +61,10 @@ impl LookTiming {
         self.request.notify_one();
     }
 
-    /// Completes at once if no patch works, and otherwise when the patch has paused.
+    /// Completes at once if no patch works, and otherwise when the patch has paused or waits for a report.
     pub async fn until_look_is_due(&self) {
         let mut is_patching = self.is_patching.subscribe();
+        let mut waiter_count = self.waiter_count.subscribe();
         let has_paused = async {
             let mut works = *is_patching.borrow();
             while works {
@@ -57,16 +76,15 @@ impl LookTiming {
             // ORDER: a request must not stay for a later wait.
             biased;
             () = self.request.notified() => {}
+            _ = waiter_count.wait_for(|count| *count > 0) => {}
             _ = timeout(PATIENCE, has_paused) => {}
         }
     }
 
-    /// Completes when the cluster has a report of the machine as it is now. A look that waits for the patch begins at once.
+    /// Completes when the cluster has a report of the machine as it is now. Meanwhile, no look waits for the patch.
     pub async fn until_reported(&self) {
         let mut is_outdated = self.is_report_outdated.subscribe();
-        if *is_outdated.borrow() {
-            self.request_look();
-        }
+        let _waiter = Waiter::new(&self.waiter_count);
         if timeout(PATIENCE, is_outdated.wait_for(|is_outdated| !is_outdated)).await.is_err() {
             self.overdue.notify_one();
             let _ = timeout(CONFIRMATION_LIMIT, is_outdated.wait_for(|is_outdated| !is_outdated)).await;
@@ -144,6 +162,8 @@ mod tests {
     async fn patch_and_look_do_not_wait_for_each_other() {
         let look = async |timing: &LookTiming| {
             timing.until_look_is_due().await;
+            // The machine has changed during the first look.
+            timing.until_look_is_due().await;
             REPORT(timing);
         };
         let both = async |timing: &LookTiming| {
@@ -151,5 +171,15 @@ mod tests {
             tokio::join!(look(timing), timing.until_reported());
         };
         assert_eq!(seconds_of(both, BEGIN, &[]).await, 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn look_waits_for_the_patch_again_after_the_report() {
+        let in_turn = async |timing: &LookTiming| {
+            CHANGE(timing);
+            timing.until_reported().await;
+            timing.until_look_is_due().await;
+        };
+        assert_eq!(seconds_of(in_turn, BEGIN, &[(3, REPORT), (10, END)]).await, 15);
     }
 }
