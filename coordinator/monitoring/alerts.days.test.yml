@@ -1,8 +1,23 @@
-# Like alerts.test.yml, for the rules that wait for days. Each series has one sample an hour, which keeps the test quick.
+# Like alerts.test.yml, for the rules that wait for days. They are evaluated once an hour, which keeps the test quick.
 rule_files:
   - alerts.yml
 evaluation_interval: 1h
 tests:
+  # After a day, a slow scan leaves m1 without counts for ten minutes.
+  - interval: 10m
+    input_series:
+      - series: 'rollcall_node_left_out_security_updates{job="a", instance="p1", node="m1"}'
+        values: 1x143 stale 1x150
+    alert_rule_test:
+      - alertname: RollcallMachineUnpatched
+        eval_time: 49h
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, node: m1, need: security updates}
+            exp_annotations:
+              summary: Machine m1 in a has needed security updates for two days.
+              description: >-
+                Run `rollcall patch --dry-run --nodes m1`. It shows what a patch would do, and what it leaves out.
+
   # The count of m1 changes, but never to 0. m2 is patched within a day. The lists of m4 are from a week before the start.
   - interval: 1h
     input_series:

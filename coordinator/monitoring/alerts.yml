@@ -201,16 +201,22 @@ groups:
   - name: rollcall-updates
     rules:
       # A nightly patch clears each need in time. Units on replaced files raise nothing, because a patch only lists some.
+      # A node has no counts during a slow scan. That gap must not restart the two days.
       - alert: RollcallMachineUnpatched
         expr: |
           max by (job, node, need) (
-            label_replace(rollcall_node_security_updates > 0, "need", "security updates", "", "")
-            or label_replace(rollcall_node_left_out_security_updates > 0, "need", "security updates", "", "")
-            or label_replace(rollcall_node_unclassified_updates > 0, "need", "unclassified updates", "", "")
-            or label_replace(rollcall_node_updates_unknown > 0, "need", "a check for updates", "", "")
-            or label_replace(rollcall_node_reboot_due > 0, "need", "a reboot", "", "")
+            label_replace(last_over_time(rollcall_node_security_updates[30m]) > 0, "need", "security updates", "", "")
             or label_replace(
-              time() - rollcall_node_package_lists_timestamp_seconds > 7 * 86400, "need", "new package lists", "", ""
+              last_over_time(rollcall_node_left_out_security_updates[30m]) > 0, "need", "security updates", "", ""
+            )
+            or label_replace(
+              last_over_time(rollcall_node_unclassified_updates[30m]) > 0, "need", "unclassified updates", "", ""
+            )
+            or label_replace(rollcall_node_updates_unknown > 0, "need", "a check for updates", "", "")
+            or label_replace(last_over_time(rollcall_node_reboot_due[30m]) > 0, "need", "a reboot", "", "")
+            or label_replace(
+              time() - last_over_time(rollcall_node_package_lists_timestamp_seconds[30m]) > 7 * 86400,
+              "need", "new package lists", "", ""
             )
           )
         for: 2d
