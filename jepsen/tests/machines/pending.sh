@@ -175,14 +175,14 @@ night_names_exactly_the_security_updates_that_remain() {
 # Only a scan calls dpkg-query at the lowest priority.
 night_says_unknown_after_a_slow_or_a_failed_scan() {
     [ "$MANAGER" = apt ] || return 0
-    on m1 cp /usr/bin/dpkg-query /root
+    on m1 cp /usr/bin/dpkg-query /opt
     install /dev/stdin "$SITE/m1/usr/bin/dpkg-query" <<'END'
 #!/bin/sh
 if [ "$(nice)" = 19 ]; then
     while [ -e /mnt/slow-scan ]; do sleep 0.5; done
     [ ! -e /mnt/failing-scan ] || exit 2
 fi
-exec /root/dpkg-query "$@"
+exec /opt/dpkg-query "$@"
 END
     expect_counts "1 1 0"
     touch "$SITE/shared/slow-scan"
@@ -194,7 +194,7 @@ END
     publish_security_update slow 6.2
     start_night --exclude slow
     expect "unknown on m1" security_after_night
-    on m1 mv /root/dpkg-query /usr/bin
+    on m1 mv /opt/dpkg-query /usr/bin
     start_night
     expect '' security_after_night
     rollcall schedule remove nightly
