@@ -188,6 +188,8 @@ END
     touch "$SITE/shared/slow-scan"
     start_night
     expect "unknown on m1" security_after_night
+    # `doctor` still needs the earlier scan's facts.
+    expect "1 *has not ended yet" pending '"\(.blocked) \(.problem)"'
     rm "$SITE/shared/slow-scan"
     expect_counts "0 0 0"
     touch "$SITE/shared/failing-scan"

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_packages::{Folders, Pending};
-use rollcall_steps::Report;
+use rollcall_steps::{PendingUpdates, Report};
 use tokio::sync::{oneshot, watch};
 
 use self::changes::Changes;
@@ -24,7 +24,9 @@ use crate::tools::package_worker::{Question, ask};
 /// BOUND: the time for one look, which has the lowest priority.
 const LIMIT: Duration = Duration::from_secs(600);
 
-/// The result of the last look. `None` from a change of the machine until the next look has ended or is overdue.
+const OVERDUE: &str = "the agent's scan for updates has not ended yet";
+
+/// The result of the last look. `None` from a change of the machine until the next look has ended.
 type Look = Option<Arc<Result<Pending, String>>>;
 
 /// Looks at the machine, and reports each changed summary.
@@ -63,21 +65,30 @@ impl PendingReporter {
     async fn report(&self, mut is_wanted: watch::Receiver<bool>, mut has_evidence: watch::Receiver<bool>) {
         let (mut looks, mut progress, mut sent) = (self.latest.subscribe(), self.node.outbox.progress(), None);
         let mut awaited_reply: Option<oneshot::Receiver<()>> = None;
+        let mut is_overdue = false;
         loop {
-            let is_outdated = looks.borrow().is_none() || awaited_reply.is_some();
+            let is_outdated = (looks.borrow().is_none() && !is_overdue) || awaited_reply.is_some();
             self.node.look_timing.set_report_outdated(is_outdated && *is_wanted.borrow());
             tokio::select! {
                 Some(_) = async { Some(awaited_reply.as_mut()?.await) } => awaited_reply = None,
                 _ = looks.changed() => {}
-                () = self.node.look_timing.until_look_is_overdue() => self.note_overdue_look(),
+                () = self.node.look_timing.until_look_is_overdue() => is_overdue = true,
                 // A service may have adopted packages.
                 _ = progress.changed() => {}
                 Ok(()) = is_wanted.changed() => sent = None,
                 Ok(()) = has_evidence.changed() => sent = None,
             }
-            let Some(found) = looks.borrow_and_update().clone().filter(|_| *is_wanted.borrow()) else { continue };
-            let found = if *has_evidence.borrow() { found } else { Arc::new(summary::with_blocked_as_pending(&found)) };
-            let summary = summary::summarize(&found, &summary::packages_of_groups(&self.services.borrow()));
+            let look = looks.borrow_and_update().clone();
+            is_overdue &= look.is_none();
+            let summary = match look {
+                _ if !*is_wanted.borrow() => continue,
+                Some(found) => self.summarize(found, *has_evidence.borrow()),
+                // The earlier fields stay, so that no concern begins or ends with a slow look.
+                None if is_overdue => {
+                    PendingUpdates { problem: OVERDUE.to_owned(), ..sent.clone().unwrap_or_default() }
+                }
+                None => continue,
+            };
             if sent.replace(summary.clone()).as_ref() != Some(&summary) {
                 let (replied, reply) = oneshot::channel();
                 self.node.outbox.push(Report::Pending(Box::new(summary)), Some(Box::new(|_| drop(replied))));
@@ -86,11 +97,9 @@ impl PendingReporter {
         }
     }
 
-    /// The cluster must not take the earlier counts for current.
-    fn note_overdue_look(&self) {
-        self.latest.send_modify(|look| {
-            look.get_or_insert_with(|| Arc::new(Err("the agent's scan for updates has not ended yet".to_owned())));
-        });
+    fn summarize(&self, found: Arc<Result<Pending, String>>, has_evidence: bool) -> PendingUpdates {
+        let found = if has_evidence { found } else { Arc::new(summary::with_blocked_as_pending(&found)) };
+        summary::summarize(&found, &summary::packages_of_groups(&self.services.borrow()))
     }
 }
 
