@@ -310,6 +310,8 @@ fn wide_seeds_with_rare_timing_violate_nothing() {
     simulate_wide(&["--seed", "6207"]);
     // A service starts after its lock's ready stage, and begins to drain just before commit point B is answered.
     simulate_wide(&["--seed", "5638"]);
+    // A step's packages break the other service just after its rollout has begun to roll back.
+    simulate_wide(&["--seed", "819"]);
 }
 
 /// The campaign's counters must show that these seeds reach each rule for sets, domains and nodes that are out.

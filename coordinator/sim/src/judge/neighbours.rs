@@ -2,7 +2,7 @@
 //!
 //! INVARIANT I-53. The machines say what they break and which checks pass, and the log says what succeeds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::RolloutId;
 use rollcall_rollout::{Event, Phase, StepChange};
@@ -13,12 +13,18 @@ use super::Violation;
 #[derive(Default)]
 pub(super) struct Neighbours {
     broken: BTreeSet<(String, RolloutId)>,
+    /// The rollouts that roll back, each with the nodes whose way back has begun.
+    rollbacks: BTreeMap<RolloutId, BTreeSet<String>>,
 }
 
 impl Neighbours {
     /// Records that a step of `rollout` has broken a member which the log knew as healthy at commit point B.
     pub fn broken(&mut self, node: &str, rollout: RolloutId) {
-        self.broken.insert((node.to_owned(), rollout));
+        // A forward step can still install before its agent hears of the rollback.
+        let is_late_forward_step = self.rollbacks.get(&rollout).is_some_and(|begun| !begun.contains(node));
+        if !is_late_forward_step {
+            self.broken.insert((node.to_owned(), rollout));
+        }
     }
 
     pub fn passed_check(&mut self, node: &str) {
@@ -30,6 +36,11 @@ impl Neighbours {
         match event {
             Event::RollbackBegun { rollout, .. } => {
                 self.broken.retain(|(_, broken_by)| broken_by != rollout);
+                self.rollbacks.entry(*rollout).or_default();
+                None
+            }
+            Event::StepEntered { rollout, name, phase: Phase::Granted, .. } => {
+                self.rollbacks.get_mut(rollout)?.insert(name.to_string());
                 None
             }
             Event::StepEntered { rollout, name, phase: Phase::Succeeded, .. } => self.succeeds(name.as_str(), *rollout),
