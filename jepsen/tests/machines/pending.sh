@@ -186,6 +186,9 @@ exec /opt/dpkg-query "$@"
 END
     expect_counts "1 1 0"
     touch "$SITE/shared/slow-scan"
+    # The agent begins a scan, and then a new session.
+    on m1 sh -c 'touch /etc/apt/apt.conf.d/90empty; systemctl restart rollcall-coordinator'
+    eventually expect "*still looks*" eval 'rollcall updates 2>&1 || true'
     start_night
     expect "unknown on m1" security_after_night
     # `doctor` still needs the earlier scan's facts.
@@ -219,6 +222,18 @@ unfinished_installation_stays_pending() {
     answers 0 "slow 7 7 unclassified pending m1" updates slow
     rm "$SITE/shared/fail"
     on m1 dpkg --configure -a
+    expect_counts "0 0 0"
+}
+
+agent_that_starts_with_broken_settings_says_so_and_scans_after_the_repair() {
+    [ "$MANAGER" = apt ] || return 0
+    echo 'Acquire::Retries "3"' >"$SITE/m1/etc/apt/apt.conf.d/99typo"
+    eventually expect "*99typo*" pending .problem
+    on m1 systemctl stop rollcall-node
+    mv "$SITE/m1/etc/apt/apt.conf.d/"{99typo,98typo}
+    on m1 systemctl start rollcall-node
+    eventually expect "*98typo*" pending .problem
+    rm "$SITE/m1/etc/apt/apt.conf.d/98typo"
     expect_counts "0 0 0"
 }
 
@@ -257,4 +272,5 @@ PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a
     installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
     patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs
     night_names_exactly_the_security_updates_that_remain night_says_unknown_after_a_slow_or_a_failed_scan
-    unfinished_installation_stays_pending due_reboot_and_other_updaters_show idle_agent_does_not_look"
+    unfinished_installation_stays_pending agent_that_starts_with_broken_settings_says_so_and_scans_after_the_repair
+    due_reboot_and_other_updaters_show idle_agent_does_not_look"

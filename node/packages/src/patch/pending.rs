@@ -15,7 +15,7 @@ use super::updaters::{self, Updater};
 use super::wish::RestartRules;
 use crate::error::Result;
 use crate::known_sources::dead_source_mark;
-use crate::manager::{Installed, Manager, Package, detect};
+use crate::manager::{Installed, Manager, Package, detect, detect_if_any};
 use crate::patterns::Patterns;
 use crate::plan::Pin;
 use crate::processes::{Processes, ReplacedFiles, Users, without_usr};
@@ -240,13 +240,14 @@ fn present_owner(manager: &dyn Manager, file: &str) -> Result<Option<String>> {
 }
 
 /// The files and folders whose change may change [`pending`], which itself changes none. Some may not exist.
+/// `None` if the machine has no package manager.
 ///
 /// # Errors
-/// The machine has no package manager.
-pub fn pending_inputs() -> Result<Vec<PathBuf>> {
+/// The package manager can't tell its settings.
+pub fn pending_inputs() -> Result<Option<Vec<PathBuf>>> {
     let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from).chain(UpdaterBlock::files());
-    let manager = detect()?;
-    Ok(manager.state_paths()?.into_iter().chain([dead_source_mark(&manager.shelves())]).chain(others).collect())
+    let Some(manager) = detect_if_any()? else { return Ok(None) };
+    Ok(Some(manager.state_paths()?.into_iter().chain([dead_source_mark(&manager.shelves())]).chain(others).collect()))
 }
 
 #[cfg(test)]

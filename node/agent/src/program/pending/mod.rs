@@ -19,6 +19,7 @@ use self::changes::Changes;
 pub use self::list::Looks;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
+use crate::host::backoff::Backoff;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the time for one look, which has the lowest priority.
@@ -66,6 +67,7 @@ impl PendingReporter {
         let (mut looks, mut progress, mut sent) = (self.latest.subscribe(), self.node.outbox.progress(), None);
         let mut awaited_reply: Option<oneshot::Receiver<()>> = None;
         let mut is_overdue = false;
+        let mut last_found = Arc::new(Err(OVERDUE.to_owned()));
         loop {
             let is_outdated = (looks.borrow().is_none() && !is_overdue) || awaited_reply.is_some();
             self.node.look_timing.set_report_outdated(is_outdated && *is_wanted.borrow());
@@ -80,15 +82,16 @@ impl PendingReporter {
             }
             let look = looks.borrow_and_update().clone();
             is_overdue &= look.is_none();
-            let summary = match look {
-                _ if !*is_wanted.borrow() => continue,
-                Some(found) => self.summarize(found, *has_evidence.borrow()),
+            let is_reportable = look.is_some() || is_overdue;
+            last_found = look.unwrap_or(last_found);
+            if !is_reportable || !*is_wanted.borrow() {
+                continue;
+            }
+            let mut summary = self.summarize(Arc::clone(&last_found), *has_evidence.borrow());
+            if is_overdue {
                 // The earlier fields stay, so that no concern begins or ends with a slow look.
-                None if is_overdue => {
-                    PendingUpdates { problem: OVERDUE.to_owned(), ..sent.clone().unwrap_or_default() }
-                }
-                None => continue,
-            };
+                OVERDUE.clone_into(&mut summary.problem);
+            }
             if sent.replace(summary.clone()).as_ref() != Some(&summary) {
                 let (replied, reply) = oneshot::channel();
                 self.node.outbox.push(Report::Pending(Box::new(summary)), Some(Box::new(|_| drop(replied))));
@@ -111,11 +114,23 @@ pub(super) fn is_system_service() -> bool {
         && Path::new("/run/systemd/system").exists()
 }
 
+/// The paths to watch, or `None` without apt and dnf. A failure counts as a failed look.
+async fn first_inputs(latest: &watch::Sender<Look>) -> Option<Vec<PathBuf>> {
+    // Without the paths, no event tells of a repair.
+    let mut backoff = Backoff::standard();
+    loop {
+        match ask(Question::PendingInputs, LIMIT).await {
+            Ok(inputs) => return inputs,
+            Err(problem) => drop(latest.send_replace(Some(Arc::new(Err(problem))))),
+        }
+        tokio::time::sleep(backoff.next_delay()).await;
+    }
+}
+
 /// Returns only on a machine without apt and dnf.
 async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sender<Look>) {
-    let mut inputs: Vec<PathBuf> = match ask(Question::PendingInputs, LIMIT).await {
-        Ok(inputs) => inputs,
-        Err(error) => return tracing::info!(%error, "pending updates are not reported"),
+    let Some(mut inputs) = first_inputs(latest).await else {
+        return tracing::info!("pending updates are not reported: this machine has neither apt nor dnf");
     };
     loop {
         // ORDER: watch first, so that a change during the look causes another.
@@ -132,6 +147,6 @@ async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sen
         }
         node.look_timing.until_look_is_due().await;
         // A refresh may have added the folder of a repository.
-        inputs = ask(Question::PendingInputs, LIMIT).await.unwrap_or(inputs);
+        inputs = ask(Question::PendingInputs, LIMIT).await.ok().flatten().unwrap_or(inputs);
     }
 }

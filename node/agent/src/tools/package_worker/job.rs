@@ -66,6 +66,6 @@ pub enum Question {
     /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches,
     /// and the patterns are those of its spared units.
     Pending(Folders, Vec<String>),
-    /// Gives the paths whose change may change that.
+    /// Gives the paths whose change may change that, or `None` without a package manager.
     PendingInputs,
 }
