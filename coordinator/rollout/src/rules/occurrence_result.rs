@@ -177,7 +177,11 @@ impl<'a> Stock<'a> {
         let has_got_all = done.is_some_and(|plan| {
             plan.more_left_out_count == 0 && plan.left_out.iter().all(|update| is_upgraded(&update.detail))
         });
-        let Some(pending) = node.pending.as_ref().filter(|_| !has_got_all) else { return SecurityUpdates::NotReported };
+        let pending = match &node.pending {
+            Some(pending) if !has_got_all => pending,
+            None if done.is_some() && !has_got_all => return SecurityUpdates::Unknown,
+            _ => return SecurityUpdates::NotReported,
+        };
         let predates_upgrades = !pending.groups_with_updates.is_empty()
             && pending.groups_with_updates.iter().all(|group| is_upgraded(group.as_str()));
         let may_leave_out =

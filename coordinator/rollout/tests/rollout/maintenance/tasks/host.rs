@@ -65,6 +65,7 @@ impl Host {
     /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `restless`, a group that it breaks,
     /// and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that only reboots, `lock-held` fails
     /// an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds its update missing from the patch.
+    /// `held` leaves out one more update.
     pub fn set_course(&mut self, words: &[&str]) {
         self.course = words.iter().map(|word| (*word).to_owned()).collect();
     }
@@ -112,15 +113,16 @@ impl Host {
     /// Its needs without the suspect versions.
     fn plan_for(&self, order: &TaskOrder) -> PatchPlan {
         let mut plan = self.needs.clone();
+        let left_out = |reason: &str| LeftOutPackage {
+            name: "curl".to_owned(),
+            version: "2.0".to_owned(),
+            reason: reason.to_owned(),
+            detail: String::new(),
+        };
         if self.goes("unlisted") {
-            let update = LeftOutPackage {
-                name: "curl".to_owned(),
-                version: "2.0".to_owned(),
-                reason: "not_in_set".to_owned(),
-                detail: String::new(),
-            };
-            return PatchPlan { left_out: vec![update], ..PatchPlan::default() };
+            return PatchPlan { left_out: vec![left_out("not_in_set")], ..PatchPlan::default() };
         }
+        plan.left_out.extend(self.goes("held").then(|| left_out("held")));
         if let Some(heeded) = order.keep_going.as_ref().filter(|_| !self.goes("stubborn")) {
             plan.changes
                 .retain(|change| heeded.barred.get(&change.name).is_none_or(|barred| !barred.contains(&change.to)));
