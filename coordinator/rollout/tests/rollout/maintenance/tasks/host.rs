@@ -167,7 +167,8 @@ impl Host {
             *self.starts.entry(order.rollout).or_default() += u32::from(!is_patch);
             self.begun = Some((turn.fence, stopped, None));
             if is_patch {
-                self.needs.changes = self.plan_for(order).changes;
+                let plan = self.plan_for(order);
+                (self.needs.changes, self.needs.left_out) = (plan.changes, plan.left_out);
                 self.installed.extend(self.needs.changes.iter().map(|change| format!("{}={}", change.name, change.to)));
             }
         }
