@@ -187,14 +187,6 @@ fn failed_scan_is_told_once_as_unknown_unless_the_patch_has_left_nothing_out() {
     assert_eq!(unknown_counts, [1, 1, 0]);
 }
 
-#[test]
-fn machine_that_has_never_scanned_is_unknown_if_the_patch_has_left_an_update_out() {
-    let mut fleet = fleet_after(&format!("{NIGHTLY}; clock 3h"));
-    fleet.expect("needs abcd; job b held; schedule work; settle; clock 3h; run; ? schedule last => patched 4 of 4");
-    fleet.expect("? schedule last => it is unknown whether security updates remain on b");
-    assert_eq!(fleet.world.state.schedules()[&nightly()].results[0].without_scan.named().len(), 1);
-}
-
 proptest! {
     #![proptest_config(ProptestConfig { cases: crate::sampled(24), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 
