@@ -10,7 +10,7 @@ SLOW_BUDGET_SECONDS=2400
 # BOUND: the run waits for its longest test, whatever the sum is.
 LONGEST_TEST_SECONDS=1000
 # The first build on a machine for which the table's times hold.
-USUAL_BUILD_SECONDS=400
+USUAL_BUILD_SECONDS=250
 # A quicker test runs on every commit, and uses the budget too.
 SLOW_SECONDS=40
 TRAILER=Slow-Test
@@ -144,6 +144,7 @@ fill_budget() {
 
 # refit_budget BUILD_SECONDS: a long build shows a slower machine. Each slow test takes longer there, and so do all other suites,
 # which leave nothing of the 45 minutes at half the speed. The quick tests and those of trailers keep their two thirds.
+# Once no budget is left, the searches shrink too.
 refit_budget() {
     local percent=$(($1 * 100 / USUAL_BUILD_SECONDS))
     # The noise of one machine changes nothing.
@@ -152,6 +153,10 @@ refit_budget() {
     budget_seconds=$((percent < 200 ? SLOW_BUDGET_SECONDS * (200 - percent) / 100 : 0))
     echo "The build took $1 s instead of $USUAL_BUILD_SECONDS s, so the budget shrinks, and each test counts with $percent % of its time."
     fill_budget "${!reason_of_chosen[@]}"
+    [ "$budget_seconds" = 0 ] || return 0
+    is_short_of_time=yes
+    export ROLLCALL_SAMPLE=1
+    echo "The searches try only a sample. To run them whole: scripts/test --system units rollout simulation seeds"
 }
 
 # Whether the filter names tests. One with only --skip does not.

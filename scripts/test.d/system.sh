@@ -8,6 +8,8 @@ SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts o
 LAST_SUITES=(check)
 SYSTEM_SUITES=("${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
 FULL_RUN_SUITES=(fuzz all-packs old-glibc)
+# `refit_budget` sets it on a slow machine.
+is_short_of_time=''
 
 declare -A SUITE_SUMMARIES=(
     [lint]="scripts/lint"
@@ -197,11 +199,12 @@ queue_seeds() {
         last_full=10000 last_quick=10000 last_wide=10000 simulator=$TARGET/checked/rollcall-sim
         build_programs checked rollcall-sim
     fi
+    queue_simulator --seed $((100000 + $(commit_number seeds))) --iterations 3
+    [ -z "$is_short_of_time" ] || return 0
     # The simulator's own tests run the first 3 full seeds, and the first 12 quick and wide ones.
     queue_simulator --seed 4 --iterations $((last_full - 3))
     queue_simulator --size quick --seed 13 --iterations $((last_quick - 12))
     queue_simulator --size wide --seed 13 --iterations $((last_wide - 12))
-    queue_simulator --seed $((100000 + $(commit_number seeds))) --iterations 3
 }
 
 queue_simulator() {

@@ -85,10 +85,22 @@ fn slow_build_leaves_room_for_fewer_tests_in_the_same_order() {
             "commit 'Slow-Test: t::a'; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}; print_chosen_tests"
         ))
     };
-    assert_eq!(chosen_in(&plan_after(500)).len(), 6);
-    for (build_seconds, counts) in [(520, [1, 1, 1]), (600, [1, 0, 1]), (880, [1, 0, 0])] {
+    assert_eq!(chosen_in(&plan_after(312)).len(), 6);
+    for (build_seconds, counts) in [(325, [1, 1, 1]), (375, [1, 0, 1]), (550, [1, 0, 0])] {
         let plan = plan_after(build_seconds);
         assert_eq!(["trailer", "changed", "hash"].map(|reason| chosen_for(reason, &plan).len()), counts, "{plan}");
+    }
+}
+
+#[test]
+fn searches_shrink_only_when_no_budget_is_left_and_the_run_says_so() {
+    for (build_seconds, is_sample, seed_jobs) in [(499, false, 4), (500, true, 1)] {
+        let output = in_repository(&format!(
+            "unset ROLLCALL_SAMPLE; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}
+            echo sample=$(printenv ROLLCALL_SAMPLE); programs=. queue_seeds"
+        ));
+        assert_eq!(["sample=1", "only a sample"].map(|text| output.contains(text)), [is_sample; 2], "{output}");
+        assert_eq!(output.lines().filter(|line| line.starts_with("seeds ")).count(), seed_jobs, "{output}");
     }
 }
 
