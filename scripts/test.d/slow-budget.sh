@@ -144,7 +144,7 @@ fill_budget() {
 
 # refit_budget BUILD_SECONDS: a long build shows a slower machine. Each slow test takes longer there, and so do all other suites,
 # which leave nothing of the 45 minutes at half the speed. The quick tests and those of trailers keep their two thirds.
-# Once no budget is left, the searches shrink too.
+# Once no budget is left, the searches shrink too, unless the user has named the suites.
 refit_budget() {
     local percent=$(($1 * 100 / USUAL_BUILD_SECONDS))
     # The noise of one machine changes nothing.
@@ -153,10 +153,14 @@ refit_budget() {
     budget_seconds=$((percent < 200 ? SLOW_BUDGET_SECONDS * (200 - percent) / 100 : 0))
     echo "The build took $1 s instead of $USUAL_BUILD_SECONDS s, so the budget shrinks, and each test counts with $percent % of its time."
     fill_budget "${!reason_of_chosen[@]}"
-    [ "$budget_seconds" = 0 ] || return 0
+    [ "$budget_seconds" = 0 ] && [ ${#named_suites[@]} = 0 ] || return 0
     is_short_of_time=yes
     export ROLLCALL_SAMPLE=1
-    echo "The searches try only a sample. To run them whole: scripts/test --system units rollout simulation seeds"
+}
+
+print_sampled_searches() {
+    [ -z "$is_short_of_time" ] ||
+        echo "The build was slow, so some searches tried only a sample. To run them whole: scripts/test --system units rollout simulation seeds"
 }
 
 # Whether the filter names tests. One with only --skip does not.

@@ -7,7 +7,7 @@ use crate::output_of;
 const BUDGET_SECONDS: u32 = 2400;
 
 const LOAD_SCRIPTS: &str = r#". scripts/needs.sh; for part in scripts/test.d/*.sh; do . "$part"; done
-    with_system=yes only_slow= is_quick= test_filter=() waiting_programs=(machines)
+    with_system=yes only_slow= is_quick= test_filter=() named_suites=() waiting_programs=(machines)
     load_slow_tests"#;
 
 /// Runs the steps in a new repository with today's scripts. Its tests are `t::a` to `t::l`, each with 400 s and a file in
@@ -94,13 +94,15 @@ fn slow_build_leaves_room_for_fewer_tests_in_the_same_order() {
 
 #[test]
 fn searches_shrink_only_when_no_budget_is_left_and_the_run_says_so() {
-    for (build_seconds, is_sample, seed_jobs) in [(499, false, 4), (500, true, 1)] {
+    for (build_seconds, suites, is_sample) in [(499, "", false), (500, "", true), (500, "cluster seeds", false)] {
         let output = in_repository(&format!(
-            "unset ROLLCALL_SAMPLE; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}
+            "unset ROLLCALL_SAMPLE; {LOAD_SCRIPTS}; named_suites=({suites})
+            fill_budget; refit_budget {build_seconds}; print_sampled_searches
             echo sample=$(printenv ROLLCALL_SAMPLE); programs=. queue_seeds"
         ));
         assert_eq!(["sample=1", "only a sample"].map(|text| output.contains(text)), [is_sample; 2], "{output}");
-        assert_eq!(output.lines().filter(|line| line.starts_with("seeds ")).count(), seed_jobs, "{output}");
+        let seed_jobs = output.lines().filter(|line| line.starts_with("seeds ")).count();
+        assert_eq!(seed_jobs, if is_sample { 1 } else { 4 }, "{output}");
     }
 }
 
