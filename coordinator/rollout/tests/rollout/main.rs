@@ -31,7 +31,7 @@ mod requests;
 mod tables;
 mod verbs;
 
-/// The number of cases of a property test. Plain `scripts/test` asks for a sample, which is the first quarter.
+/// The number of cases of a property test. `scripts/test` can ask for a sample, which is the first quarter.
 fn sampled(cases: u32) -> u32 {
     if std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1") { cases / 4 } else { cases }
 }
