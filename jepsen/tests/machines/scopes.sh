@@ -3,11 +3,12 @@
 . one-node.sh
 
 # The service clears its environment and starts a daemon. It stops on INT only, and slowly.
+# systemd signals a scope until it finds no new process, so the handler's own commands must ignore INT.
 write_releases() {
     local version
     cat >"$SITE/m1/app" <<'END'
 trap '' TERM
-trap 'sleep 0.5; echo "network: $(systemctl is-active systemd-networkd)"; exit' INT
+trap 'trap "" INT; sleep 0.5; echo "network: $(systemctl is-active systemd-networkd)"; exit' INT
 setsid sleep 7777 &
 echo $$ >>/mnt/starts
 wait
@@ -50,5 +51,5 @@ eventually expect 1 eval 'scopes | wc -l'
 
 # A shutdown uses the service's own signal while the network is up, keeps its output, and restarts nothing.
 shut_down m1
-expect 2 grep -cx 'network: active' "$SITE/m1/var/lib/rollcall-node/svc/app.default/logs/run.log"
+expect $'network: active\nnetwork: active' cat "$SITE/m1/var/lib/rollcall-node/svc/app.default/logs/run.log"
 expect 2 grep -c . "$SITE/shared/starts"
