@@ -34,6 +34,7 @@ PUBLIC_MODULES = {
     "http_body": "tonic::codegen",
     "hyper_util::rt": "hyper_util::rt",
     "prost::encoding": "prost::encoding",
+    "rustls::client::builder": "rustls::client",
     "rustls::crypto": "rustls::crypto",
     "rustls_pki_types": "rustls::pki_types",
     "serde_core::de": "serde::de",

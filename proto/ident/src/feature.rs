@@ -27,8 +27,8 @@ macro_rules! features {
     };
 }
 
-// Version 0.1.0 has level 1, 0.2.0 has level 5, 0.3.0 has level 6, 0.4.0 has level 7, and 0.5.0 has level 8.
-// A released level never changes.
+// Version 0.1.0 has level 1, 0.2.0 has level 5, 0.3.0 has level 6, 0.4.0 has level 7, 0.5.0 has level 8, and
+// 0.6.0 has level 9. A released level never changes.
 features! {
     level 2 {
         /// A soak ends with a health check that the cluster asks for.

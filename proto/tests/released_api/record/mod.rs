@@ -15,3 +15,5 @@ mod commit_b7e72c6;
 mod commit_1d5ae79;
 #[rustfmt::skip]
 mod commit_ad26af6;
+#[rustfmt::skip]
+mod commit_976141e;
