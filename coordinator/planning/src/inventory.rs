@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{GroupName, natural_key};
+use rollcall_ident::{GroupName, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_release::recipes::Pack;
 use rollcall_upgrades::adopt::Sighting;
@@ -30,7 +30,7 @@ impl Inspected {
             inventory: answer.inventory.unwrap_or_default(),
         });
         let mut nodes: Vec<Self> = nodes.collect();
-        nodes.sort_by_cached_key(|node| natural_key(&node.name));
+        nodes.stable_sort_by_key(|node| natural_key(&node.name));
         let warnings =
             nodes.iter().flat_map(|node| node.inventory.warnings.iter().map(|text| (&*node.name, text.clone())));
         cluster.warn_of(&warnings.collect());

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use rollcall_ident::StableSort as _;
+
 use crate::{NodeTexts, Refusal, VersionSets};
 
 /// A package's name and a version.
@@ -101,7 +103,7 @@ impl Survey {
     /// There is no reason to start the patch. A machine that could not be asked may have updates all the same.
     pub fn check_work(&self) -> Result<(), Refusal> {
         let mut missed: Vec<String> = self.offline.iter().chain(&self.too_old).cloned().collect();
-        missed.sort_by_cached_key(|name| rollcall_ident::natural_key(name));
+        missed.stable_sort_by_key(|name| rollcall_ident::natural_key(name));
         let unread: Vec<String> =
             self.plans().filter(|(_, plan)| plan.has_dead_source).map(|(node, _)| node.to_owned()).collect();
         match self.busy_count() {

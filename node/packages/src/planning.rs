@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::StableSort as _;
+
 use crate::error::{Error, Result};
 use crate::history::{Entry, History};
 use crate::manager::{Installed, Manager, Offer};
@@ -130,7 +132,9 @@ impl Planner<'_> {
                 solved.changes.push(Change { name: pin.name.clone(), from, to: Some(pin.version.clone()) });
             }
         }
-        solved.changes.sort_by_key(|change| (!pins.iter().any(|it| it.name == change.name), !own.names(&change.name)));
+        solved
+            .changes
+            .stable_sort_by_key(|change| (!pins.iter().any(|it| it.name == change.name), !own.names(&change.name)));
         Ok(solved)
     }
 
@@ -224,7 +228,7 @@ pub(crate) fn moved_groups(claims: &[Claim], changes: &[Change]) -> Vec<String> 
         changes.iter().any(|change| change.from != change.to && claim.package.names.contains(&change.name))
     };
     let mut groups: Vec<String> = claims.iter().filter(moves).map(|claim| claim.group.clone()).collect();
-    groups.sort();
+    groups.stable_sort();
     groups.dedup();
     groups
 }

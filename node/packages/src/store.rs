@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
+use rollcall_ident::StableSort as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -81,7 +82,7 @@ pub(crate) fn text_of(path: impl AsRef<Path>) -> Result<String> {
 pub(crate) fn entries_of(folder: impl AsRef<Path>) -> Result<Vec<PathBuf>> {
     let list = || fs::read_dir(&folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<PathBuf>>>();
     let mut paths = unless_missing(list()).map_err(Error::at(folder.as_ref()))?.unwrap_or_default();
-    paths.sort();
+    paths.stable_sort();
     Ok(paths)
 }
 

@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rollcall_ident::StableSort as _;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result, retry_while_busy};
@@ -396,7 +397,7 @@ impl Transactions {
         if !changes.is_empty() || History::load(records)?.unfinished().is_some() {
             let running = systemd::running_among(&units.restarted)?;
             history.stopped_units.extend(running.iter().cloned());
-            history.stopped_units.sort();
+            history.stopped_units.stable_sort();
             history.stopped_units.dedup();
             // CRASH: from here on, the next call resumes or takes back, and starts the units.
             history.store(records)?;

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use rollcall_ident::StableSort as _;
+
 use crate::error::Result;
 use crate::patterns::Patterns;
 use crate::systemd::{self, Properties};
@@ -207,7 +209,7 @@ impl Units {
     /// Those of the units whose restart restarts all of them, each once where the dependencies allow that.
     pub fn roots_among<'a>(&'a self, units: &'a BTreeSet<String>) -> Vec<&'a str> {
         let mut widest_first: Vec<&str> = units.iter().map(String::as_str).collect();
-        widest_first.sort_by_key(|unit| std::cmp::Reverse(self.reach_of(unit).len()));
+        widest_first.stable_sort_by_key(|unit| std::cmp::Reverse(self.reach_of(unit).len()));
         let mut reached = BTreeSet::new();
         widest_first.retain(|unit| {
             let is_root = !reached.contains(unit);

@@ -31,6 +31,7 @@ mod released;
 mod safeguards;
 mod set_names;
 mod setting_change;
+mod sort;
 mod text;
 mod time;
 mod unit_name;
@@ -60,6 +61,8 @@ pub use release::{PackageName, ReleaseIdent};
 pub use safeguards::{Safeguards, Verification};
 pub use set_names::{MAX_SETS, SetNames, SetNamesError};
 pub use setting_change::SettingChange;
+#[doc(hidden)]
+pub use sort::StableSort;
 pub use time::{ClusterTime, Millis, WallTime};
 pub use unit_name::UnitName;
 pub use version::version_text;

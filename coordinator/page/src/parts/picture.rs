@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 
 use super::codes::in_words;
@@ -93,7 +94,7 @@ fn legend(schedule: &v1::Schedule) -> Markup {
         let (tone, sign) = tone_of(status);
         (TONES.iter().position(|known| *known == tone), !SOLID.contains(&status), sign)
     };
-    statuses.sort_by_key(|status| look(status));
+    statuses.stable_sort_by_key(|status| look(status));
     html! {
         ul.legend.signs {
             @for alike in statuses.chunk_by(|one, other| look(one) == look(other)) {

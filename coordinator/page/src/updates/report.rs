@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 
 use super::{Doubt, csv_line, pending_in_words};
@@ -113,7 +113,7 @@ impl UpdateReport {
 
     /// Puts the machines into the order of their names. Call it after the last answer.
     pub fn sort(&mut self) {
-        self.machines.sort_by_cached_key(|machine| natural_key(&machine.answer.node_name));
+        self.machines.stable_sort_by_key(|machine| natural_key(&machine.answer.node_name));
     }
 
     /// The machines.
@@ -134,7 +134,7 @@ impl UpdateReport {
         for machine in &self.machines {
             machine.places.iter().for_each(|place| rows[*place as usize].nodes.push(&machine.answer.node_name));
         }
-        rows.sort_by_key(|PackageRow { update, .. }| {
+        rows.stable_sort_by_key(|PackageRow { update, .. }| {
             let update = *update;
             (
                 update.class != "security",

@@ -1,6 +1,7 @@
 //! The list of nodes.
 
 use maud::{Markup, html};
+use rollcall_ident::StableSort as _;
 use rollcall_proto::{ShortName as _, v1};
 
 use super::{Drawn, Input};
@@ -81,6 +82,6 @@ pub(super) fn state(node: &v1::Node) -> Markup {
 
 pub(super) fn labels(node: &v1::Node) -> String {
     let mut labels: Vec<String> = node.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    labels.sort();
+    labels.stable_sort();
     labels.join(", ")
 }

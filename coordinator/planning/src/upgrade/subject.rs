@@ -1,6 +1,6 @@
 //! A group as the planner reads it.
 
-use rollcall_ident::{GroupName, ReleaseIdent, natural_key};
+use rollcall_ident::{GroupName, ReleaseIdent, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_upgrades::Refusal;
 
@@ -30,8 +30,8 @@ impl Subject {
     pub(super) async fn find<C: Cluster>(name: &GroupName, cluster: &C) -> Result<Option<Self>, C::Error> {
         let Some(found) = cluster.group(name).await? else { return Ok(None) };
         let mut group = found.group.unwrap_or_default();
-        group.members.sort_by_cached_key(|member| natural_key(&member.node_name));
-        group.left_out_nodes.sort_by_cached_key(|name| natural_key(name));
+        group.members.stable_sort_by_key(|member| natural_key(&member.node_name));
+        group.left_out_nodes.stable_sort_by_key(|name| natural_key(name));
         let spec = group.spec.clone().unwrap_or_default();
         let stored = cluster.stored(spec.package()).await?;
         let trusted = found.trusted_groups.iter().filter_map(|other| other.parse().ok()).collect();

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::StableSort as _;
+
 /// For each group that follows another, the name of that other one.
 #[derive(Debug, Clone, Default)]
 pub struct Followed(pub BTreeMap<String, String>);
@@ -14,7 +16,7 @@ impl Followed {
 
     /// Sorts the groups so that each comes after those that it follows. Otherwise their order stays.
     pub fn sort<Name: AsRef<str>>(&self, groups: &mut [Name]) {
-        groups.sort_by_cached_key(|group| self.chain(group.as_ref()).count());
+        groups.stable_sort_by_key(|group| self.chain(group.as_ref()).count());
     }
 
     /// Whether one of the two follows the other.

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use rollcall_ident::StableSort as _;
+
 use super::parse;
 use crate::error::Result;
 use crate::manager::Installed;
@@ -35,7 +37,7 @@ pub(super) fn settle(installed: &mut Installed, table: &str, native: &str) -> Re
         }
         let mut each: Vec<_> =
             table.lines().filter_map(|line| parse::installed(line, native).0.remove(&name)).collect();
-        each.sort_by(|left, right| compare_rpm(&left.version, &right.version));
+        each.stable_sort_by(|left, right| compare_rpm(&left.version, &right.version));
         installed.0.extend(each.pop().map(|highest| (name.clone(), highest)));
         installed.0.extend(each.into_iter().map(|older| (format!("{name}-{}", older.version), older)));
     }

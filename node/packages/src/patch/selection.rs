@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rollcall_ident::StableSort as _;
+
 use super::outcome::{LeftOut, Omission, Urgency};
 use super::wish::PatchWish;
 use crate::error::{Error, Result};
@@ -48,7 +50,7 @@ impl Selector<'_> {
         let unmoved = unfinished.iter().filter(|pin| !wanted.iter().any(|it| it.name == pin.name));
         let mut search = Search { accepted: unmoved.cloned().collect(), ..Search::default() };
         // Packages from one source mostly need each other.
-        wanted.sort_by_key(|pin| self.source_of(pin));
+        wanted.stable_sort_by_key(|pin| self.source_of(pin));
         while !wanted.is_empty() {
             let count_before = search.accepted.len();
             search.refused.clear();
@@ -61,7 +63,7 @@ impl Selector<'_> {
             let failure = |reason| Error::Failed(format!("can't finish installing {}: {reason}", listed(unfinished)));
             search.changes = self.attempt(&search.accepted)?.map_err(failure)?;
         }
-        search.changes.sort_by(|left, right| left.name.cmp(&right.name));
+        search.changes.stable_sort_by(|left, right| left.name.cmp(&right.name));
         Ok(Selection { left_out: self.left_out(&search), changes: search.changes })
     }
 

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant, SystemTime};
 pub use exit::{has_pidfds, watch_exit};
 use interpreters::Interpreter;
 use owned::OwnedFiles;
+use rollcall_ident::StableSort as _;
 use rustix::event::{PollFd, PollFlags, poll};
 use serde::{Deserialize, Serialize};
 
@@ -165,7 +166,7 @@ impl Processes {
         for pid in entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()) {
             processes.extend(unless_gone(pid, Process::read(pid, &own))?.flatten());
         }
-        processes.sort_by_key(|process| process.pid);
+        processes.stable_sort_by_key(|process| process.pid);
         Ok(Self(processes))
     }
 
