@@ -78,7 +78,7 @@ pub use model::log::{
     Actor, CheckedStatus, Command, DownloadReport, FetchedReport, Hello, LogEntry, NodeReport, PrefetchReport,
     Proposal, Report, RolloutVerb, SequenceReport, ServiceStatus, Stamp, StepEvent, StepReport,
 };
-pub use model::map::Map;
+pub use model::map::{Map, MapKey, MapValue};
 pub use model::notify::{
     EndedConcern, Ending, GroupFacts, LostPart, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind,
     NotifyCommand, NotifyEvent, NotifyRejection, OutageFacts, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId,

@@ -12,7 +12,7 @@ use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, RolloutId, UserNam
 use super::Transition;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernRecord, Subject};
 use crate::model::disruption::Disruption;
-use crate::model::map::Map;
+use crate::model::map::{Map, MapKey, MapValue};
 use crate::model::notify::{EndedConcern, Ending, Notice, NoticeKind, Topic};
 use crate::model::problem::{Problem, ProblemKey};
 use crate::model::state::{Agenda, DeadlineKey, Group, Lock, Node, Rollout, State};
@@ -97,7 +97,7 @@ fn has_deadline_of_concern(deadlines: &Agenda<ClusterTime, DeadlineKey>) -> bool
     deadlines.first_in(reboots).or_else(|| deadlines.first_in(locks)).is_some()
 }
 
-fn changed<'a, K: Ord + Clone, V: Clone + PartialEq>(
+fn changed<'a, K: MapKey, V: MapValue + PartialEq>(
     earlier: &'a Map<K, V>,
     now: &'a Map<K, V>,
 ) -> impl Iterator<Item = &'a K> {

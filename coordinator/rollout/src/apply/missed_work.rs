@@ -7,7 +7,7 @@
 //! INVARIANT I-64: a returning node stays out, and only the step of that work undrains a service. A catch-up does a
 //! rollback, and a rollout with one step repeats a restart. `rules/drains.rs` says what is owed.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::answer::Cause;
@@ -180,6 +180,6 @@ impl DrainRecord {
         let place = |kind| [RolloutKind::Rollback, RolloutKind::Reboot].iter().position(|it| *it == kind).unwrap_or(2);
         self.missed.retain(|earlier| (&earlier.group, earlier.kind) != (&work.group, work.kind));
         self.missed.push(work);
-        self.missed.sort_by_key(|work| place(work.kind));
+        self.missed.stable_sort_by_key(|work| place(work.kind));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, GroupName, NodeId, ReleaseIdent, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, ReleaseIdent, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::answer::{Cause, NameList};
@@ -190,7 +190,7 @@ impl Transition<'_> {
     pub(super) fn kept_members(&self, rollout: &Rollout) -> Option<Cause> {
         let kept = rollout.steps.values().filter(|step| step.skipped == Some(SkipCause::Kept));
         let mut names: Vec<_> = kept.map(|step| self.state.name_of(step.node)).collect();
-        names.sort_by_cached_key(|name| rollcall_ident::natural_key(name.as_str()));
+        names.stable_sort_by_key(|name| rollcall_ident::natural_key(name.as_str()));
         (!names.is_empty()).then(|| Cause::MembersKept { nodes: NameList::of(&names, names.len()) })
     }
 
@@ -291,6 +291,6 @@ fn releases_to_forget(state: &State, group: &Group) -> Vec<ReleaseIdent> {
     let in_use: BTreeSet<ReleaseIdent> =
         of_members.chain(origins).chain(&group.target).map(ReleaseIdent::bare).collect();
     let mut unused: Vec<_> = known.iter().filter(|(release, _)| !in_use.contains(release)).collect();
-    unused.sort_by_key(|(_, known)| known.noted_at);
+    unused.stable_sort_by_key(|(_, known)| known.noted_at);
     unused.into_iter().take(known.len() + 1 - MAX_KNOWN_RELEASES).map(|(release, _)| release.clone()).collect()
 }

@@ -2,7 +2,7 @@
 //!
 //! They leave the group's target and its skipped members alone, have no rollback, and never quarantine a release.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::answer::{Cause, MaintenanceRejection, NameList, Rejection, Reply};
@@ -57,7 +57,7 @@ impl Transition<'_> {
         let old = connected.filter(|(node, _)| node.capable_session.is_none() || !knows_kind(node, kind));
         let mut names: Vec<_> = old.map(|(node, _)| &node.name).collect();
         if !names.is_empty() {
-            names.sort();
+            names.stable_sort();
             return Err(MaintenanceRejection::AgentTooOld(NameList::of(names.iter().copied(), names.len())).into());
         }
         self.state.has_policy_labels(group)?;

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, GroupName, Hop, PackageName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{Feature, GroupName, Hop, PackageName, ReleaseIdent, Revision, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -211,7 +211,7 @@ impl Transition<'_> {
         let unneeded = store.of_package(package).filter(|(release, _)| !needs.contains_key(release));
         let mut unneeded: Vec<_> =
             unneeded.map(|(release, stored)| (Reverse(stored.revision), release.clone())).collect();
-        unneeded.sort();
+        unneeded.stable_sort();
         for (_, release) in unneeded.into_iter().skip(store.limits.keep_count as usize) {
             self.drop_release(&release);
             self.emit(Event::Store(StoreEvent::ReleaseExpired { release }));

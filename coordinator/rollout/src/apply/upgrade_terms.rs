@@ -6,7 +6,7 @@
 //! queued or before B ─the time is over→ left for later
 //! ```
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{NodeId, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::answer::{Cause, NameList, Reason, WaitingOn};
@@ -182,7 +182,7 @@ impl Transition<'_> {
         let rollout = Some(&self.state.rollouts[&id]).filter(|rollout| rollout.upgrade_terms.is_some())?;
         let left = rollout.steps.values().filter(|step| step.machine().left_for.is_some());
         let mut names: Vec<_> = left.map(|step| self.state.name_of(step.node)).collect();
-        names.sort();
+        names.stable_sort();
         let are_all_skipped = rollout.steps.values().all(|step| step.phase == Phase::Skipped && !step.is_disturbed);
         self.terms_mut(id).has_changed_nothing =
             rollout.awaits_own_approval() || (are_all_skipped && !rollout.steps.is_empty());

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use rollcall_ident::{NodeName, natural_key};
+use rollcall_ident::{NodeName, StableSort as _, natural_key};
 
 use crate::model::answer::NameList;
 
@@ -20,7 +20,7 @@ pub(crate) fn by_commonest_remark<'a, R: Ord>(
     remarks: impl Iterator<Item = (R, &'a NodeName)>,
 ) -> Vec<(NameList, Option<R>)> {
     let mut shown = Vec::from_iter(grouped(remarks));
-    shown.sort_by_key(|(_, names)| Reverse(names.len()));
+    shown.stable_sort_by_key(|(_, names)| Reverse(names.len()));
     let left_out: Vec<&NodeName> = shown.drain(shown.len().min(MAX_REMARKS)..).flat_map(|(_, names)| names).collect();
     let rest = (!left_out.is_empty()).then(|| (listed(left_out), None));
     shown.into_iter().map(|(remark, names)| (listed(names), Some(remark))).chain(rest).collect()
@@ -33,6 +33,6 @@ fn grouped<'a, R: Ord>(remarks: impl Iterator<Item = (R, &'a NodeName)>) -> BTre
 }
 
 fn listed(mut names: Vec<&NodeName>) -> NameList {
-    names.sort_by_cached_key(|name| natural_key(name.as_str()));
+    names.stable_sort_by_key(|name| natural_key(name.as_str()));
     NameList::of(names.iter().copied(), names.len())
 }

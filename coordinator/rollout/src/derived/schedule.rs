@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, Millis, NodeName, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime};
 
 use crate::derived::plan::{Stop, loss_of_clients, parallel_limits};
 use crate::model::answer::NameList;
@@ -119,7 +119,7 @@ fn obstacle_of_group(state: &State, schedule: &Schedule, group: &Group) -> Optio
     let lacking = state.members(group).filter(|(node, _)| !schedule.spec.selects(node));
     let mut lacking: Vec<&NodeName> = lacking.map(|(node, _)| &node.name).collect();
     if !lacking.is_empty() {
-        lacking.sort();
+        lacking.stable_sort();
         let is_partly_covered =
             lacking.len() < group.members.len() && !state.schedules.values().any(|other| other.upgrades(state, group));
         let lacking = NameList::of(lacking.iter().copied(), lacking.len());

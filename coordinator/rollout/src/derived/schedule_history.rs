@@ -1,6 +1,6 @@
 //! What the recent occurrences of a schedule have done to each of its machines.
 
-use rollcall_ident::{RolloutId, natural_key};
+use rollcall_ident::{RolloutId, StableSort as _, natural_key};
 
 use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Schedule};
 use crate::model::state::{Node, State};
@@ -21,7 +21,7 @@ pub struct MachineResult {
 #[must_use]
 pub fn machines_worst_first<'a>(state: &'a State, schedule: &'a Schedule) -> Vec<&'a Node> {
     let mut machines: Vec<&Node> = schedule.machines_in(state).collect();
-    machines.sort_by_cached_key(|node| {
+    machines.stable_sort_by_key(|node| {
         let marks = schedule.marks.get(&node.id).into_iter().flatten();
         let mut outcomes: Vec<MachineOutcome> = marks.map(|mark| mark.outcome.min(MachineOutcome::Changed)).collect();
         outcomes.resize(schedule.results.len(), MachineOutcome::Changed);

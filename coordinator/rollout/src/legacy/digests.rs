@@ -1,6 +1,6 @@
 //! Level 5 reads a group's digests from its retained rollouts.
 
-use rollcall_ident::{Digest, Feature, GroupName, ReleaseIdent};
+use rollcall_ident::{Digest, Feature, GroupName, ReleaseIdent, StableSort as _};
 
 use crate::model::state::{RolloutStatus, State};
 
@@ -18,6 +18,6 @@ pub(crate) fn reached_digest(state: &State, group: &GroupName, release: &Release
 pub(super) fn pin_retained_digests(state: &mut State) {
     let began = state.rollouts.values().filter(|it| it.begun || it.status == RolloutStatus::Succeeded);
     let mut ids: Vec<_> = began.map(|it| (it.started_at.cluster_time, it.id)).collect();
-    ids.sort();
+    ids.stable_sort();
     ids.into_iter().for_each(|(_, id)| state.pin_digest(id));
 }

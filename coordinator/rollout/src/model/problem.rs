@@ -6,6 +6,8 @@ use std::fmt;
 use bincode::{Decode, Encode};
 use rollcall_ident::GroupName;
 
+use crate::model::map::boxed_keys;
+
 /// BOUND: the problems in the state. A further one starts when another has ended.
 pub const MAX_PROBLEMS: usize = 64;
 
@@ -23,6 +25,8 @@ pub struct ProblemKey {
     /// The subject of its finding, such as `peer 5`.
     pub subject: String,
 }
+
+boxed_keys!(ProblemKey);
 
 /// A problem as it was at its start.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

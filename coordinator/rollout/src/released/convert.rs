@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::model::map::Map;
+use crate::model::map::{Map, MapKey, MapValue};
 
 /// The released form of `T`.
 pub(super) trait Released<T> {
@@ -12,7 +12,7 @@ pub(super) trait Released<T> {
     fn to_current(&self) -> T;
 }
 
-impl<K: Ord + Clone, T: Clone, R: Clone + Released<T>> Released<Map<K, T>> for Map<K, R> {
+impl<K: MapKey, T: MapValue, R: MapValue + Released<T>> Released<Map<K, T>> for Map<K, R> {
     fn from_current(current: &Map<K, T>) -> Self {
         current.iter().map(|(key, value)| (key.clone(), R::from_current(value))).collect()
     }

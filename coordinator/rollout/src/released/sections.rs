@@ -11,7 +11,7 @@ use crate::legacy::LockSoak;
 use crate::model::access::Access;
 use crate::model::disruption::{Disruption, Scope, Work};
 use crate::model::log::Stamp;
-use crate::model::map::Map;
+use crate::model::map::{Map, MapKey, MapValue};
 use crate::model::policy::KillAction;
 use crate::model::state::{
     Deletions, EndRequest, LockClaim, LockPhase, Outcomes, QueuePlace, RebootAnswer, Replaced, State, Step, StepIndex,
@@ -53,12 +53,12 @@ impl From<Sections> for State {
 }
 
 /// A table of one field of `records`.
-fn table<K: Ord + Clone, R: Clone, V: Clone>(records: &Map<K, R>, field: impl Fn(&R) -> Option<V>) -> Map<K, V> {
+fn table<K: MapKey, R: MapValue, V: MapValue>(records: &Map<K, R>, field: impl Fn(&R) -> Option<V>) -> Map<K, V> {
     records.iter().filter_map(|(key, record)| Some((key.clone(), field(record)?))).collect()
 }
 
 /// Sets one field of `records` from a table.
-fn fill<K: Ord + Clone, R: Clone, V: Clone>(records: &mut Map<K, R>, table: &Map<K, V>, set: impl Fn(&mut R, V)) {
+fn fill<K: MapKey, R: MapValue, V: MapValue>(records: &mut Map<K, R>, table: &Map<K, V>, set: impl Fn(&mut R, V)) {
     for (key, value) in table.iter() {
         if let Some(record) = records.get_mut(key) {
             set(record, value.clone());

@@ -14,7 +14,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{ClusterTime, GroupName, NodeId, natural_key};
+use rollcall_ident::{ClusterTime, GroupName, NodeId, StableSort as _, natural_key};
 
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
@@ -47,7 +47,7 @@ pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
         let with_errors = groups_with_errors(state, &listed);
         listed.retain(|concern| degraded_group(concern).is_none_or(|group| !with_errors.contains(&group)));
     }
-    listed.sort_by_cached_key(|concern| {
+    listed.stable_sort_by_key(|concern| {
         let name = match &concern.subject {
             Subject::Group(group) => group.as_str(),
             Subject::Rollout(id) => state.rollouts.get(id).map_or("", |it| it.group.as_str()),

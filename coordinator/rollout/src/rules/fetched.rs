@@ -1,6 +1,6 @@
 //! The gates on what the members have fetched: all have the release, their copies are equal, and each has a way back.
 
-use rollcall_ident::{Digest, NodeId, ReleaseIdent};
+use rollcall_ident::{Digest, NodeId, ReleaseIdent, StableSort as _};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::state::{Copies, DeadlineKey, Group, Phase, Rollout, State, StepSet, Way};
@@ -39,7 +39,7 @@ pub(crate) fn known_blockers(state: &State, group: &Group, target: &ReleaseIdent
             None => {}
         }
     }
-    failed.sort();
+    failed.stable_sort();
     let nodes = NameList::of(failed.iter().map(|(name, _)| *name), failed.len());
     let failure = failed.first().map(|(_, why)| WaitingOn::PrefetchFailed { nodes, why: (*why).clone() });
     let is_accepted = state.active_update(&group.name).is_some_and(|it| it.target == *target && it.accepts_no_way_back);
@@ -80,7 +80,7 @@ fn is_prefetched(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     }
     let total = if waits_for_all { candidate.rollout.unfetched.len() } else { 1 };
     let failed = |other: &Candidate<'_>| other.prefetch()?.outcome.clone().err();
-    lacking.sort_by_key(|other| failed(other).is_none());
+    lacking.stable_sort_by_key(|other| failed(other).is_none());
     let nodes = |lacking: &[Candidate<'_>], total| NameList::of(lacking.iter().map(|other| &other.node.name), total);
     if let Some(why) = lacking.first().and_then(failed) {
         lacking.retain(|other| failed(other).is_some());
@@ -106,7 +106,7 @@ fn are_equal(state: &State, group: &Group, target: &ReleaseIdent, copies: &Copie
         return Ok(());
     }
     let holders = |contents| copies.holders(contents).take(NameList::MAX_NAMED);
-    extremes.sort_by_key(|contents| (Some(*contents) == installed, holders(*contents).count()));
+    extremes.stable_sort_by_key(|contents| (Some(*contents) == installed, holders(*contents).count()));
     let [nodes, others] = [extremes[0], installed.unwrap_or(extremes[1])].map(|it| names(state, holders(it), 0));
     Err(WaitingOn::ContentsDiffer { nodes, others })
 }

@@ -2,7 +2,7 @@
 //!
 //! INVARIANT I-69: `finalize` passes a commit point only while every member is healthy on the release that it finalizes.
 
-use rollcall_ident::{ClusterTime, GroupName, NodeId, ReleaseIdent, RolloutId};
+use rollcall_ident::{ClusterTime, GroupName, NodeId, ReleaseIdent, RolloutId, StableSort as _};
 
 use crate::model::answer::{MaintenanceRejection, NameList, WaitingOn};
 use crate::model::state::{Group, Node, RolloutKind, Service, State};
@@ -45,7 +45,7 @@ pub(crate) fn members_behind(
     };
     let behind = state.members(group).filter(|(node, service)| !is_ready(node, service));
     let mut names: Vec<_> = behind.map(|(node, _)| &node.name).collect();
-    names.sort();
+    names.stable_sort();
     (!names.is_empty() && !is_planted(Planted::FinalizeUngated))
         .then(|| NameList::of(names.iter().copied(), names.len()))
 }

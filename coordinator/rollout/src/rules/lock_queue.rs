@@ -6,7 +6,7 @@
 use std::ops::Bound;
 
 use bincode::Kind;
-use rollcall_ident::{ClusterTime, Feature, NodeId};
+use rollcall_ident::{ClusterTime, Feature, NodeId, StableSort as _};
 
 use crate::model::disruption::Cost;
 use crate::model::placement::SetReport;
@@ -64,6 +64,6 @@ pub(crate) fn first_in_queues(state: &State) -> impl Iterator<Item = &Node> {
         queues.range((Bound::Excluded(end), Bound::Unbounded)).next().map(|(place, ())| place)
     };
     let mut firsts: Vec<_> = std::iter::successors(queues.first().map(|(place, ())| place), next_queue).collect();
-    firsts.sort_by_key(|place| place.requested_at);
+    firsts.stable_sort_by_key(|place| place.requested_at);
     firsts.into_iter().filter_map(|place| state.nodes.get(&place.node))
 }

@@ -1,6 +1,6 @@
 //! The facts that a notice holds. `apply` stores them for the receivers, and the list of concerns shows the same ones.
 
-use rollcall_ident::{Feature, GroupName, NodeId};
+use rollcall_ident::{Feature, GroupName, NodeId, StableSort as _};
 
 use crate::model::answer::{Cause, NameList, Reason};
 use crate::model::concern::{Concern, ConcernKind, Subject};
@@ -237,7 +237,7 @@ pub(crate) fn pause_facts(state: &State, rollout: &Rollout, cause: PauseCause) -
 pub(crate) fn group_facts(state: &State, group: &Group) -> Option<GroupFacts> {
     let down = state.down_members(group);
     let mut named: Vec<&Node> = down.keys().take(NameList::MAX_NAMED).map(|id| &state.nodes[id]).collect();
-    named.sort_by_cached_key(|node| rollcall_ident::natural_key(node.name.as_str()));
+    named.stable_sort_by_key(|node| rollcall_ident::natural_key(node.name.as_str()));
     // A failing check says more than a dead agent.
     let example = named.iter().min_by_key(|node| node.is_departed())?;
     let service = &example.services[&group.name];
@@ -257,7 +257,7 @@ pub(crate) fn outage_facts(state: &State, group: &Group) -> Option<OutageFacts> 
     let members = |is_drained: bool| {
         let absent = group.absences.members.iter().filter(|(_, it)| it.is_drained == is_drained && outage.includes(it));
         let mut nodes: Vec<&Node> = absent.map(|(id, _)| &state.nodes[id]).collect();
-        nodes.sort_by_cached_key(|node| rollcall_ident::natural_key(node.name.as_str()));
+        nodes.stable_sort_by_key(|node| rollcall_ident::natural_key(node.name.as_str()));
         nodes
     };
     let (drained, failed) = (members(true), members(false));

@@ -1,6 +1,6 @@
 //! Takes stock of the groups that an occurrence upgrades.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, StableSort as _};
 
 use crate::model::map::Map;
 use crate::model::schedule::{
@@ -80,7 +80,7 @@ pub(crate) fn with_groups(mut result: OccurrenceResult) -> OccurrenceResult {
     let all = std::mem::take(&mut result.occurrence.groups);
     let counts = |part: &&GroupPart| part.is_notable() && result.outcome.has_run();
     result.groups = all.values().filter(counts).cloned().collect();
-    result.groups.sort_by_key(|part| part.outcome);
+    result.groups.stable_sort_by_key(|part| part.outcome);
     for part in &result.groups {
         result.upgraded_group_count += u32::from(part.outcome == GroupOutcome::Upgraded);
         result.left_group_count += u32::from(part.outcome.is_trouble());

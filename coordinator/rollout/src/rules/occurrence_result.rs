@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{NodeId, NodeName};
+use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use crate::model::answer::NameList;
 use crate::model::map::Map;
@@ -59,7 +59,7 @@ impl<'a> Stock<'a> {
             .iter()
             .filter_map(|node| Some(LeftMachine { reason: self.why_unfinished(node)?, node: node.name.clone() }));
         let mut left: Vec<LeftMachine> = left.collect();
-        left.sort_by_key(|machine| machine.reason != LeftReason::Failed);
+        left.stable_sort_by_key(|machine| machine.reason != LeftReason::Failed);
         let with_dead_source = self.names_where(|node| self.has_dead_source(node));
         let of_groups = || self.occurrence.groups.values().map(|part| part.outcome);
         let outcome = match self.patch.map_or(RolloutStatus::Succeeded, |patch| patch.status) {

@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, NodeId, NodeName, PeerId, is_same_machine};
+use rollcall_ident::{Feature, NodeId, NodeName, PeerId, StableSort as _, is_same_machine};
 
 use crate::legacy;
 use crate::model::answer::WaitingOn;
@@ -244,7 +244,7 @@ pub(crate) fn successors(state: &State, leaves: NodeId) -> Vec<PeerId> {
         peer.standing == PeerStanding::CaughtUp && !hosted.contains(&peer.id) && !is_at_risk(state, peer.id, leaves)
     };
     let mut fit: Vec<PeerId> = state.peers.values().filter(is_fit).map(|peer| peer.id).collect();
-    fit.sort_by_key(|peer| nodes_of(state, *peer).any(|node| is_queued(state, node)));
+    fit.stable_sort_by_key(|peer| nodes_of(state, *peer).any(|node| is_queued(state, node)));
     fit
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Digest, ReleaseIdent};
+use rollcall_ident::{Digest, ReleaseIdent, StableSort as _};
 
 use crate::model::answer::{Cause, MaintenanceRejection, NameList, Rejection};
 use crate::model::placement::label_of;
@@ -56,7 +56,7 @@ impl State {
             };
             let mut lacking: Vec<_> = self.members(group).filter(lacks).map(|(node, _)| &node.name).collect();
             if !lacking.is_empty() {
-                lacking.sort();
+                lacking.stable_sort();
                 let nodes = NameList::of(lacking.iter().copied(), lacking.len());
                 let (group, key, label) = (group.name.clone(), key.to_owned(), label.clone());
                 return Err(MaintenanceRejection::PolicyLabelMissing { group, key, label, nodes }.into());

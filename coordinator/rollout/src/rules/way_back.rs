@@ -3,7 +3,7 @@
 //! INVARIANT I-66: a rollback takes back the latest update once, and returns no member to an unfinished update that this one
 //! has replaced.
 
-use rollcall_ident::{GroupName, ReleaseIdent, RolloutId};
+use rollcall_ident::{GroupName, ReleaseIdent, RolloutId, StableSort as _};
 
 use crate::model::answer::{Cause, Rejection};
 use crate::model::log::RolloutVerb;
@@ -28,7 +28,7 @@ impl<'a> WayBack<'a> {
         let is_chosen = |rollout: &&Rollout| is_chosen(rollout) && !continues(rollout);
         let mut chosen: Vec<&Rollout> =
             state.rollouts.values().filter(|it| it.group == *name).filter(is_chosen).collect();
-        chosen.sort_by_key(|rollout| std::cmp::Reverse(rollout.start_order()));
+        chosen.stable_sort_by_key(|rollout| std::cmp::Reverse(rollout.start_order()));
         let mut earlier = chosen.into_iter();
         let update = earlier.find(|it| was_aborted(it) || has_set_target(group, it)).ok_or_else(|| no_target(name))?;
         refuse_repeat(update, update.kind == RolloutKind::Rollback)?;

@@ -1,6 +1,6 @@
 //! Access after a restore or a recovery. The lost entries may have revoked any credential, so none is trusted unseen.
 
-use rollcall_ident::{Millis, NodeName, PeerId, SecretHash, UserName};
+use rollcall_ident::{Millis, NodeName, PeerId, SecretHash, StableSort as _, UserName};
 
 use crate::apply::Transition;
 use crate::model::access::{AccessEvent, CaCertificates, Invitee, KeyHolder, User};
@@ -52,7 +52,7 @@ impl Transition<'_> {
         }
         let had_key = before.nodes.values().filter(|node| node.key.is_some() || node.must_rejoin);
         let mut nodes: Vec<NodeName> = had_key.map(|node| node.name.clone()).collect();
-        nodes.sort();
+        nodes.stable_sort();
         match new_ca {
             None => {}
             Some(NewCa::Successor(ca)) => {

@@ -11,7 +11,7 @@ mod terms;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, StableSort as _};
 
 use super::Transition;
 use crate::model::access::Role;
@@ -347,7 +347,7 @@ impl Transition<'_> {
             let mut ended: Vec<&Task> = self.state.tasks.values().filter(is_ended).collect();
             ended.retain(|task| self.state.suspects.is_empty() || !self.state.suspects.contains_key(&task.id));
             ended.retain(|task| !self.state.is_patch_of_running_occurrence(task.id));
-            ended.sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
+            ended.stable_sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
             for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
                 self.state.tasks.remove(&old);
             }

@@ -7,7 +7,7 @@
 //!
 //! INVARIANT I-73: it never pauses for waiting, and keeps no waiting machine once its time is over.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{NodeId, RolloutId, StableSort as _};
 
 use crate::apply::Transition;
 use crate::apply::step::REVOKED;
@@ -274,7 +274,7 @@ impl Transition<'_> {
         }
         let left = task.steps.values().filter(|step| step.machine().left_for.is_some());
         let mut names: Vec<_> = left.map(|step| self.state.name_of(step.node)).collect();
-        names.sort();
+        names.stable_sort();
         Cause::MachinesLeft { nodes: NameList::of(&names, names.len()) }
     }
 }

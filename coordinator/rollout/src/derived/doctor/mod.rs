@@ -30,7 +30,7 @@ pub use alerts::heartbeat_warning;
 pub use copies::{REFUSED_AGENT_RETRY, copy_advice};
 pub use problems::{CHECKS_OF_CONCERNS, LastingErrors};
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Millis, StableSort as _};
 
 use crate::derived::advice::AdviceList;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
@@ -175,7 +175,7 @@ pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
         examine(&context, &mut findings);
         found.extend(findings.finish());
     }
-    found.sort_by_key(|finding| finding.severity);
+    found.stable_sort_by_key(|finding| finding.severity);
     found
 }
 

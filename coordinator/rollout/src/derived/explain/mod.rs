@@ -39,7 +39,7 @@ use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
 pub(crate) use remains::{remains_in_words, shown_status, suspects_advice};
 pub(crate) use revert::revert_advice;
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, StableSort as _};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
 
@@ -101,7 +101,7 @@ pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
 pub fn turns<'a>(state: &'a State, rollout: &'a Rollout) -> Vec<(&'a Step, WaitingOn)> {
     let (mut begun, rest): (Vec<&Step>, Vec<&Step>) =
         rollout.steps.values().filter(|step| step.rank.is_none()).partition(|step| step.fence.is_some());
-    begun.sort_by_key(|step| step.fence);
+    begun.stable_sort_by_key(|step| step.fence);
     let queued = rollout.queue.values().filter_map(|node| rollout.steps.get(node));
     begun.into_iter().chain(queued).chain(rest).map(|step| (step, step_waits_on(state, rollout, step))).collect()
 }

@@ -1,6 +1,6 @@
 //! Explains a pause: its causes, and what the rollout would wait on if it were resumed.
 
-use rollcall_ident::{NodeId, NodeName};
+use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, retry_advice, stop};
 use super::alerts::culprit_advice;
@@ -43,7 +43,7 @@ fn members_behind(state: &State, rollout: &Rollout, cause: PauseCause) -> Vec<No
 pub(super) fn members_behind_pause(state: &State, rollout: &Rollout) -> Vec<NodeId> {
     let mut members: Vec<NodeId> =
         rollout.pause_causes.iter().flat_map(|cause| members_behind(state, rollout, *cause)).collect();
-    members.sort();
+    members.stable_sort();
     members.dedup();
     members
 }

@@ -1,6 +1,6 @@
 //! Explains a task and its steps, and says what gets them moving.
 
-use rollcall_ident::{NodeId, NodeName};
+use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use super::advice::{
     AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
@@ -34,7 +34,7 @@ pub fn task_step_waits_on(state: &State, task: &Task, step: &Step) -> WaitingOn 
 pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
     let unplaced = task.steps.values().filter(|step| step.machine().place.is_none());
     let (mut begun, rest): (Vec<&Step>, Vec<&Step>) = unplaced.partition(|step| step.fence.is_some());
-    begun.sort_by_key(|step| step.fence);
+    begun.stable_sort_by_key(|step| step.fence);
     begun.into_iter().chain(task.machines.queue.places().map(|place| &task.steps[&place.node])).chain(rest).collect()
 }
 

@@ -17,7 +17,7 @@ mod waves;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::PeerId;
+use rollcall_ident::{PeerId, StableSort as _};
 
 pub use ahead::plan_ahead;
 pub use alerts::{AlertsAhead, alerts_ahead, hidden_alerts_warning};
@@ -73,7 +73,7 @@ pub fn plan(state: &State) -> Vec<Command> {
     });
     let mut commands: Vec<Command> = wanted.collect();
     // A repair goes first, because another group's reboot of that machine would wait for the broken service.
-    commands.sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
+    commands.stable_sort_by_key(|command| !step_of(command).is_some_and(|step| step.is_repair()));
     commands.retain(|command| is_free(command));
     // The gate decides between steps, tasks and locks that compete. Any other follows in the next round.
     if commands.is_empty() { next_of_task(state).or_else(|| next_lock(state)).into_iter().collect() } else { commands }

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use rollcall_ident::{GroupName, NodeName};
+use rollcall_ident::{GroupName, NodeName, StableSort as _};
 
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::state::{Node, State};
@@ -56,7 +56,9 @@ pub fn parallel_limits<'a>(
     }
     let mut limits: Vec<_> =
         users.into_iter().filter_map(|(budget, nodes)| budget.limit(state, nodes, parallel as usize)).collect();
-    limits.sort_by_key(|limit| Reverse(limit.machine_count.checked_div(limit.admitted_count).unwrap_or(usize::MAX)));
+    limits.stable_sort_by_key(|limit| {
+        Reverse(limit.machine_count.checked_div(limit.admitted_count).unwrap_or(usize::MAX))
+    });
     let more = (limits.len() > MAX_NAMED).then(|| format!("{} more", limits.len() - MAX_NAMED));
     let causes = limits.iter().take(MAX_NAMED).map(|limit| limit.in_words(state)).chain(more);
     causes.map(|cause| format!("--parallel {parallel} is limited by {cause}")).collect()
@@ -76,7 +78,7 @@ fn budgets_of<'a>(state: &'a State, job: &Job, node: &'a Node, plan: Option<&Pat
 
 impl<'a> Budget<'a> {
     fn limit(self, real: &State, mut nodes: Vec<&Node>, parallel: usize) -> Option<Limit<'a>> {
-        nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        nodes.stable_sort_by(|one, other| one.name.cmp(&other.name));
         let mut state = real.clone();
         let mut admitted_count = 0;
         let mut refusal = None;
@@ -129,7 +131,7 @@ impl Limit<'_> {
             other => other.name().replace('_', " "),
         };
         let mut missing: Vec<&NodeName> = state.groups[name].disrupted.keys().map(|id| &state.nodes[id].name).collect();
-        missing.sort();
+        missing.stable_sort();
         let now = match missing.len() {
             0 => String::new(),
             count => format!("; unavailable now: {}", NameList::of(missing, count)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{Feature, GroupName, NodeName, ReleaseIdent, RolloutId, natural_key};
+use rollcall_ident::{Feature, GroupName, NodeName, ReleaseIdent, RolloutId, StableSort as _, natural_key};
 
 use super::simulation::propose;
 use crate::model::answer::{MaintenanceRejection, NameList, Rejection};
@@ -81,7 +81,7 @@ fn moves_of(state: &State, group: &Group, rollout: &Rollout) -> Vec<Move> {
         to.into_iter().for_each(|to| moves.entry((service.release.as_ref(), to)).or_default().push(&node.name));
     }
     let as_move = |((from, to), mut names): ((Option<&ReleaseIdent>, &ReleaseIdent), Vec<&NodeName>)| {
-        names.sort_by_cached_key(|name| natural_key(name.as_str()));
+        names.stable_sort_by_key(|name| natural_key(name.as_str()));
         Move { from: from.cloned(), to: to.clone(), nodes: NameList::of(names.iter().copied(), names.len()) }
     };
     moves.into_iter().map(as_move).collect()

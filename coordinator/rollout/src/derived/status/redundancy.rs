@@ -1,6 +1,6 @@
 //! What stays up while a node is out.
 
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{GroupName, NodeId, StableSort as _};
 
 use crate::model::state::{Node, Peer, PeerStanding, State};
 use crate::rules::budget::{Member, is_in_set, provisioned_in, unfilled_votes, voter_count};
@@ -55,7 +55,7 @@ pub fn redundancy_without(state: &State, node: &Node) -> (Vec<Redundancy>, usize
             |set: &String| entry("set", Some(set), provisioned_in(group, Some(set)), &|id| is_in_set(group, id, set));
         let mut sets: Vec<_> =
             group.layout.sets_of(node.id).into_iter().flat_map(|it| it.as_slice()).map(of_set).collect();
-        sets.sort_by_key(|set| (i64::from(set.up) - i64::from(set.needed), set.up));
+        sets.stable_sort_by_key(|set| (i64::from(set.up) - i64::from(set.needed), set.up));
         more_sets += sets.len().saturating_sub(MAX_SETS_LISTED);
         all.extend(sets.into_iter().take(MAX_SETS_LISTED));
         if service.facts.is_voter() {

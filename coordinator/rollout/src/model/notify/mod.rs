@@ -19,7 +19,7 @@ use rollcall_ident::{GroupName, KeyId, Revision, RolloutId, UserName};
 
 use crate::model::access::Patterns;
 use crate::model::log::{Actor, Stamp};
-use crate::model::map::Map;
+use crate::model::map::{Map, boxed_keys};
 use crate::model::state::State;
 
 pub use command::{NotifyCommand, NotifyEvent, NotifyRejection, Refusal};
@@ -134,6 +134,8 @@ pub struct MessageId {
     /// The notice's position among those of the record.
     pub index: u32,
 }
+
+boxed_keys!(MessageId);
 
 impl fmt::Display for MessageId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,7 +7,7 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, SetNames};
 
-use crate::model::map::Map;
+use crate::model::map::{Map, boxed_keys};
 use crate::model::state::Rank;
 
 /// What the steps of a lane wait for.
@@ -21,6 +21,8 @@ pub(crate) enum Lane {
     /// The same in another group, whose member the step takes down too.
     OtherSet(GroupName, Option<String>, Waiters),
 }
+
+boxed_keys!(Lane);
 
 impl Lane {
     /// The lane for a set of the rollout's own group, or else of `other_group`.

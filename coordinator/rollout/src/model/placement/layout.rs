@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, SetNames};
 
-use crate::model::map::Map;
+use crate::model::map::{Map, MapValue};
 
 /// What the layout knows of a provisioned member.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -96,7 +96,7 @@ impl Size {
 
 /// Moves a member's part from the entries `before` to the entries `now`, and removes those that become empty. Both
 /// lists of names are sorted.
-fn move_member<Total: Clone + Default + PartialEq, Part: Copy + PartialEq>(
+fn move_member<Total: MapValue + Default + PartialEq, Part: Copy + PartialEq>(
     totals: &mut ByName<Total>,
     [before, now]: [Option<(&[String], Part)>; 2],
     replace: impl Fn(&mut Total, Option<Part>, Option<Part>),

@@ -1,6 +1,6 @@
 //! Validates a policy's values and their combinations.
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Millis, StableSort as _};
 
 use super::{Amount, FailureAction, Order, Policy, Ratio};
 use crate::model::answer::{Cause, Reason};
@@ -32,7 +32,7 @@ impl Policy {
             return Err(("inventory", Cause::InventoryEmpty.into()));
         }
         let mut names: Vec<&String> = self.inventory.iter().collect();
-        names.sort();
+        names.stable_sort();
         if let Some(pair) = names.windows(2).find(|pair| pair[0] == pair[1]) {
             return Err(("inventory", Cause::NamedTwice { name: pair[0].clone() }.into()));
         }

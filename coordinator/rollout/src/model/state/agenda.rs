@@ -2,22 +2,22 @@
 
 use bincode::{Decode, Encode};
 
-use crate::model::map::Map;
+use crate::model::map::{Map, MapKey, MapValue};
 
 /// Keys with the time at which each is due.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub(crate) struct Agenda<T: Ord + Copy, K: Ord + Clone> {
+pub(crate) struct Agenda<T: MapValue + Ord + Copy, K: MapKey> {
     by_time: Map<(T, K), ()>,
     by_key: Map<K, T>,
 }
 
-impl<T: Ord + Copy, K: Ord + Clone> Default for Agenda<T, K> {
+impl<T: MapValue + Ord + Copy, K: MapKey> Default for Agenda<T, K> {
     fn default() -> Self {
         Self { by_time: Map::default(), by_key: Map::default() }
     }
 }
 
-impl<T: Ord + Copy, K: Ord + Clone> Agenda<T, K> {
+impl<T: MapValue + Ord + Copy, K: MapKey> Agenda<T, K> {
     /// Sets or changes the time of `key`.
     pub fn set(&mut self, key: K, at: T) {
         self.clear(&key);

@@ -6,22 +6,22 @@ use rollcall_ident::{Fence, GroupName, NodeId, ReleaseIdent, Revision, RolloutId
 
 use super::{Batch, EndRequest, PauseCause, Phase, Rank, Rollout, RolloutKind, RolloutStatus, Source, State, Step};
 use crate::model::log::{Actor, Stamp};
-use crate::model::map::Map;
+use crate::model::map::{Map, MapValue};
 use crate::model::task::PatchTerms;
 
 /// BOUND: the commands that a rollout remembers. The history has the older ones.
 const MAX_DECISIONS: usize = 20;
 
 /// The subject of a rollout: a group, or a list of machines.
-pub trait RolloutOf: Debug + Clone + Eq {
+pub trait RolloutOf: MapValue + Debug + Eq {
     /// The type of [`Rollout::group`].
-    type Group: Debug + Clone + Eq;
+    type Group: MapValue + Debug + Eq;
     /// The type of [`Rollout::machines`].
-    type Machines: Debug + Clone + Eq + Default;
+    type Machines: MapValue + Debug + Eq + Default;
     /// The type of [`Rollout::target`].
-    type Target: Debug + Clone + Eq;
+    type Target: MapValue + Debug + Eq;
     /// The type of [`Rollout::kind`].
-    type Kind: Debug + Copy + Eq;
+    type Kind: MapValue + Debug + Copy + Eq;
 
     /// The rollouts with this subject.
     fn table(state: &State) -> &Map<RolloutId, Rollout<Self>>;

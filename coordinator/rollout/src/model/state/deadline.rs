@@ -3,6 +3,8 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::{Fence, GroupName, NodeId, RolloutId, UserName};
 
+use crate::model::map::{boxed_keys, inline_keys};
+
 /// A deadline in cluster time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
@@ -62,6 +64,8 @@ pub enum DeadlineKey {
     MessageDelay,
 }
 
+inline_keys!(DeadlineKey);
+
 impl DeadlineKey {
     /// The policy's field that sets it.
     #[must_use]
@@ -92,3 +96,5 @@ pub enum AlarmKey {
     /// The time of a schedule's upgrade ends. Since feature level 9.
     UpgradeTime(RolloutId),
 }
+
+boxed_keys!(AlarmKey);

@@ -4,6 +4,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ChannelName, GroupName, ReleaseIdent, Revision};
 
 use super::Agenda;
+use crate::model::map::boxed_keys;
 
 /// BOUND: deletions that are kept. Dropping one raises the floor, which can only make more writes fail.
 const MAX_DELETIONS: usize = 10_000;
@@ -15,6 +16,8 @@ pub(crate) enum Deletable {
     Channel(ChannelName),
     Quarantine(ReleaseIdent),
 }
+
+boxed_keys!(Deletable);
 
 /// The recent deletions.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]

@@ -73,7 +73,7 @@ use std::ops::Bound;
 
 use rollcall_ident::{
     ChannelName, ClusterId, ClusterTime, Feature, FreezeId, GroupName, NodeId, NodeName, PeerId, ReleaseIdent,
-    Revision, RolloutId, SessionEpoch, WallTime,
+    Revision, RolloutId, SessionEpoch, StableSort as _, WallTime,
 };
 
 use crate::legacy;
@@ -311,7 +311,7 @@ impl State {
     pub fn rollouts_of(&self, group: &GroupName) -> Vec<&Rollout> {
         let mut rollouts: Vec<&Rollout> = self.rollouts.values().filter(|it| it.group == *group).collect();
         if self.has(Feature::WayBack) {
-            rollouts.sort_by_key(|rollout| rollout.start_order());
+            rollouts.stable_sort_by_key(|rollout| rollout.start_order());
         }
         rollouts
     }

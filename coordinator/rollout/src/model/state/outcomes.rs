@@ -10,7 +10,7 @@ use rollcall_ident::{ClusterTime, Millis, NodeId, RequestId, Revision};
 
 use crate::model::answer::{Rejection, Reply};
 use crate::model::log::{Actor, Command, Stamp};
-use crate::model::map::Map;
+use crate::model::map::{Map, inline_keys};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::released::oldest_form;
 
@@ -31,6 +31,8 @@ const MAX_CLIENT_SKEW: Millis = Millis::from_secs(24 * 3600);
 
 /// The first 128 bits of a BLAKE3 hash. The table holds these in place of ids and commands, which can be large.
 type Fingerprint = [u8; 16];
+
+inline_keys!(Fingerprint);
 
 fn encode(value: &impl Encode) -> Vec<u8> {
     bincode::encode_to_vec(value, bincode::config::standard()).expect("encoding into memory can't fail")

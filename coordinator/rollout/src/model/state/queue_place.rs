@@ -4,6 +4,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, GroupName, NodeId};
 
 use crate::model::disruption::Cost;
+use crate::model::map::boxed_keys;
 
 /// The place of a waiting lock.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -12,6 +13,8 @@ pub(crate) struct QueuePlace {
     pub requested_at: ClusterTime,
     pub node: NodeId,
 }
+
+boxed_keys!(QueuePlace);
 
 /// What the gates read of a node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use bincode::{Decode, Encode};
 use rollcall_ident::{NodeId, NodeName};
 
+use crate::model::map::boxed_keys;
+
 /// A step's place in the queue. The lowest goes first, and the fields compare in their order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Rank {
@@ -32,6 +34,8 @@ pub struct Rank {
     /// The node has departed. This does not affect the order; it is cached here because every entry reads it.
     pub(crate) is_departed: bool,
 }
+
+boxed_keys!(Rank);
 
 /// How badly a member needs its step.
 ///

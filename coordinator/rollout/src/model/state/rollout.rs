@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bincode::{Decode, Encode};
 use rollcall_ident::{
     ChannelName, ClusterTime, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId,
-    natural_key,
+    StableSort as _, natural_key,
 };
 
 use super::{
@@ -209,7 +209,7 @@ impl Rollout {
         let steps = self.steps.values().take_while(|_| self.kind == RolloutKind::Reboot);
         let left = steps.filter(|step| step.reboots == 0 && step.phase != Phase::Succeeded && !step.phase.is_past_b());
         let mut names: Vec<NodeName> = left.map(|step| state.name_of(step.node)).collect();
-        names.sort_by_cached_key(|name| natural_key(name.as_str()));
+        names.stable_sort_by_key(|name| natural_key(name.as_str()));
         names
     }
 }

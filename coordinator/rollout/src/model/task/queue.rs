@@ -1,18 +1,16 @@
 //! The queued steps of a task, indexed so that neither the planner nor a gate scans its machines.
 
 use std::ops::Bound::{Included, Unbounded};
-use std::sync::Arc;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{GroupName, NodeId, StableSort as _};
 
-use crate::model::map::Map;
+use crate::model::map::{Map, boxed_keys};
 
 /// The queued steps of an active task.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct TaskQueue {
-    /// A change of the map copies the keys on its path, so they are shared.
-    places: Map<Arc<TaskPlace>, ()>,
+    places: Map<TaskPlace, ()>,
     /// The steps that take down a replica, by its group, their duty, and its set. The set is empty if it is unknown.
     replicas: Map<(GroupName, Duty, String, NodeId), ()>,
 }
@@ -28,6 +26,8 @@ pub(crate) struct TaskPlace {
     /// The group and the set of each replica that the step takes down.
     pub replicas: Vec<(GroupName, String)>,
 }
+
+boxed_keys!(TaskPlace);
 
 /// How near a queued step is to its turn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Encode, Decode)]
@@ -111,12 +111,12 @@ impl TaskQueue {
         for (group, set) in &place.replicas {
             self.replicas.put((group.clone(), place.kind.duty, set.clone(), place.node), entry);
         }
-        self.places.put(Arc::new(place.clone()), entry);
+        self.places.put(place.clone(), entry);
     }
 
     /// All places, in order.
     pub fn places(&self) -> impl Iterator<Item = &TaskPlace> {
-        self.places.keys().map(Arc::as_ref)
+        self.places.keys()
     }
 
     pub fn with(&self, readiness: Readiness) -> impl Iterator<Item = &TaskPlace> {
@@ -142,7 +142,7 @@ impl TaskQueue {
                 firsts.extend(self.starting_at(lowest.clone()).next().filter(|place| place.is_like(&lowest)));
             }
         }
-        firsts.sort_by_key(|&place| {
+        firsts.stable_sort_by_key(|&place| {
             let precedence = place.precedence();
             let age_if = |wanted| (precedence == wanted).then_some(place.name.as_str());
             let MachineKind { is_routine, is_untouched, .. } = place.kind;
@@ -157,7 +157,7 @@ impl TaskQueue {
     }
 
     fn starting_at(&self, first: TaskPlace) -> impl Iterator<Item = &TaskPlace> {
-        self.places.range((Included(Arc::new(first)), Unbounded)).map(|(place, ())| place.as_ref())
+        self.places.range((Included(first), Unbounded)).map(|(place, ())| place)
     }
 
     /// The steps with this duty that take down a replica of `group`: one of `set`, or with `None` any.

@@ -1,5 +1,7 @@
 //! The callers that have no key yet, or have not taken the current CA.
 
+use rollcall_ident::StableSort as _;
+
 use super::is_same_person;
 use crate::model::access::{KeyHolder, SecurityMode};
 use crate::model::log::Stamp;
@@ -77,7 +79,7 @@ impl State {
             PendingCaller { kind: key.holder.kind(), name, advice }
         });
         let mut pending: Vec<_> = pending.collect();
-        pending.sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
+        pending.stable_sort_by(|one, other| (one.kind, &one.name).cmp(&(other.kind, &other.name)));
         pending
     }
 }
