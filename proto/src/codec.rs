@@ -17,7 +17,7 @@ const SENT_AFTER_BYTES: usize = 32 << 10;
 #[derive(Debug, Clone)]
 pub struct GrowingCodec<T, U>(PhantomData<(T, U)>);
 
-fn settings() -> BufferSettings {
+pub(crate) fn settings() -> BufferSettings {
     BufferSettings::new(BUFFER_BYTES, SENT_AFTER_BYTES)
 }
 

@@ -12,6 +12,7 @@ pub mod v1 {
 mod codec;
 mod hash;
 mod names;
+mod unary;
 
 pub use codec::GrowingCodec;
 pub use names::ShortName;

@@ -3,6 +3,7 @@
 //! The replacement is thread-local, because openraft and tonic ask for random numbers and connections without a
 //! context. A simulator runs all its peers on one thread. The product never calls [`simulate`].
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::io;
 use std::path::Path;
@@ -93,7 +94,11 @@ pub(crate) fn random_id() -> uuid::Uuid {
 pub(crate) async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
     match simulated() {
         Some(_) => Ok(run_inline(work).await),
-        None => tokio::task::spawn_blocking(work).await,
+        None => {
+            // Without the types of the work and its result, tokio's task code is compiled once.
+            let work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send> = Box::new(|| Box::new(work()));
+            Ok(*tokio::task::spawn_blocking(work).await?.downcast().expect("the work returns its own type"))
+        }
     }
 }
 

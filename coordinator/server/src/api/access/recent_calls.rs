@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 use tokio::time::Instant;
 
@@ -74,7 +75,7 @@ impl RecentCalls {
 
 /// Merges the calls of all peers into the list of those who still need a key.
 pub fn keyless_callers(mut calls: Vec<v1::RecentCall>) -> Vec<v1::PendingCaller> {
-    calls.sort_by_key(|call| (std::cmp::Reverse(call.age_ms), call.had_key));
+    calls.stable_sort_by_key(|call| (std::cmp::Reverse(call.age_ms), call.had_key));
     let latest: BTreeMap<_, _> = calls.into_iter().map(|call| ((call.kind, call.address), call.had_key)).collect();
     let callers = latest.into_iter().filter(|(_, had_key)| !had_key).map(|((kind, name), _)| {
         let advice = if kind == CallerKind::Scraper.to_string() {

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use rollcall_ident::{Feature, KeyId, Millis, SecretHash, UserName, WallTime};
+use rollcall_ident::{Feature, KeyId, Millis, SecretHash, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::access_service_server::AccessService;
 use rollcall_proto::v1::view_service_server::ViewService;
@@ -257,7 +257,7 @@ impl Services {
         let roster = self.api.peer().security().roster();
         let has_key = |peer| state.access().peer_keys.contains_key(&peer) || roster.key_of(peer).is_some();
         let mut peers: Vec<_> = state.peers().values().filter(|peer| has_key(peer.id)).collect();
-        peers.sort_by_key(|peer| peer.address != self.api.peer().address());
+        peers.stable_sort_by_key(|peer| peer.address != self.api.peer().address());
         v1::SecretRegistered {
             revision: written.revision.0,
             endpoints: peers.iter().map(|peer| peer.address.clone()).collect(),

@@ -1,6 +1,6 @@
 //! Whose logs a call reads: a group's members, or a task's machines.
 
-use rollcall_ident::{GroupName, NodeId, RolloutId, natural_key};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_proto::v1::log_selection::Source;
 use rollcall_rollout::{JobKind, Node, Phase, Rejection, State, Step, Task, task_steps_in_order};
@@ -92,7 +92,7 @@ fn members<'a>(state: &'a State, name: &GroupName, named: Option<&'a Node>) -> R
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
     let Some(node) = named else {
         let mut members: Vec<&Node> = state.members(group).map(|(node, _)| node).collect();
-        members.sort_by_cached_key(|node| natural_key(node.name.as_str()));
+        members.stable_sort_by_key(|node| natural_key(node.name.as_str()));
         return Ok(members);
     };
     if !node.services.contains_key(name) {

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, WallTime};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, StableSort as _, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_server::RolloutService;
 use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, alerts_ahead, explain};
@@ -326,7 +326,7 @@ pub(super) fn listed(state: &State, group: Option<&GroupName>) -> Vec<RolloutId>
     let rollouts = state.rollouts().values().filter(|rollout| group.is_none_or(|group| rollout.group == *group));
     let tasks = state.tasks().keys().copied().filter(|_| group.is_none());
     let mut ids: Vec<RolloutId> = rollouts.map(|rollout| rollout.id).chain(tasks).collect();
-    ids.sort_by_key(|id| Reverse(*id));
+    ids.stable_sort_by_key(|id| Reverse(*id));
     ids
 }
 

@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use rollcall_ident::{GroupName, NodeId, NodeName, ReleaseIdent, SetNames, natural_key};
-use rollcall_rollout::{Explanation, Group, Health, Map, Node, Phase, Rollout, Service, State, Subject, Work, explain};
+use rollcall_ident::{GroupName, NodeId, NodeName, ReleaseIdent, SetNames, StableSort as _, natural_key};
+use rollcall_rollout::{
+    Explanation, Group, Health, Map, MapValue, Node, Phase, Rollout, Service, State, Subject, Work, explain,
+};
 
 use super::concerns::ConcernTexts;
 use super::course::Course;
@@ -139,7 +141,7 @@ impl Census {
             self.earlier.as_ref().filter(has_same_names).and_then(|earlier| earlier.nodes.clone()).unwrap_or_else(
                 || {
                     let mut nodes: Vec<_> = state.nodes().values().map(|node| (node.name.clone(), node.id)).collect();
-                    nodes.sort_by_cached_key(|(name, _)| natural_key(name.as_str()));
+                    nodes.stable_sort_by_key(|(name, _)| natural_key(name.as_str()));
                     Arc::new(nodes)
                 },
             )
@@ -182,7 +184,7 @@ impl Earlier {
     }
 }
 
-fn changed<'a, V: Clone + PartialEq>(
+fn changed<'a, V: MapValue + PartialEq>(
     old: &'a Map<NodeId, V>,
     new: &'a Map<NodeId, V>,
 ) -> impl Iterator<Item = NodeId> + 'a {
@@ -219,7 +221,7 @@ impl Counts {
     /// The most common first.
     pub fn versions(&self) -> Vec<(&str, usize)> {
         let mut versions: Vec<_> = self.versions.iter().map(|(version, count)| (version.as_str(), *count)).collect();
-        versions.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+        versions.stable_sort_by_key(|(_, count)| std::cmp::Reverse(*count));
         versions
     }
 }
@@ -251,7 +253,7 @@ impl GroupCensus {
         let order = orders[by as usize].get_or_init(|| {
             let mut order: Vec<usize> = (0..members.len()).collect();
             let key = |member: &Member| (natural_key(member.unit(by)), natural_key(member.name.as_str()));
-            order.sort_by_cached_key(|index| key(&members[*index]));
+            order.stable_sort_by_key(|index| key(&members[*index]));
             order
         });
         order.iter().map(|index| (&members[*index], self.counts.each[*index]))

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use rollcall_ident::{GroupName, NodeId, NodeName, WallTime};
+use rollcall_ident::{GroupName, NodeId, NodeName, StableSort as _, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{Health, JobKind, Node, Phase, State, Subject, explain};
 use tonic::Status;
@@ -89,7 +89,7 @@ impl Context<'_> {
         let (state, node) = (self.state, find_node(self.state, query.node.trim())?);
         let chain = explain(state, &Subject::Node(node.id)).unwrap_or_default();
         let mut own: Vec<_> = state.rollouts().values().filter(|it| it.steps.contains_key(&node.id)).collect();
-        own.sort_by_key(|rollout| Reverse(rollout.start_order()));
+        own.stable_sort_by_key(|rollout| Reverse(rollout.start_order()));
         let rollouts = own.into_iter().filter_map(|rollout| {
             let steps = vec![self.step(rollout, rollout.steps.get(&node.id)?)];
             Some((rollout.start_order(), v1::Rollout { steps, ..convert::rollout_head(state, rollout) }))
@@ -99,7 +99,7 @@ impl Context<'_> {
             Some((task.start_order(), v1::Rollout { steps, ..self.task_in_brief(task) }))
         });
         let mut latest: Vec<(_, v1::Rollout)> = rollouts.take(STEPS).chain(tasks.take(STEPS)).collect();
-        latest.sort_by_key(|(order, _)| Reverse(*order));
+        latest.stable_sort_by_key(|(order, _)| Reverse(*order));
         Ok(v1::NodeView {
             node: Some(convert::node(state, node)),
             chain: convert::explanations(chain.into_iter().take(MAX_LINKS).collect()),

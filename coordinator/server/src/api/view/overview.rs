@@ -1,6 +1,6 @@
 //! The overview, and the summary of a group.
 
-use rollcall_ident::{GroupName, natural_key};
+use rollcall_ident::{GroupName, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_rollout::{Group, Rejection, Rollout, RolloutStatus, State, time_left};
 use tonic::Status;
@@ -26,11 +26,13 @@ impl Context<'_> {
         let only = self.only_group(query)?;
         let chosen = || state.groups().values().filter(|group| only.as_ref().is_none_or(|only| group.name == *only));
         let mut needing: Vec<&Group> = chosen().filter(|group| !self.concerns_of(&group.name).is_empty()).collect();
-        needing.sort_by_key(|group| self.concerns_of(&group.name).first().map(|first| (first.severity, first.kind)));
+        needing.stable_sort_by_key(|group| {
+            self.concerns_of(&group.name).first().map(|first| (first.severity, first.kind))
+        });
         let concerns = only.as_ref().map_or(self.all_concerns(), |only| self.concerns_of(only));
         let concern_count = convert::page_size(query.concerns_size, CONCERNS.0, CONCERNS.1);
         let mut groups: Vec<&Group> = chosen().filter(|it| contains(it.name.as_str(), &query.name)).collect();
-        groups.sort_by_cached_key(|group| (group.active_rollout.is_none(), natural_key(group.name.as_str())));
+        groups.stable_sort_by_key(|group| (group.active_rollout.is_none(), natural_key(group.name.as_str())));
         let (groups, range) = page_of(groups, query.from, GROUPS);
         let with = |group: &Group, links: usize, actions: &dyn Fn(&Rollout) -> Vec<v1::Action>| {
             let mut summary = self.summary(group, state.latest_rollout(&group.name));

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use rollcall_ident::{GroupName, RolloutId};
+use rollcall_ident::{GroupName, RolloutId, StableSort as _};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Actor, Group, Phase, Rejection, Rollout, RolloutOf, Stamp, Step, Subject, explain, step_waits_on,
@@ -155,7 +155,7 @@ pub(super) fn timeline<Of: RolloutOf>(rollout: &Rollout<Of>, convert: impl Fn(&S
     }
     let first_grant =
         |step: &Step| step.history.iter().find(|(phase, ..)| phase.holds_token()).map(|it| it.2.cluster_time);
-    steps.sort_by_key(|step| (first_grant(step), step.fence));
+    steps.stable_sort_by_key(|step| (first_grant(step), step.fence));
     let without_texts = |step: v1::Step| {
         let kind_of = |v1::StepFailure { phase, reason, .. }| v1::StepFailure { phase, reason, ..Default::default() };
         v1::Step { failure: step.failure.map(kind_of), ..step }

@@ -8,6 +8,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use raft_log::RaftLog;
+use rollcall_ident::StableSort as _;
 use rollcall_rollout::{Planted, is_planted};
 use rustix::fs::{Advice, fadvise};
 
@@ -105,7 +106,7 @@ fn chunk_files(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
             found.push(path);
         }
     }
-    found.sort();
+    found.stable_sort();
     Ok(found)
 }
 

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use rollcall_ident::StableSort as _;
 use rollcall_rollout::State;
 
 use super::disk::LogIdV1;
@@ -170,7 +171,7 @@ fn snapshot_files(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
             found.push(path);
         }
     }
-    found.sort();
+    found.stable_sort();
     found.reverse();
     Ok(found)
 }

@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use rollcall_ident::StableSort as _;
 use rollcall_rollout::{
     Alert, AlertEvidence, AlertReport, HeartbeatStage, MAX_DISTINCT_ALERTS, MAX_LISTED_ALERTS, Sighting, Watch,
 };
@@ -14,7 +15,7 @@ pub(super) type Entries = BTreeMap<String, (Alert, Sighting)>;
 /// Keeps the most important alerts, and sums the others up by name. The names beyond the bound share one entry.
 pub(super) fn within_bounds(alerts: Entries, watch: &Watch) -> Entries {
     let mut ranked: Vec<_> = alerts.into_iter().collect();
-    ranked.sort_by_cached_key(|(key, (alert, _))| {
+    ranked.stable_sort_by_key(|(key, (alert, _))| {
         Reverse((!alert.is_silenced, alert.fails, watch.entry(key).is_some(), watch.entry(&alert.name).is_some()))
     });
     let mut names = BTreeSet::new();
@@ -67,10 +68,10 @@ pub(super) fn by_name(alerts: Entries, watch: &Watch) -> AlertReport {
         }
     }
     let mut alerts: Vec<Alert> = by_name.into_values().collect();
-    alerts.sort_by_key(|alert| Reverse((!alert.is_silenced, alert.fails, known(&alert.name).is_some())));
+    alerts.stable_sort_by_key(|alert| Reverse((!alert.is_silenced, alert.fails, known(&alert.name).is_some())));
     let has_unlisted = alerts.get(MAX_LISTED_ALERTS).is_some_and(|alert| !alert.is_silenced);
     alerts.truncate(MAX_LISTED_ALERTS);
-    alerts.sort_by(|a, b| a.name.cmp(&b.name));
+    alerts.stable_sort_by(|a, b| a.name.cmp(&b.name));
     AlertReport::Answered { alerts, has_unlisted }
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{ClusterTime, Feature, Millis, WallTime};
+use rollcall_ident::{ClusterTime, Feature, Millis, StableSort as _, WallTime};
 use rollcall_rollout::{AlertCommand, Map, Silence, SilenceStage, State};
 use tokio::time::{Instant, timeout_at};
 
@@ -160,7 +160,7 @@ impl<'a> Silencer<'a> {
     async fn keep_due_turns(&mut self) {
         let now = Instant::now();
         let mut due: Vec<(&Turn, &Wanted)> = self.wanted.iter().filter(|(_, wanted)| wanted.due <= now).collect();
-        due.sort_by_key(|(_, wanted)| (!wanted.is_awaited, wanted.due));
+        due.stable_sort_by_key(|(_, wanted)| (!wanted.is_awaited, wanted.due));
         due.truncate(PER_ROUND);
         let outcomes = join_all(due.into_iter().map(|(turn, wanted)| async { (*turn, self.keep(wanted).await) })).await;
         let (mut awaited, mut has_sent) = (Vec::new(), false);

@@ -13,7 +13,7 @@ mod response;
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::Revision;
+use rollcall_ident::{Revision, StableSort as _};
 use rollcall_rollout::{Finding, REFUSED_AGENT_RETRY, STATE_CHECKS, Stamp, State, copy_advice, diagnose};
 use tokio::time::Instant;
 
@@ -99,7 +99,7 @@ pub async fn examine(
         findings.extend(of_alertmanager);
         findings.extend(alerts::incomplete_silences(&view.state));
         findings.extend(diagnose(&view.state, now));
-        findings.sort_by_key(|finding| finding.severity);
+        findings.stable_sort_by_key(|finding| finding.severity);
         findings
     });
     Ok(Diagnosis {

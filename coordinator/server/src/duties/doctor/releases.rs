@@ -1,6 +1,6 @@
 //! Checks that the stored releases have enough copies.
 
-use rollcall_ident::PeerId;
+use rollcall_ident::{PeerId, StableSort as _};
 use rollcall_rollout::{Finding, Severity, Store};
 
 use crate::consensus::raft::Consensus;
@@ -41,7 +41,7 @@ pub(super) async fn examine(consensus: &Consensus, store: &Store) -> Vec<Finding
             .then(|| finding(Severity::Warning, "release_few_copies", subject, text, LOOK_AT_PEERS))
     };
     let mut found: Vec<_> = store.releases().keys().zip(&holders).filter_map(of_release).collect();
-    found.sort_by_key(|finding| finding.severity);
+    found.stable_sort_by_key(|finding| finding.severity);
     if let Some(omitted) = found.len().checked_sub(MAX_NAMED).filter(|omitted| *omitted > 0) {
         found.truncate(MAX_NAMED);
         found[MAX_NAMED - 1].text += &format!("; {omitted} more releases lack copies");

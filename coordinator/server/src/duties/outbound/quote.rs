@@ -1,6 +1,6 @@
 //! Makes the body of a server's refusal fit to show and to store.
 
-use rollcall_ident::escape_controls;
+use rollcall_ident::{StableSort as _, escape_controls};
 
 /// BOUND: the quote is stored in the state and in an event.
 const MAX_QUOTE_BYTES: usize = 200;
@@ -26,7 +26,7 @@ fn mask(text: &str, secrets: &[String]) -> String {
     let tokens = wholes.clone().flat_map(|secret| secret.split(|c: char| !c.is_ascii_alphanumeric()));
     let mut parts: Vec<&str> = wholes.chain(tokens.filter(|token| token.len() >= SHORTEST_TOKEN)).collect();
     // A shorter part could otherwise break up a longer one that contains it.
-    parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
+    parts.stable_sort_by_key(|part| std::cmp::Reverse(part.len()));
     parts.iter().fold(text.to_owned(), |text, part| text.replace(part, "…"))
 }
 

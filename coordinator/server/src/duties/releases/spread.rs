@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use rollcall_ident::PeerId;
+use rollcall_ident::{PeerId, StableSort as _};
 use rollcall_rollout::StoredFile;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -103,7 +103,7 @@ async fn wait_for_majority(mut answers: FuturesUnordered<impl Future<Output = An
             Ok(Some((_, Ok(())))) => lacking -= 1,
             Ok(Some((peer, Err(error)))) => failures.push((peer, error)),
             Ok(None) | Err(_) => {
-                failures.sort_by_key(|(peer, _)| *peer);
+                failures.stable_sort_by_key(|(peer, _)| *peer);
                 return Err(Failures(failures));
             }
         }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rollcall_ident::Digest;
+use rollcall_ident::{Digest, StableSort as _};
 use rollcall_rollout::Store;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -74,7 +74,7 @@ async fn follow_records(consensus: &Consensus) {
 /// Fetches the recorded files that this peer lacks, newest first.
 async fn fetch_missing(consensus: &Consensus, store: &Store) -> Result<(), CopyError> {
     let (local, mut records) = (consensus.copies(), store.releases().values().collect::<Vec<_>>());
-    records.sort_by_key(|stored| Reverse(stored.revision));
+    records.stable_sort_by_key(|stored| Reverse(stored.revision));
     let files: Vec<_> = records.iter().map(|stored| stored.archive.file).collect();
     let held = local.holds(files.clone()).await?;
     let mut missing: Vec<_> = files.into_iter().zip(held).filter(|(_, held)| !held).map(|(file, _)| file).collect();

@@ -1,5 +1,6 @@
 //! Channels.
 
+use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 use rollcall_rollout::{Channel, PromotionEffect, State};
 
@@ -8,7 +9,7 @@ use super::{moment, started_rollout};
 /// A channel with its releases, the highest last.
 pub fn channel(state: &State, channel: &Channel) -> v1::Channel {
     let mut releases: Vec<_> = channel.releases.iter().collect();
-    releases.sort_by(|(a, _), (b, _)| state.compare_releases(a, b));
+    releases.stable_sort_by(|(a, _), (b, _)| state.compare_releases(a, b));
     let releases = releases.into_iter().map(|(ident, release)| v1::ChannelRelease {
         ident: ident.to_string(),
         digest: release.digest.map(|digest| digest.to_string()).unwrap_or_default(),

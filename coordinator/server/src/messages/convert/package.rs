@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{ReleaseIdent, natural_key};
+use rollcall_ident::{ReleaseIdent, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_rollout::{Group, State};
 
@@ -14,7 +14,7 @@ pub fn group_releases(
 ) -> v1::GroupReleases {
     let mut answer = v1::GroupReleases { group: group.name.to_string(), ..v1::GroupReleases::default() };
     let mut releases: BTreeMap<ReleaseIdent, v1::AvailableRelease> = BTreeMap::new();
-    listings.sort_by_cached_key(|(node, _)| natural_key(node));
+    listings.stable_sort_by_key(|(node, _)| natural_key(node));
     for (node, listing) in listings {
         match listing {
             Ok(idents) => {
@@ -41,7 +41,7 @@ pub fn group_releases(
         releases.entry(rollout.target.bare()).or_default();
     }
     let mut releases = Vec::from_iter(releases);
-    releases.sort_by(|(a, _), (b, _)| b.cmp_by_version(a));
+    releases.stable_sort_by(|(a, _), (b, _)| b.cmp_by_version(a));
     answer.releases.extend(releases.into_iter().map(|(ident, release)| v1::AvailableRelease {
         ident: ident.to_string(),
         quarantined: state.quarantined(&group.name, &ident).is_some(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Millis, Revision, UserName, WallTime};
+use rollcall_ident::{Millis, Revision, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule,
@@ -135,7 +135,7 @@ fn running(occurrence: &Occurrence) -> v1::Occurrence {
         (None, None) => format!("can't start its patch yet: {}", occurrence.problem),
     };
     let mut parts: Vec<&GroupPart> = occurrence.groups.values().filter(|part| part.is_notable()).collect();
-    parts.sort_by_key(|part| part.outcome);
+    parts.stable_sort_by_key(|part| part.outcome);
     parts.truncate(MAX_GROUPS);
     v1::Occurrence {
         details: parts.iter().map(|part| format!("{} {part}", part.group)).collect(),
