@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use rollcall_ident::Endpoint;
+use rollcall_ident::{Endpoint, StableSort as _};
 use rollcall_tls::{Certificate, Chain, CredentialFolder, Credentials, Holder, KeyId, Secret, files};
 
 use crate::input::failure::Failure;
@@ -84,7 +84,7 @@ impl Contexts {
         let mut names: Vec<ContextName> =
             entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
         let current = self.current();
-        names.sort_by_key(|name| (Some(name) != current.as_ref(), name.clone()));
+        names.stable_sort_by_key(|name| (Some(name) != current.as_ref(), name.clone()));
         names.iter().map(|name| self.named(name)).filter(Context::exists).collect()
     }
 

@@ -1,6 +1,7 @@
 //! The composition root: parses the arguments, runs the command and returns the exit code.
 
 use std::io::Write as _;
+use std::pin::Pin;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -16,7 +17,7 @@ use crate::display::output::{escape_lines, wrap};
 use crate::input::config::Config;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::logging;
-use crate::program::command_line::{Cli, Command, command, help, plain_command};
+use crate::program::command_line::{Cli, Command, command, completions, help, man, plain_command};
 use crate::remote::app::App;
 
 /// Runs the command that the process's arguments name.
@@ -82,49 +83,50 @@ fn start(cli: Cli, matches: &ArgMatches) -> Outcome {
     outcome
 }
 
-async fn dispatch(command: Command, app: &App) -> Outcome {
+/// Each command has its own future. One for all of them would be a single huge function, which is slow to compile.
+fn dispatch(command: Command, app: &App) -> Pin<Box<dyn Future<Output = Outcome> + '_>> {
     match command {
-        Command::Status(args) => status::run(args, app).await,
-        Command::Discover(args) => discover::run(args, app).await,
-        Command::Finalize(args) => finalize::run(args, app).await,
-        Command::Adopt(args) => adopt::run(*args, app).await,
-        Command::Upgrade(args) => upgrade::run(*args, app).await,
-        Command::Patch(args) => task::patch::run(args, app).await,
-        Command::Updates(args) => updates::run(args, app).await,
-        Command::Run(args) => task::run::run(args, app).await,
-        Command::Deploy(args) => deploy::run(args, app).await,
-        Command::Restart(args) => rollout::start::restart_or_reload(args, app).await,
-        Command::Rollback(args) => rollback::run(args, app).await,
-        Command::Group(command) => group::run(command, app).await,
-        Command::Rollout(command) => rollout::run(command, app).await,
-        Command::Node(command) => node::run(command, app).await,
-        Command::Token(command) => token::run(command, app).await,
-        Command::Channel(command) => channel::run(command, app).await,
-        Command::Package(command) => package::run(command, app).await,
-        Command::Quarantine(command) => quarantine::run(command, app).await,
-        Command::Schedule(command) => schedule::run(command, app).await,
-        Command::Window(command) => window::run(command, app).await,
-        Command::Freeze(command) => freeze::run(command, app).await,
-        Command::Alertmanager(command) => alertmanager::run(command, app).await,
-        Command::Notify(command) => notify::run(command, app).await,
-        Command::Explain(args) => explain::run(args, app).await,
-        Command::Logs(args) => logs::run(args, app).await,
-        Command::Events(args) => events::run(args, app).await,
-        Command::Audit(args) => audit::run(args, app).await,
-        Command::Cluster(command) => cluster::run(command, app).await,
-        Command::Snapshot(command) => snapshot::run(command, app).await,
-        Command::Login(args) => access::login::run(args, app).await,
-        Command::Whoami => access::login::whoami(app).await,
-        Command::Context(command) => access::context::run(command, app),
-        Command::Invite(command) => access::invite::run(command, app).await,
-        Command::User(command) => access::user::run(command, app).await,
-        Command::Key(command) => access::key::run(command, app).await,
-        Command::Dashboard(args) => dashboard::run(args, app).await,
-        Command::Doctor(args) => doctor::run(args, app).await,
-        Command::Pack(args) => pack::run(&args, app),
-        Command::Dev(args) => dev::run(args, app).await,
-        Command::Completions(args) => crate::program::command_line::completions::run(&args).await,
-        Command::Version => version::run(app),
-        Command::Man(args) => crate::program::command_line::man::run(&args).map(|()| Exit::Done),
+        Command::Status(args) => Box::pin(status::run(args, app)),
+        Command::Discover(args) => Box::pin(discover::run(args, app)),
+        Command::Finalize(args) => Box::pin(finalize::run(args, app)),
+        Command::Adopt(args) => Box::pin(adopt::run(*args, app)),
+        Command::Upgrade(args) => Box::pin(upgrade::run(*args, app)),
+        Command::Patch(args) => Box::pin(task::patch::run(args, app)),
+        Command::Updates(args) => Box::pin(updates::run(args, app)),
+        Command::Run(args) => Box::pin(task::run::run(args, app)),
+        Command::Deploy(args) => Box::pin(deploy::run(args, app)),
+        Command::Restart(args) => Box::pin(rollout::start::restart_or_reload(args, app)),
+        Command::Rollback(args) => Box::pin(rollback::run(args, app)),
+        Command::Group(command) => Box::pin(group::run(command, app)),
+        Command::Rollout(command) => Box::pin(rollout::run(command, app)),
+        Command::Node(command) => Box::pin(node::run(command, app)),
+        Command::Token(command) => Box::pin(token::run(command, app)),
+        Command::Channel(command) => Box::pin(channel::run(command, app)),
+        Command::Package(command) => Box::pin(package::run(command, app)),
+        Command::Quarantine(command) => Box::pin(quarantine::run(command, app)),
+        Command::Schedule(command) => Box::pin(schedule::run(command, app)),
+        Command::Window(command) => Box::pin(window::run(command, app)),
+        Command::Freeze(command) => Box::pin(freeze::run(command, app)),
+        Command::Alertmanager(command) => Box::pin(alertmanager::run(command, app)),
+        Command::Notify(command) => Box::pin(notify::run(command, app)),
+        Command::Explain(args) => Box::pin(explain::run(args, app)),
+        Command::Logs(args) => Box::pin(logs::run(args, app)),
+        Command::Events(args) => Box::pin(events::run(args, app)),
+        Command::Audit(args) => Box::pin(audit::run(args, app)),
+        Command::Cluster(command) => Box::pin(cluster::run(command, app)),
+        Command::Snapshot(command) => Box::pin(snapshot::run(command, app)),
+        Command::Login(args) => Box::pin(access::login::run(args, app)),
+        Command::Whoami => Box::pin(access::login::whoami(app)),
+        Command::Context(command) => Box::pin(async move { access::context::run(command, app) }),
+        Command::Invite(command) => Box::pin(access::invite::run(command, app)),
+        Command::User(command) => Box::pin(access::user::run(command, app)),
+        Command::Key(command) => Box::pin(access::key::run(command, app)),
+        Command::Dashboard(args) => Box::pin(dashboard::run(args, app)),
+        Command::Doctor(args) => Box::pin(doctor::run(args, app)),
+        Command::Pack(args) => Box::pin(async move { pack::run(&args, app) }),
+        Command::Dev(args) => Box::pin(dev::run(args, app)),
+        Command::Completions(args) => Box::pin(async move { completions::run(&args).await }),
+        Command::Version => Box::pin(async move { version::run(app) }),
+        Command::Man(args) => Box::pin(async move { man::run(&args).map(|()| Exit::Done) }),
     }
 }

@@ -1,6 +1,6 @@
 //! Fetches and sorts paginated lists.
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{StableSort as _, natural_key};
 
 use crate::display::view::List;
 use crate::input::failure::Failure;
@@ -40,7 +40,7 @@ pub async fn all_pages<T>(
 
 /// Sorts by name, with `redis-2` before `redis-10`, and then applies the limit. Peers list names in byte order.
 pub fn in_natural_order<T>(mut list: List<T>, limit: Option<usize>, name: fn(&T) -> &str) -> List<T> {
-    list.items.sort_by_cached_key(|item| natural_key(name(item)));
+    list.items.stable_sort_by_key(|item| natural_key(name(item)));
     list.items.truncate(limit.unwrap_or(usize::MAX));
     list
 }

@@ -1,6 +1,6 @@
 //! `rollcall adopt --approve`: the second person's part in a group with `approval_required`.
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 
 use super::view::{AdoptView, NodeView};
@@ -29,7 +29,7 @@ pub(super) async fn approve(args: &AdoptArgs, group: Option<&GroupView>, view: &
         let (unit, release) = (Some(adoption.unit), Some(adoption.release));
         Some(NodeView { node_id: node.node_id, node_name: node.name, unit, release, ..NodeView::default() })
     }));
-    view.nodes.sort_by_cached_key(|node| natural_key(&node.node_name));
+    view.nodes.stable_sort_by_key(|node| natural_key(&node.node_name));
     let rows = view.nodes.iter().map(|node| {
         [Some(&node.node_name), node.unit.as_ref(), node.release.as_ref()]
             .map(|it| cell(it.map_or("", String::as_str), Tone::Plain))

@@ -1,6 +1,6 @@
 //! Finds the service on the selected nodes.
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{ReleaseIdent, StableSort as _};
 use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_release::recipes::Recipe;
@@ -88,7 +88,7 @@ fn search_for(args: &AdoptArgs, recipe: &Recipe, group: Option<&GroupView>) -> R
     units.extend(
         assignment.iter().flat_map(|assignment| assignment.adopted.values()).map(|adopted| adopted.unit.clone()),
     );
-    units.sort();
+    units.stable_sort();
     units.dedup();
     let usual_unit = assignment.and_then(|assignment| assignment.unit.clone());
     Ok(Search { group: args.group.to_string(), packages, extra_packages, units, usual_unit })

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use rollcall_ident::{ChannelName, GroupName, PackageName, ReleaseIdent};
+use rollcall_ident::{ChannelName, GroupName, PackageName, ReleaseIdent, StableSort as _};
 use rollcall_proto::v1;
 use rollcall_release::{ArchiveFormat, Found, format_size, parse_size};
 
@@ -165,7 +165,7 @@ pub async fn list(group: Option<&GroupName>, list: &ListArgs, app: &App) -> Outc
     let List { revision, items } = store::list_with(app, package.as_ref(), &list.read).await?;
     let mut items: Vec<_> = items.into_iter().rev().map(StoredView::from).collect();
     // By package, and newest first within each.
-    items.sort_by_cached_key(|release| release.ident.parse::<ReleaseIdent>().ok().map(|it| it.package().clone()));
+    items.stable_sort_by_key(|release| release.ident.parse::<ReleaseIdent>().ok().map(|it| it.package().clone()));
     items.truncate(list.limit.unwrap_or(usize::MAX));
     app.output.show(&List { revision, items })?;
     Ok(Exit::Done)

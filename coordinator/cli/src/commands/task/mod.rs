@@ -8,7 +8,7 @@ mod script;
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Millis, escape_controls, natural_key};
+use rollcall_ident::{Millis, StableSort as _, escape_controls, natural_key};
 use rollcall_planning::patch::survey_of;
 use rollcall_proto::v1;
 use rollcall_upgrades::patch::Survey;
@@ -85,7 +85,7 @@ impl Task {
         let open = async || app.client.call(planned.clone(), async |channel, it| tasks(channel).plan(it).await).await;
         let mut plans =
             gather(doing, open, app).await.map_err(|failure| with_unknown_job_explained(failure, command))?;
-        plans.sort_by_cached_key(|machine| natural_key(&machine.node_name));
+        plans.stable_sort_by_key(|machine| natural_key(&machine.node_name));
         let terms = request.unattended_patch.as_ref().and_then(|patch| patch.terms);
         let survey = survey_of(&plans, terms.is_some_and(|terms| terms.keep_going));
         let parallel_limits = plans.iter().flat_map(|machine| machine.parallel_limits.clone()).collect();

@@ -1,6 +1,6 @@
 //! What a group needs for another built-in pack: the pack's name, its user, and agents that can swap to it.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, StableSort as _};
 use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::Subject;
 use rollcall_proto::v1;
@@ -66,7 +66,7 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
     let group = subject.name.as_str();
     let adoptions = subject.group.assignment.iter().flat_map(|assignment| &assignment.adopted);
     let mut units: Vec<String> = adoptions.map(|adoption| adoption.unit.clone()).collect();
-    units.sort();
+    units.stable_sort();
     units.dedup();
     // An agent looks for units only together with packages.
     let packages = recipe.settings.manifest_pins()?.iter().flat_map(|pin| pin.names().to_vec()).collect();

@@ -49,19 +49,21 @@ impl Output {
     }
 
     fn show_as(&self, view: &impl Serialize, text: impl FnOnce() -> String) -> Result<(), Failure> {
+        let json = || serde_json::to_string_pretty(view).map_err(Failure::failed);
         match self.format {
             Format::Table => self.line(&text()),
-            Format::Json => self.verbatim(&serde_json::to_string_pretty(view).map_err(Failure::failed)?),
-            Format::Yaml => self.verbatim(to_yaml(view)?.trim_end()),
+            Format::Json => self.verbatim(&json()?),
+            Format::Yaml => self.verbatim(to_yaml(&json()?)?.trim_end()),
         }
     }
 
     /// Prints one item of a stream: one line of JSON, or one YAML document.
     pub fn show_next(&self, view: &impl View) -> Result<(), Failure> {
+        let json = || serde_json::to_string(view).map_err(Failure::failed);
         match self.format {
             Format::Table => self.line(&view.to_table(&self.page)),
-            Format::Json => self.verbatim(&serde_json::to_string(view).map_err(Failure::failed)?),
-            Format::Yaml => self.verbatim(&format!("---\n{}", to_yaml(view)?.trim_end())),
+            Format::Json => self.verbatim(&json()?),
+            Format::Yaml => self.verbatim(&format!("---\n{}", to_yaml(&json()?)?.trim_end())),
         }
     }
 
@@ -102,8 +104,8 @@ pub fn print_note(text: &str) {
     drop(writeln!(std::io::stderr(), "{}", escape_lines(text)));
 }
 
-/// Converts through JSON, so both formats have the same content.
-fn to_yaml(view: &impl Serialize) -> Result<String, Failure> {
-    let value = serde_json::to_value(view).map_err(Failure::failed)?;
+/// Converts the JSON, so both formats have the same content, and no view is compiled for a second serializer.
+fn to_yaml(json: &str) -> Result<String, Failure> {
+    let value: serde_json::Value = serde_json::from_str(json).map_err(Failure::failed)?;
     serde_saphyr::to_string(&value).map_err(Failure::failed)
 }

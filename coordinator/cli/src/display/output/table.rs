@@ -46,13 +46,22 @@ pub fn table_with_optional<const N: usize>(
     drop_first: &[&str],
     rows: impl IntoIterator<Item = [Cell; N]>,
 ) -> String {
+    let mut cells = Vec::new();
+    for row in rows {
+        cells.extend(row);
+    }
+    lay_out(page, &header, optional, drop_first, &cells)
+}
+
+/// `cells` has one row after the other. This function is not generic, so all tables share its code.
+fn lay_out(page: &Page, header: &[&str], optional: &[&str], drop_first: &[&str], cells: &[Cell]) -> String {
     debug_assert!(drop_first.iter().all(|name| header.contains(name)), "{drop_first:?} are not all in {header:?}");
-    let rows: Vec<_> = rows.into_iter().collect();
-    let mut widths = header.map(measure_text_width);
+    let rows: Vec<&[Cell]> = cells.chunks(header.len()).collect();
+    let mut widths: Vec<usize> = header.iter().map(|title| measure_text_width(title)).collect();
     for (width, column) in widths.iter_mut().zip(0..) {
         *width = rows.iter().map(|row| measure_text_width(&row[column].text)).fold(*width, usize::max);
     }
-    let last = N - 1;
+    let last = header.len() - 1;
     if !drop_first.contains(&header[last]) {
         widths[last] = widths[last].min(MIN_TEXT_WIDTH);
     }
@@ -60,8 +69,8 @@ pub fn table_with_optional<const N: usize>(
     let is_used =
         |column: &usize| !optional.contains(&header[*column]) || rows.iter().any(|row| !row[*column].text.is_empty());
     let is_internal = |column: &usize| page.is_brief() && INTERNAL_COLUMNS.contains(&header[*column]);
-    let used: Vec<_> = (0..N).filter(is_used).filter(|column| !is_internal(column)).collect();
-    let shown = columns_that_fit(&widths, used.clone(), drop_first.chain((1..N).rev()), page.width);
+    let used: Vec<_> = (0..header.len()).filter(is_used).filter(|column| !is_internal(column)).collect();
+    let shown = columns_that_fit(&widths, used.clone(), drop_first.chain((1..header.len()).rev()), page.width);
     let text_width = page.width.saturating_sub(total_width(&widths, &shown)).saturating_add(widths[last]);
 
     let mut table = Table::new();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{escape_controls, natural_key};
+use rollcall_ident::{StableSort as _, escape_controls, natural_key};
 
 use crate::display::output::{Page, Tone, View, wrap};
 use crate::display::table::{counted, some_of};
@@ -65,7 +65,7 @@ fn subject_text(findings: &[&FindingView], peer_labels: &BTreeMap<String, String
     let Some((kind, _)) = split_subject(findings[0]) else { return findings[0].subject.clone() };
     let label = |name| peer_labels.get(name).filter(|_| kind == "peer").map_or(name, String::as_str);
     let mut names: Vec<&str> = findings.iter().filter_map(|it| Some(label(split_subject(it)?.1))).collect();
-    names.sort_by_cached_key(|name| natural_key(name));
+    names.stable_sort_by_key(|name| natural_key(name));
     names.dedup();
     format!("{kind}{} {}", if names.len() > 1 { "s" } else { "" }, some_of(page, &names, ", "))
 }

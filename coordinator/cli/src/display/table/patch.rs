@@ -1,7 +1,7 @@
 //! The plans of a patch, and the updates that wait for one.
 
 use jiff::Timestamp;
-use rollcall_ident::escape_controls;
+use rollcall_ident::{StableSort as _, escape_controls};
 use rollcall_page::{Doubt, classes_in_words};
 
 use super::{MAX_LISTED, counted, folded, minute_utc, some_of};
@@ -60,7 +60,7 @@ fn change_lines(page: &Page, plan: &PatchPlanView) -> String {
         _ => counted(plan.change_count(), "update"),
     }];
     let mut changes: Vec<_> = plan.changes.iter().collect();
-    changes.sort_by_key(|change| change.class != "security");
+    changes.stable_sort_by_key(|change| change.class != "security");
     changes.truncate(if page.is_wide { usize::MAX } else { MAX_LISTED });
     lines.extend(changes.iter().map(|change| escape_controls(&change_text(change)).into_owned()));
     match plan.change_count() - changes.len() {

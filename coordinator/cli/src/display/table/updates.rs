@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::StableSort as _;
 use rollcall_page::{MachineUpdates, update_status};
 
 use super::{NONE, or_none, short_minute, some_names, some_of};
@@ -85,7 +86,7 @@ impl View for InstalledView {
             rows[place].2.push(item.node_name.as_str());
         }
         if self.is_by_machine {
-            rows.sort_by_cached_key(|(item, ..)| rollcall_ident::natural_key(&item.node_name));
+            rows.stable_sort_by_key(|(item, ..)| rollcall_ident::natural_key(&item.node_name));
         }
         let rows = rows.into_iter().map(|(item, change, nodes)| {
             [

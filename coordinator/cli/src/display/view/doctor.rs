@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -41,7 +42,7 @@ pub struct FindingView {
 impl From<v1::DoctorResponse> for DoctorView {
     fn from(response: v1::DoctorResponse) -> Self {
         let mut findings: Vec<_> = response.findings.into_iter().map(FindingView::from).collect();
-        findings.sort_by_key(|finding| (!finding.is_error(), finding.is_note()));
+        findings.stable_sort_by_key(|finding| (!finding.is_error(), finding.is_note()));
         Self { checks: response.checks, peers_asked: response.peers_asked, findings, peer_labels: BTreeMap::new() }
     }
 }

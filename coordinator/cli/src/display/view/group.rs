@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_ident::StableSort as _;
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
@@ -148,7 +149,7 @@ impl From<v1::Group> for GroupView {
     fn from(group: v1::Group) -> Self {
         let spec = group.spec.unwrap_or_default();
         let mut members: Vec<_> = group.members.into_iter().map(MemberView::from).collect();
-        members.sort_by_cached_key(|member| rollcall_ident::natural_key(&member.node_name));
+        members.stable_sort_by_key(|member| rollcall_ident::natural_key(&member.node_name));
         Self {
             name: spec.name,
             package: spec.package,

@@ -1,6 +1,6 @@
 //! Rollout plans.
 
-use rollcall_ident::natural_key;
+use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -78,7 +78,7 @@ pub struct WindowFitView {
 impl From<v1::PlanRolloutResponse> for PlanView {
     fn from(plan: v1::PlanRolloutResponse) -> Self {
         let mut unchanged_nodes = plan.unchanged_nodes;
-        unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
+        unchanged_nodes.stable_sort_by_key(|name| natural_key(name));
         let rounds: Vec<_> = plan.rounds.into_iter().map(PlannedRoundView::from).collect();
         Self {
             group: plan.group,

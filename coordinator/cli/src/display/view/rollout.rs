@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{escape_controls, natural_key};
+use rollcall_ident::{StableSort as _, escape_controls, natural_key};
 use rollcall_proto::{ShortName as _, v1};
 use serde::Serialize;
 
@@ -78,7 +78,7 @@ pub struct History(pub List<RolloutView>);
 impl From<v1::Rollout> for RolloutView {
     fn from(rollout: v1::Rollout) -> Self {
         let mut unchanged_nodes = rollout.unchanged_nodes.clone();
-        unchanged_nodes.sort_by_cached_key(|name| natural_key(name));
+        unchanged_nodes.stable_sort_by_key(|name| natural_key(name));
         let status = rollout.status().short_name();
         let with_kind = |step: v1::Step| StepView { rollout_kind: rollout.kind.clone(), ..step.into() };
         let mut steps: Vec<StepView> = rollout.steps.into_iter().map(with_kind).collect();
@@ -139,7 +139,7 @@ fn note_queue(steps: &mut [StepView]) {
         let in_text = waiting.detail.split([' ', ',', ';', ':']).filter(|word| is_running.contains_key(*word));
         let mut others: Vec<&str> = waiting.nodes.iter().map(String::as_str).chain(in_text).collect();
         others.retain(|name| *name != step.node_name);
-        others.sort_by_cached_key(|name| natural_key(name));
+        others.stable_sort_by_key(|name| natural_key(name));
         others.dedup();
         if others.iter().all(|name| is_running.get(*name) == Some(&true)) {
             step.queued_behind = others.into_iter().map(str::to_owned).collect();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
-use rollcall_ident::{GroupName, NodePattern, PackageName, ParseError};
+use rollcall_ident::{GroupName, NodePattern, PackageName, ParseError, StableSort as _};
 use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
@@ -104,7 +104,7 @@ impl SelectorArgs {
         }
         let names = unmatched.map_or_else(|| nodes.join(","), ToString::to_string);
         wanted.extend((!names.is_empty()).then(|| format!("a name that matches '{names}'")));
-        wanted.sort();
+        wanted.stable_sort();
         let wanted = wanted.join(" and ");
         Err(Failure::Failed(format!("no node has {wanted}\n  `rollcall node list` shows the nodes that have joined")))
     }

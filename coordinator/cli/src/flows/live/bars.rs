@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use console::measure_text_width;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
-use rollcall_ident::escape_controls;
+use rollcall_ident::{StableSort as _, escape_controls};
 
 use super::USUAL_WAIT;
 use super::clock::LiveClock;
@@ -228,7 +228,7 @@ fn shown_steps(steps: &[StepView], room: usize) -> Vec<&StepView> {
         _ => 1,
     };
     let mut order: Vec<_> = (0..steps.len()).collect();
-    order.sort_by_key(|index| rank(&steps[*index]));
+    order.stable_sort_by_key(|index| rank(&steps[*index]));
     order.truncate(room);
     order.sort_unstable();
     order.into_iter().map(|index| &steps[index]).collect()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use rollcall_ident::escape_controls;
+use rollcall_ident::{StableSort as _, escape_controls};
 
 use super::waits::Waits;
 use crate::display::output::Output;
@@ -91,7 +91,7 @@ impl<'a> Lines<'a> {
 
     fn print_phases(&mut self, rollout: &RolloutView) -> Result<(), Failure> {
         let mut phases: Vec<_> = rollout.steps.iter().flat_map(|step| self.take_phases(step, None)).collect();
-        phases.sort_by_key(|entered| entered.at);
+        phases.stable_sort_by_key(|entered| entered.at);
         // A rollback counts only the steps that go back.
         phases.iter_mut().for_each(|entered| entered.is_success &= entered.goes_back || !rollout.is_going_back());
         let new_successes = phases.iter().filter(|entered| entered.is_success).count();

@@ -1,5 +1,7 @@
 //! The end of a task's watch.
 
+use rollcall_ident::StableSort as _;
+
 use crate::display::output::Page;
 use crate::display::table::some_of;
 use crate::display::table::task::task_summary;
@@ -31,7 +33,7 @@ pub fn summary(page: &Page, rollout: &RolloutView) -> String {
 pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     let was_missed = |step: &&StepView| step.skipped.as_ref().is_some_and(|why| is_missed(&rollout.kind, why));
     let mut missed: Vec<_> = rollout.steps.iter().filter(was_missed).map(|step| step.node_name.clone()).collect();
-    missed.sort_by_cached_key(|name| rollcall_ident::natural_key(name));
+    missed.stable_sort_by_key(|name| rollcall_ident::natural_key(name));
     if let [StepView { node_name: name, machine: Some(machine), .. }] = &rollout.steps[..]
         && rollout.kind == "drain"
         && (machine.skips_hooks || machine.is_brought_in)

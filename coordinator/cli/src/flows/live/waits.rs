@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use rollcall_ident::escape_controls;
+use rollcall_ident::{StableSort as _, escape_controls};
 
 use super::USUAL_WAIT;
 use crate::display::table::phase_text;
@@ -67,7 +67,7 @@ impl Waits {
             it.wait.clone()
         };
         let mut due: Vec<Wait> = self.0.values_mut().filter(is_due).map(tell).collect();
-        due.sort_by(|one, other| one.heard_at.cmp(&other.heard_at));
+        due.stable_sort_by(|one, other| one.heard_at.cmp(&other.heard_at));
         due
     }
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use rollcall_proto::ANSWER_LIMIT_HEADER;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
-use tonic::{Extensions, Request, Response, Status};
+use tonic::{Request, Status};
 
 use super::Client;
+use super::call::Call;
 use super::request::ApiRequest;
 use super::services::LARGEST_ANSWER;
 use super::status::{AttemptError, Setback, classify};
@@ -55,15 +56,10 @@ impl<'a> Attempt<'a> {
     }
 
     /// Sends the request and waits for its response.
-    pub async fn send<Req, Res>(
-        self,
-        message: Req,
-        send: &impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
-    ) -> Result<Res, Setback> {
-        let request = Request::from_parts(self.metadata, Extensions::new(), message);
-        let answer = tokio::time::timeout(self.time_limit, send(self.channel, request)).await;
+    pub async fn send(self, call: &mut dyn Call) -> Result<(), Setback> {
+        let answer = tokio::time::timeout(self.time_limit, call.send(self.channel, self.metadata)).await;
         let answer = answer.map_err(|_| Setback::Retry(AttemptError::Silent))?;
-        self.client.learn_peers(self.peer_index, answer.as_ref().map_or_else(Status::metadata, Response::metadata));
-        answer.map(Response::into_inner).map_err(classify)
+        self.client.learn_peers(self.peer_index, answer.as_ref().unwrap_or_else(Status::metadata));
+        answer.map(drop).map_err(classify)
     }
 }

@@ -5,6 +5,7 @@
 
 mod attempt;
 mod attempts;
+mod call;
 mod known_peers;
 mod peer;
 mod renewal;
@@ -36,6 +37,7 @@ use crate::input::failure::Failure;
 use crate::input::transport::Transport;
 use attempt::Attempt;
 use attempts::Attempts;
+use call::{Call, TypedCall};
 use known_peers::KnownPeers;
 use request::ApiRequest;
 use retries::{LONGEST_BACKOFF, Retries};
@@ -124,47 +126,51 @@ impl Client {
     }
 
     /// Sends a request until a peer answers it. `request` is the same at each try, so a write must carry a request id.
-    ///
-    /// Each call site compiles its own copy of this function, so all decisions are in [`Retries`].
-    pub async fn call<Req, Res>(
+    pub async fn call<Req: ApiRequest + Clone, Res>(
         &self,
-        mut request: Req,
+        request: Req,
         send: impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
-    ) -> Result<Res, Failure>
-    where
-        Req: ApiRequest + Clone,
-    {
-        let mut retries = Retries::new(self);
-        loop {
-            let attempt = retries.connect(&mut request).await?;
-            match attempt.send(request.clone(), &send).await {
-                Ok(response) => {
-                    retries.prefer_this_peer();
-                    return Ok(response);
-                }
-                Err(setback) => retries.go_on_after(setback, &mut request).await?,
-            }
-        }
+    ) -> Result<Res, Failure> {
+        let mut call = TypedCall::new(request, send);
+        self.try_each_peer(&mut call).await?;
+        Ok(call.into_response())
     }
 
     /// Sends a request to the first endpoint only. Retries only while it cannot connect, so the request is never sent
     /// twice.
-    pub async fn call_first<Req, Res>(
+    pub async fn call_first<Req: ApiRequest + Clone, Res>(
         &self,
         request: Req,
         send: impl AsyncFn(Channel, Request<Req>) -> Result<Response<Res>, Status>,
-    ) -> Result<Res, Failure>
-    where
-        Req: ApiRequest + Clone,
-    {
+    ) -> Result<Res, Failure> {
+        let mut call = TypedCall::new(request, send);
+        self.try_first_peer(&mut call).await?;
+        Ok(call.into_response())
+    }
+
+    async fn try_each_peer(&self, call: &mut dyn Call) -> Result<(), Failure> {
+        let mut retries = Retries::new(self);
+        loop {
+            let attempt = retries.connect(call.request()).await?;
+            match attempt.send(call).await {
+                Ok(()) => {
+                    retries.prefer_this_peer();
+                    return Ok(());
+                }
+                Err(setback) => retries.go_on_after(setback, call.request()).await?,
+            }
+        }
+    }
+
+    async fn try_first_peer(&self, call: &mut dyn Call) -> Result<(), Failure> {
         let mut attempts = Attempts::new(self);
         loop {
-            let answer = match Attempt::connect(self, 0, attempts.remaining(), &request).await {
-                Ok(attempt) => attempt.send(request.clone(), &send).await,
+            let answer = match Attempt::connect(self, 0, attempts.remaining(), call.request()).await {
+                Ok(attempt) => attempt.send(call).await,
                 Err(setback) => Err(setback),
             };
             let error = match answer {
-                Ok(response) => return Ok(response),
+                Ok(()) => return Ok(()),
                 // No other peer is tried, so each refusal is final.
                 Err(
                     Setback::Final(refusal)

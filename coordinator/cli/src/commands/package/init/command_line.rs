@@ -3,6 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use rollcall_ident::StableSort as _;
+
 /// BOUND: the programs that a message names.
 const MAX_NAMED: usize = 8;
 
@@ -69,7 +71,7 @@ pub fn only_program(folder: &Path) -> Result<String, String> {
         programs
             .extend(names.filter(|name| !name.starts_with('.') && !is_library(name)).map(|it| format!("{place}{it}")));
     }
-    programs.sort();
+    programs.stable_sort();
     programs.truncate(MAX_NAMED);
     let folder = folder.display();
     match &programs[..] {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
-use rollcall_ident::natural_key;
+use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 use tokio::time::{Instant, timeout_at};
 
@@ -34,7 +34,7 @@ pub async fn matching(cursor: &Cursor) -> Vec<String> {
             names.extend(found.into_iter().filter(|name| name.starts_with(&cursor.prefix)));
         }
     }
-    names.sort_by_cached_key(|name| natural_key(name));
+    names.stable_sort_by_key(|name| natural_key(name));
     names.dedup();
     names
 }
