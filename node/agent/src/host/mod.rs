@@ -6,3 +6,4 @@ pub(crate) mod marks;
 pub mod process;
 pub mod selinux;
 pub mod systemd;
+pub(crate) mod task;

@@ -21,6 +21,7 @@ use crate::host::disk::{
     highest_fence, machine_id, protect_service_files,
 };
 use crate::host::selinux;
+use crate::host::task::spawn;
 use crate::program::http;
 use crate::program::installations::report_installations;
 use crate::program::inventory::Inspector;
@@ -96,7 +97,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     tasks.spawn(report_installations(Arc::clone(&node), router.wants_evidence(), packages));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
-        tokio::spawn(http::serve(
+        spawn(http::serve(
             address,
             config.http_names.clone(),
             roster.services(),
@@ -105,7 +106,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         ))
     });
     let security = Security::new(&config);
-    let session = tokio::spawn(run_session(Arc::clone(&node), config.endpoints, memory, security, router));
+    let session = spawn(run_session(Arc::clone(&node), config.endpoints, memory, security, router));
 
     rollcall_daemon::systemd::notify_ready();
     let outcome = tokio::select! {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::Result;
 use rollcall_packages::UpdaterBlock;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::host::systemd::Bus;
+use crate::host::task::spawn_blocking;
 use crate::program::pending::is_system_service;
 
 /// How often the agent renews the block, and repairs its files.

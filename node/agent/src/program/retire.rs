@@ -14,7 +14,6 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_steps::{Hook, ServiceState};
-use tokio::task::spawn_blocking;
 
 use crate::context::assignments::Assignments;
 use crate::context::config::Config;
@@ -27,6 +26,7 @@ use crate::host::disk::{
 };
 use crate::host::process::{Exit, kill_by_environment};
 use crate::host::systemd::Bus;
+use crate::host::task::spawn_blocking;
 use crate::program::app::node_context;
 use crate::service::driver::{
     Found, ServiceStartPolicy, StartBlock, StopCaller, StopFailed, Supervisor, find_running, stop_service,

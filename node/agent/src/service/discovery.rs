@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use rollcall_ident::mask_secrets;
+use rollcall_ident::{StableSort as _, mask_secrets};
 use rollcall_packages::{RunningService, is_unit_among};
 use rollcall_release::{UnpackedPack, built_in_packs, built_in_text};
 use rollcall_steps::Hook;
@@ -54,7 +54,7 @@ struct Rules {
 static PACKS: LazyLock<Vec<(&str, Rules)>> = LazyLock::new(|| {
     let rules_of = |name| toml::from_str(built_in_text(&format!("{name}/adopt.toml"))).expect("a pack has valid rules");
     let mut packs: Vec<(&str, Rules)> = built_in_packs().map(|name| (name, rules_of(name))).collect();
-    packs.sort_by_key(|(_, rules)| !rules.yields_to.is_empty());
+    packs.stable_sort_by_key(|(_, rules)| !rules.yields_to.is_empty());
     packs
 });
 

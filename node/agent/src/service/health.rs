@@ -17,6 +17,7 @@ use crate::context::service::ServiceContext;
 
 use crate::context::process_view::ProcessView;
 use crate::host::backoff::Backoff;
+use crate::host::task::spawn;
 use crate::service::logs::Subject;
 use crate::service::sample::{Sample, UP_IS_HEALTHY_AFTER, take_sample};
 use crate::service::sites::SiteChecks;
@@ -341,7 +342,7 @@ async fn sample_detached(
     known_priority: Option<u64>,
 ) -> Option<Sample> {
     let (context, release) = (Arc::clone(context), release.clone());
-    tokio::spawn(async move { take_sample(&context, &release, up, known_priority).await }).await.ok()
+    spawn(async move { take_sample(&context, &release, up, known_priority).await }).await.ok()
 }
 
 /// The next back-off delay, shortened to the moment when a service without a health check becomes healthy.

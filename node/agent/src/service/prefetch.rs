@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use crate::context::service::ServiceContext;
 use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
+use crate::host::task::spawn_blocking;
 use crate::service::download_reports::DownloadReports;
 use crate::service::preflight::{EarlyChecks, Readiness};
 use crate::service::removal::remove_abandoned;
@@ -75,7 +76,7 @@ async fn fetch_with_progress(
         let Manifest { rollback, reboots, .. } = release.manifest;
         Ok(Fetched { digest, contents: context.store.contents_digest(&target.release).ok(), rollback, reboots })
     };
-    match tokio::task::spawn_blocking(work).await {
+    match spawn_blocking(work).await {
         Ok(result) => result,
         // The runtime is shutting down.
         Err(_) => std::future::pending().await,

@@ -13,6 +13,7 @@ use crate::context::service::{ServiceContext, new_token};
 use crate::context::unit_record::UnitRecord;
 use crate::host::disk::Journal;
 use crate::host::process::Exit;
+use crate::host::task::spawn;
 use crate::service::driver::prepare_unit;
 use crate::service::sample::read_voters;
 use crate::service::status::effective_voters;
@@ -56,7 +57,7 @@ pub async fn run_preflight(
     let turn = Arc::clone(&context.preflight_turn).lock_owned().await;
     let cancel = CancellationToken::new();
     let _cancel_on_drop = cancel.clone().drop_guard();
-    let task = tokio::spawn(async move {
+    let task = spawn(async move {
         let _turn = turn;
         run.run_unless(cancel.cancelled()).await
     });

@@ -5,11 +5,11 @@ use std::os::unix::fs::symlink;
 use std::sync::Arc;
 
 use rollcall_ident::ReleaseIdent;
-use tokio::task::spawn_blocking;
 
 use crate::context::service::ServiceContext;
 use crate::host::disk::{Claims, DiskError, sync_dir};
 use crate::host::process::Account;
+use crate::host::task::spawn_blocking;
 use crate::service::driver::prepare_unit;
 use crate::service::prefetch::has_run;
 use crate::service::unit_link::UnitLink;

@@ -2,12 +2,12 @@
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_steps::{Hook, ServiceState};
-use tokio::task::spawn_blocking;
 
 use crate::context::service::{ServiceContext, new_token};
 use crate::context::unit_record::UnitRecord;
 use crate::host::disk::Claims;
 use crate::host::process::Exit;
+use crate::host::task::spawn_blocking;
 use crate::tools::hooks::HookReason;
 
 /// Removes a release that was fetched for an earlier rollout and never installed. Returns false if it is too early to tell.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use rollcall_packages::{CheckTime, Folders, UnitVerdict};
 
 use crate::host::systemd::{is_running, last_output, until_booted};
+use crate::host::task::spawn_blocking;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: one look at the units. systemd answers nothing while it reloads.
@@ -33,7 +34,7 @@ impl UnitsFailure {
 /// # Errors
 /// Their journal can't be read or written.
 pub async fn begin_soak(folders: Folders, rollout: String) -> Result<(), UnitsFailure> {
-    let begun = tokio::task::spawn_blocking(move || folders.begin_unit_soak(&rollout)).await;
+    let begun = spawn_blocking(move || folders.begin_unit_soak(&rollout)).await;
     begun.map_err(UnitsFailure::unknown)?.map_err(UnitsFailure::unknown)
 }
 

@@ -13,6 +13,7 @@ use super::protocol::{Notice, Request};
 use super::{LockServer, processes};
 use crate::host::process::Process;
 use crate::host::systemd::{is_shutdown_pending, until_shutdown_is_cancelled};
+use crate::host::task::spawn_blocking;
 
 /// BOUND: the wait for a request. A suspended caller must not block the others.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
@@ -161,7 +162,7 @@ impl LockServer {
         }
         loop {
             let file = self.folder.command_file();
-            let holders = tokio::task::spawn_blocking(move || processes::holders(&file)).await.unwrap_or_default();
+            let holders = spawn_blocking(move || processes::holders(&file)).await.unwrap_or_default();
             self.change_call(|turn| turn.detail = processes::describe(&holders));
             let Some(first) = holders.iter().find_map(|pid| Process::watch(*pid)) else { return pending().await };
             first.exited().await;

@@ -13,6 +13,7 @@ use crate::context::service::new_token;
 use crate::host::backoff::Backoff;
 use crate::host::disk::JournalError;
 use crate::host::process::{Exit, kill_by_environment};
+use crate::host::task::spawn_blocking;
 use crate::service::keep_up::load_or_fetch;
 use crate::service::preflight::run_preflight;
 use crate::service::status::STILL_DRAINED;
@@ -255,7 +256,7 @@ impl Engine {
         let mark = self.step().hook.filter(|mark| mark.hook == hook && !mark.ended);
         if let Some(mark) = mark {
             let token = mark.token.to_string();
-            let _ = tokio::task::spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |found| found == token)).await;
+            let _ = spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |found| found == token)).await;
         }
     }
 }

@@ -12,6 +12,7 @@ use super::install::installs;
 use crate::context::service::{ServiceContext, new_token};
 use crate::host::disk::JournalError;
 use crate::host::process::Exit;
+use crate::host::task::spawn_blocking;
 use crate::service::prefetch::{Fetched, report_readiness};
 use crate::service::preflight::Readiness;
 use crate::tools::hooks::{HookReason, HookRun, StepFacts};
@@ -104,7 +105,7 @@ impl Engine {
             }
             Ok(is_current.then_some(lock))
         };
-        let Ok(lock) = tokio::task::spawn_blocking(check).await else {
+        let Ok(lock) = spawn_blocking(check).await else {
             // The runtime is shutting down.
             return std::future::pending().await;
         };

@@ -17,6 +17,7 @@ use super::engine::{Engine, failure, lock};
 use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
 use crate::host::disk::JournalError;
+use crate::host::task::spawn;
 use crate::service::health::{HealthSettings, HealthView};
 use crate::service::keep_up::keep_up;
 
@@ -27,7 +28,7 @@ const FIRST_ORDERS_LIMIT: Duration = Duration::from_secs(5);
 impl Engine {
     /// Starts the service if the journal calls for it, and waits for orders if a step is past commit point B.
     pub(super) async fn start_up(&mut self) {
-        tokio::spawn(forward_rechecks(self.orders.clone(), self.settings.clone()));
+        spawn(forward_rechecks(self.orders.clone(), self.settings.clone()));
         self.context.node.confirmed().await;
         let (plan, current) = {
             let journal = lock(&self.journal);
@@ -38,7 +39,7 @@ impl Engine {
             self.restore_packages().await;
             keep_up(&self.context, &self.supervisor, current.as_ref(), is_running).await;
         }
-        tokio::spawn(publish_condition(Arc::clone(&self.context), self.process.clone(), self.health.clone()));
+        spawn(publish_condition(Arc::clone(&self.context), self.process.clone(), self.health.clone()));
         self.await_undrain_survivor().await;
         let facts = Facts { boot_id: self.context.node.boot_id };
         let Some(step) = self.open_step() else { return };

@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use bincode::Kind;
-use rollcall_ident::RolloutId;
+use rollcall_ident::{RolloutId, StableSort as _};
 use rollcall_packages::Folders;
 use rollcall_steps::{Progress, TaskId, TaskJournal, TaskKills, TaskLane, TaskOrder};
 use serde::Serialize;
@@ -114,7 +114,7 @@ impl TaskFolder {
         };
         let mut tries = self.tries();
         // A try that the journal has forgotten is older than those that it has.
-        tries.sort_by_key(|id| (journal.records.iter().position(|record| record.id == *id), *id));
+        tries.stable_sort_by_key(|id| (journal.records.iter().position(|record| record.id == *id), *id));
         for id in tries.into_iter().rev().skip(KEPT_TRIES).filter(|id| !is_in_use(id)) {
             if let Err(error) = fs::remove_dir_all(self.of_try(id).0) {
                 tracing::warn!(rollout = %id.rollout, %error, "can't remove the output of an old task");

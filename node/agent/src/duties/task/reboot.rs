@@ -12,6 +12,7 @@ use crate::duties::roster::KillRecord as _;
 use crate::host::systemd::{
     is_shutdown_pending_since, shutdown_inhibitor, shutdown_schedule, until_shutdown_is_cancelled,
 };
+use crate::host::task::spawn_blocking;
 use crate::tools::reboot::{RebootCaller, StillUp};
 
 /// The task journal has this reboot already, so it records nothing.
@@ -92,7 +93,7 @@ impl TaskRunner {
             if self.is_kill_harmless_for(&group) {
                 continue;
             }
-            let ended = tokio::task::spawn_blocking(move || was_killed_at_end_of_boot(&boot.to_string(), &unit)).await;
+            let ended = spawn_blocking(move || was_killed_at_end_of_boot(&boot.to_string(), &unit)).await;
             match ended.unwrap_or_default() {
                 Some(true) => Kill { runner: self.clone(), id, group }.store().await,
                 Some(false) => {}

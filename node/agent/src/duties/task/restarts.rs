@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, StableSort as _};
 use rollcall_steps::{OwedRestart, Progress, Reason, TaskFailure, TaskFault, TaskId, TaskOrder};
 
 use super::TaskRunner;
@@ -128,7 +128,7 @@ impl TaskRunner {
             ));
         }
         // The dependents of a unit include their own.
-        due.sort_by_key(|service| service.context().process.borrow().dependents.groups.len());
+        due.stable_sort_by_key(|service| service.context().process.borrow().dependents.groups.len());
         Ok(due)
     }
 

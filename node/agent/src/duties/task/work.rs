@@ -14,6 +14,7 @@ use crate::host::backoff::Backoff;
 use crate::host::disk::{DiskError, create_dir};
 use crate::host::marks::{KEEPER, TASK_FOLDER};
 use crate::host::process::{Process, kill_by_environment};
+use crate::host::task::{spawn, spawn_blocking};
 use crate::tools::package_worker::PROGRAM;
 use crate::tools::peers::JOIN_VARIABLE;
 
@@ -66,7 +67,7 @@ impl TaskRunner {
         command.stdin(input.map_or_else(Stdio::null, Stdio::from)).stdout(held).stderr(Stdio::null());
         let mut keeper = Process::spawn(&mut command).await.map_err(io::Error::other)?;
         tracing::info!(rollout = %id.rollout, pid = keeper.pid(), "the job has started");
-        tokio::spawn(async move {
+        spawn(async move {
             keeper.exited().await;
             keeper.reap();
         });
@@ -82,7 +83,7 @@ impl TaskRunner {
         let Some(outcome) = load_json::<Outcome>(&folder.outcome()) else {
             // Without its keeper, nothing bounds what is left of the work.
             let mark = folder.0.to_string_lossy().into_owned();
-            let _ = tokio::task::spawn_blocking(move || kill_by_environment(TASK_FOLDER, |found| found == mark)).await;
+            let _ = spawn_blocking(move || kill_by_environment(TASK_FOLDER, |found| found == mark)).await;
             if record.kind == JobKind::Patch {
                 return TaskEvent::Interrupted;
             }

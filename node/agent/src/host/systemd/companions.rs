@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use rollcall_ident::StableSort as _;
+
 use super::state::check_unit;
 use super::{Bus, BusError, UnitName, UnitState};
 
@@ -38,7 +40,7 @@ impl Companions {
                 found.push(companion);
             }
         }
-        found.sort_by(|a, b| a.id.cmp(&b.id));
+        found.stable_sort_by(|a, b| a.id.cmp(&b.id));
         Ok(Self(found))
     }
 

@@ -8,6 +8,7 @@ use rollcall_proto::v1::{DeployCheck, DeployQuery};
 use crate::context::service::ServiceContext;
 use crate::host::disk::Layout;
 use crate::host::systemd::{Bus, UnitName, check_with_companions};
+use crate::host::task::spawn_blocking;
 use crate::service::unit_link::UnitLink;
 
 /// `service` is that of `group`, if the node is a member already.
@@ -42,5 +43,5 @@ pub(super) async fn check(
 pub(super) async fn warnings(service: Arc<ServiceContext>) -> Vec<String> {
     let in_use = service.node.in_use.lock().unwrap_or_else(PoisonError::into_inner).get(&service.group).cloned();
     let Some(current) = in_use.and_then(|releases| releases.into_iter().next()) else { return Vec::new() };
-    tokio::task::spawn_blocking(move || service.store.warnings_about_added_files(&current)).await.unwrap_or_default()
+    spawn_blocking(move || service.store.warnings_about_added_files(&current)).await.unwrap_or_default()
 }

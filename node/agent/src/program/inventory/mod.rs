@@ -14,6 +14,7 @@ use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::{Planner, TaskFolder};
 use crate::host::disk::Layout;
+use crate::host::task::spawn;
 use crate::program::pending::Looks;
 use crate::service::discovery::{Discovered, discover};
 
@@ -64,7 +65,7 @@ impl Inspector {
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
         let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
         let node = Arc::clone(&self.node);
-        tokio::spawn(async move {
+        spawn(async move {
             if query.discover && inventory.managed {
                 match discover(&node, &layout.packages(), |_| true).await {
                     Ok(found) => {

@@ -18,6 +18,7 @@ use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::task_output;
 use crate::host::disk::Layout;
+use crate::host::task::spawn;
 use crate::service::logs::Subject;
 use crate::tools::logs::{Entry, Extent, Reading, read_sources, read_sources_until};
 
@@ -63,7 +64,7 @@ impl LogReaders {
             Some(Action::Close(reader)) => return drop(self.readers.remove(&reader)),
         };
         let outgoing = outgoing.clone();
-        tokio::spawn(async move { send(&outgoing, number, last_entries).await });
+        spawn(async move { send(&outgoing, number, last_entries).await });
     }
 
     fn open(
@@ -84,7 +85,7 @@ impl LogReaders {
         let task = if let Some(log_selection::Source::Task(rollout)) = &selection.source {
             let rollout = rollout.parse().map_err(|error| format!("task: {error}"))?;
             let (node, layout) = (Arc::clone(&self.node), self.layout.clone());
-            tokio::spawn(async move {
+            spawn(async move {
                 let (sources, end) = task_output(node, &layout, rollout, extent.follows).await;
                 serve(read_sources_until(sources, extent, end), numbers, outgoing).await;
             })
@@ -92,7 +93,7 @@ impl LogReaders {
             let service = services.managed.iter().find(|(group, _)| group.as_str() == selection.group);
             let (_, service) = service.ok_or("its agent does not manage this service")?;
             let sources = service.context().log_sources(subject_of(selection)?);
-            tokio::spawn(serve(read_sources(sources, extent), numbers, outgoing))
+            spawn(serve(read_sources(sources, extent), numbers, outgoing))
         };
         self.readers.insert(number, Reader { queries, _task: AbortOnDropHandle::new(task) });
         Ok(())

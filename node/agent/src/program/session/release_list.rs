@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use rollcall_ident::{GroupName, PackageName, ReleaseIdent};
+use rollcall_ident::{GroupName, PackageName, ReleaseIdent, StableSort as _};
 use rollcall_proto::v1::agent_message::Kind;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
 use rollcall_proto::v1::{AgentMessage, ListReleases, ListStoredRequest, ReadOptions, ReleaseList};
 use tokio::sync::{Mutex, mpsc};
 
 use crate::duties::roster::Services;
+use crate::host::task::{spawn, spawn_blocking};
 use crate::tools::peers::PeerDialer;
 use crate::tools::releases::Source;
 
@@ -31,7 +32,7 @@ impl ReleaseLister {
         let context = service.map(|service| service.context());
         let source = context.map(|context| (context.source.clone(), context.node.downloader.peers()));
         let lister = self.clone();
-        tokio::spawn(tokio::time::timeout(TIMEOUT, async move {
+        spawn(tokio::time::timeout(TIMEOUT, async move {
             let mut list = ReleaseList { number: request.number, ..ReleaseList::default() };
             match lister.list(source, &request.package).await {
                 Ok(releases) => list.releases = releases,
@@ -49,14 +50,14 @@ impl ReleaseLister {
             Some(peers) => list_stored(&peers, &package).await?,
             None => {
                 let turn = self.0.lock_owned().await;
-                let listing = tokio::task::spawn_blocking(move || {
+                let listing = spawn_blocking(move || {
                     let _turn = turn;
                     source.list(&package)
                 });
                 Vec::from_iter(listing.await??)
             }
         };
-        releases.sort_by(|a, b| b.release().cmp(a.release()));
+        releases.stable_sort_by(|a, b| b.release().cmp(a.release()));
         Ok(releases.iter().take(MAX_RELEASES).map(ToString::to_string).collect())
     }
 }

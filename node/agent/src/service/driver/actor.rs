@@ -21,6 +21,7 @@ use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
 use crate::host::process::{Exit, Process, SpawnError, kill_by_environment};
+use crate::host::task::{spawn, spawn_blocking};
 use crate::tools::contain::{Launch, Reaper, is_shutting_down};
 use crate::tools::hooks::{HOOK_TOKEN, HookEnd, HookReason, StepFacts};
 use crate::tools::releases::{Release, hook_command};
@@ -198,10 +199,10 @@ impl Actor {
         let run = self.context.hook_run(&wanted.release, Hook::Init, wanted.reason, None, token);
         let cancel = CancellationToken::new();
         let task = match run {
-            Some(run) => tokio::spawn(run.run_unless(cancel.clone().cancelled_owned())),
+            Some(run) => spawn(run.run_unless(cancel.clone().cancelled_owned())),
             None => {
                 let end = HookEnd { exit: Exit::Code(0), output: Default::default(), took: Duration::ZERO };
-                tokio::spawn(async { end })
+                spawn(async { end })
             }
         };
         self.state = State::Init { task, token, cancel };
@@ -347,8 +348,7 @@ impl Actor {
                 cancel.cancel();
                 let _ = task.await;
                 let token = token.to_string();
-                let _ =
-                    tokio::task::spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |value| value == token)).await;
+                let _ = spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |value| value == token)).await;
                 Ok(Stopped { killed: false })
             }
             State::Up { process, instance, since } => {

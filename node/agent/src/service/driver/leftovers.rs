@@ -8,6 +8,7 @@ use super::record::mark_prefix;
 use crate::context::service::ServiceContext;
 use crate::host::marks::INSTANCE_MARK;
 use crate::host::process::{Process, ProcessKey, ignores_signal, kill_all, kill_by_environment, signal_process};
+use crate::host::task::spawn_blocking;
 use crate::tools::contain::remove_empty_cgroups;
 
 /// The processes that are still in the service's containers.
@@ -43,5 +44,5 @@ pub(super) async fn kill(context: &ServiceContext) -> usize {
         remove_empty_cgroups();
         count
     };
-    tokio::task::spawn_blocking(killing).await.unwrap_or_default()
+    spawn_blocking(killing).await.unwrap_or_default()
 }

@@ -19,6 +19,7 @@ use crate::host::marks::WRITER_MARK;
 use crate::host::process::{
     Account, Process, environment_value, find_by_environment, open_pipe, pipe_id, read_stat, reopen_pipe,
 };
+use crate::host::task::spawn;
 use crate::tools::contain::join_scope_of;
 
 /// Environment variable of the service that holds the id of its output pipe.
@@ -74,13 +75,13 @@ impl OutputSink {
     /// The returned task finishes when all output is in the log.
     pub(crate) fn supervise_writer(self, service: Option<u32>) -> Option<JoinHandle<()>> {
         let (pipe, writer) = self.writer?;
-        Some(tokio::spawn(supervise_writer(Some(writer), pipe, service, self.log)))
+        Some(spawn(supervise_writer(Some(writer), pipe, service, self.log)))
     }
 }
 
 /// Keeps a writer running for an adopted service. Returns `None` if the service writes its log directly.
 pub(super) fn supervise_adopted_writer(service: u32, log: &Path) -> Option<JoinHandle<()>> {
-    Some(tokio::spawn(supervise_writer(find_writer(service), pipe_of(service)?, Some(service), log.to_owned())))
+    Some(spawn(supervise_writer(find_writer(service), pipe_of(service)?, Some(service), log.to_owned())))
 }
 
 /// The writer of a running service.

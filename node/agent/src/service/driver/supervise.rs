@@ -19,6 +19,7 @@ use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
 use crate::host::process::SpawnError;
 use crate::host::systemd::UnitName;
+use crate::host::task::spawn;
 use crate::tools::hooks::{HookReason, StepFacts};
 use crate::tools::releases::Release;
 
@@ -77,7 +78,7 @@ impl Supervisor {
         let (commands, inbox) = mpsc::channel(4);
         let view = context.process.subscribe();
         let actor = Actor::new(context, running);
-        tokio::spawn(actor.run(inbox));
+        spawn(actor.run(inbox));
         Self { commands, view, kills: Arc::default() }
     }
 
@@ -85,7 +86,7 @@ impl Supervisor {
     pub async fn for_unit(context: Arc<ServiceContext>, unit: UnitName, release: ReleaseIdent) -> Self {
         let (commands, inbox) = mpsc::channel(4);
         let view = context.process.subscribe();
-        tokio::spawn(UnitActor::new(context, unit, release).await.run(inbox));
+        spawn(UnitActor::new(context, unit, release).await.run(inbox));
         Self { commands, view, kills: Arc::default() }
     }
 

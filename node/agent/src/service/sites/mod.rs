@@ -13,7 +13,7 @@ mod first_answers;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rollcall_ident::{Fence, GroupName};
+use rollcall_ident::{Fence, GroupName, StableSort as _};
 use rollcall_steps::{GroupOrders, Health, Sequence, Stage};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -186,6 +186,6 @@ async fn ask_all(sites: Vec<Site>, limit: Duration) -> Vec<(Site, Answer)> {
             Err(Err(_)) => std::future::pending::<()>().await,
         }
     }
-    answers.sort_by(|(left, _), (right, _)| left.cmp(right));
+    answers.stable_sort_by(|(left, _), (right, _)| left.cmp(right));
     answers
 }

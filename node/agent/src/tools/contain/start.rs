@@ -16,6 +16,7 @@ use super::{Containers, cgroup, scope};
 use crate::host::marks::INSTANCE_MARK;
 use crate::host::process::{Account, Process};
 use crate::host::systemd::BusError;
+use crate::host::task::spawn;
 use crate::tools::releases::Release;
 
 /// BOUND: the wait for an exit status. Only a stopped subreaper takes this long.
@@ -82,7 +83,7 @@ impl Launch<'_> {
         // A launcher that has failed already has left its message.
         let _ = socket.write_u8(if is_contained { EXECUTE } else { REAP }).await;
         let Some(answer) = receive(&mut socket).await.transpose() else { return Ok((launcher, None)) };
-        tokio::spawn(async move {
+        spawn(async move {
             launcher.exited().await;
             launcher.reap();
         });

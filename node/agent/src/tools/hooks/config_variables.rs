@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::process::Command;
 
+use rollcall_ident::StableSort as _;
 use rustix::process::{Resource, getrlimit};
 
 /// `MAX_ARG_STRLEN` in pages: the limit for one variable, including its name.
@@ -20,7 +21,7 @@ const RESERVED_SHARE: usize = 8;
 /// ORDER: call this after the command has all other variables.
 pub(super) fn add_config_variables(command: &mut Command, variables: BTreeMap<String, String>) {
     let mut variables = Vec::from_iter(variables);
-    variables.sort_by_key(|(name, value)| name.len() + value.len());
+    variables.stable_sort_by_key(|(name, value)| name.len() + value.len());
     let longest = MAX_VARIABLE_PAGES * rustix::param::page_size();
     let mut room = room_in(command);
     for (name, value) in variables {

@@ -8,9 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::task::spawn_blocking;
-
 use crate::host::process::{find_by_environment, group_gone, kill_by_environment_but_daemons, read_stat};
+use crate::host::task::{spawn, spawn_blocking};
 
 /// Environment variable with the hook's log path, which identifies one hook of one service.
 pub(super) const HOOK_LOG: &str = "ROLLCALL_HOOK_LOG";
@@ -35,7 +34,7 @@ pub(super) fn mark_stuck(log: &Path, pid: u32, gone: impl Future<Output = ()> + 
     tracing::error!(pid, log = %log.display(), "{}", describe(pid));
     lock().insert(log.to_owned(), pid);
     let log = log.to_owned();
-    tokio::spawn(async move {
+    spawn(async move {
         gone.await;
         lock().remove(&log);
         tracing::info!(pid, log = %log.display(), "the stuck process has exited; the hook can run again");

@@ -15,6 +15,7 @@ use super::pipes::Pipes;
 use super::run::KILL_GRACE;
 use super::stuck::mark_stuck;
 use crate::host::process::{Process, find_by_environment, group_gone, kill_by_environment, read_stat};
+use crate::host::task::spawn_blocking;
 
 /// Waits for a hook that a previous agent run started, and collects its output. Kills it after `limit` or when `cancel`
 /// completes. Its exit status is not available. A process stuck in the kernel is recorded and not waited for.
@@ -46,7 +47,7 @@ pub async fn wait_for_survivor(token: RunToken, limit: Duration, log: &Path, can
         collector.finish();
     }
     let killed = value.clone();
-    let _ = tokio::task::spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |found| found == killed)).await;
+    let _ = spawn_blocking(move || kill_by_environment(HOOK_TOKEN, |found| found == killed)).await;
     let left = find_by_environment(HOOK_TOKEN, &value).into_iter().find_map(|(pid, _)| Some((pid, read_stat(pid)?)));
     if let Some((pid, stat)) = left.filter(|(_, stat)| !stat.is_zombie) {
         mark_stuck(log, pid, group_gone(stat.group));

@@ -17,6 +17,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::named_file::LogFile;
 use super::reader::Job;
 use super::{Entry, Extent, Source, journal};
+use crate::host::task::spawn;
 
 /// BOUND: the entries that are read ahead.
 const QUEUED_ENTRIES: usize = 64;
@@ -120,7 +121,7 @@ impl Sink {
             let mut child = command.spawn()?;
             // The end of its input tells a file's reader to stop following.
             let (input, ended) = (child.stdin.take(), self.ended.clone());
-            let _closing = AbortOnDropHandle::new(tokio::spawn(async move {
+            let _closing = AbortOnDropHandle::new(spawn(async move {
                 ended.cancelled().await;
                 drop(input);
             }));

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rollcall_ident::StableSort as _;
 
 use super::{Entry, Extent, Source, read_sources};
 use crate::tools::hooks::TAIL_BYTES;
@@ -57,7 +58,7 @@ impl Section {
 /// Messages show only the last line, so the log that was written last comes last.
 fn join(mut sections: Vec<Section>) -> String {
     sections.retain(|section| !section.text.is_empty());
-    sections.sort_by_key(|section| section.written_at);
+    sections.stable_sort_by_key(|section| section.written_at);
     let share = TAIL_BYTES / sections.len().max(1);
     let with_heading = |section: &Section| {
         let needs_heading = sections.len() > 1 || section.has_problem;

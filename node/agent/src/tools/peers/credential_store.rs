@@ -11,6 +11,8 @@ use rollcall_proto::v1::enrol_request::Applicant;
 use rollcall_tls::{CredentialFolder, Credentials, EnrolError, Enrolment, Error, Holder, Invitation};
 use tonic::Code;
 
+use crate::host::task::spawn_blocking;
+
 /// The folder of credentials and its lock.
 #[derive(Debug, Clone)]
 pub struct CredentialStore {
@@ -55,7 +57,7 @@ impl CredentialStore {
             if file.metadata()?.uid() == 0 {
                 fchown(&file, Some(self.data_dir.metadata()?.uid()), None)?;
             }
-            tokio::task::spawn_blocking(move || file.lock().map(|()| file)).await?
+            spawn_blocking(move || file.lock().map(|()| file)).await?
         };
         lock.await.map_err(|error| Error::File { path, error })
     }

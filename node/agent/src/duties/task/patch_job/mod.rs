@@ -23,6 +23,7 @@ use super::{TaskRunner, failed};
 use crate::duties::roster::KillRecord as _;
 use crate::host::backoff::Backoff;
 use crate::host::disk::{append_private, create_dir};
+use crate::host::task::spawn_blocking;
 use crate::tools::hooks::UNATTENDED;
 use crate::tools::logs::{Source, tail_of};
 use crate::tools::package_worker::{LOCK_PATIENCE, PROGRAM, patch_arguments};
@@ -174,7 +175,7 @@ impl TaskRunner {
             let lock = transactions.manager().lock(None)?;
             Ok(transactions.is_current(&patch.plan)?.then_some(lock))
         };
-        match tokio::task::spawn_blocking(check).await {
+        match spawn_blocking(check).await {
             Ok(checked) => checked,
             // The runtime is shutting down.
             Err(_) => std::future::pending().await,

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use reqwest::{Response, StatusCode};
-use rollcall_ident::{Digest, ReleaseIdent};
+use rollcall_ident::{Digest, ReleaseIdent, StableSort as _};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -197,7 +197,7 @@ impl Download {
     pub fn remove_old_downloads(&self, current: &Path) {
         let entries = fs::read_dir(self.store.downloads()).into_iter().flatten().flatten();
         let mut others: Vec<_> = entries.map(|entry| entry.path()).filter(|path| path != current).collect();
-        others.sort_by_cached_key(|path| path.metadata().and_then(|folder| folder.modified()).ok());
+        others.stable_sort_by_key(|path| path.metadata().and_then(|folder| folder.modified()).ok());
         for old in others.iter().rev().skip(KEPT_DOWNLOADS) {
             // Best effort: the next download tries again.
             let _ = fs::remove_dir_all(old);

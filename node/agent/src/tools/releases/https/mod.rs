@@ -36,6 +36,7 @@ use progress::{Active, Publisher};
 pub use settings::DownloadSettings;
 
 use super::{FetchError, PackageStore, Source};
+use crate::host::task::spawn_blocking;
 use crate::tools::peers::PeerDialer;
 
 /// Runs the downloads of one node.
@@ -121,7 +122,7 @@ impl Downloader {
         let _cancel_on_drop = cancelled.clone().drop_guard();
         let (settings, active) = (self.settings.clone(), self.active.clone());
         let download = Download { settings, store: store.clone(), remote, ident, active };
-        let running = tokio::task::spawn_blocking(move || download.run(digest, &mut mismatches, &cancelled));
+        let running = spawn_blocking(move || download.run(digest, &mut mismatches, &cancelled));
         publisher
             .during(running, &self.active, |active| active.progress.clone())
             .await
