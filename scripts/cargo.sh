@@ -15,8 +15,8 @@ COMPILER_ENVIRONMENT=(env)
 
 # The package `rollcall` repeats the programs' names for `cargo install`.
 WORKSPACE=(--workspace --exclude rollcall --locked)
-# With one small test, cargo selects the same features as for all tests, which can then reuse a build.
-WITH_TEST_FEATURES=(--test versions)
+# With one small test, cargo selects the same features as for all tests, which can then reuse a build. This one needs no further crate.
+WITH_TEST_FEATURES=(--test config_types)
 PRODUCT_PROGRAMS=(rollcall rollcall-coordinator rollcall-node)
 PROGRESS_SECONDS=15
 
@@ -68,7 +68,7 @@ cargo_with_progress() {
 # build_minutes PROFILE: the CPU time of a first build of the programs.
 build_minutes() {
     case $1 in
-        dev | edit) echo 7 ;;
+        dev | edit) echo 11 ;;
         light) echo 14 ;;
         *) echo 22 ;;
     esac

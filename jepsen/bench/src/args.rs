@@ -13,7 +13,7 @@ use clap::{Parser, ValueEnum};
 Examples:
   rollcall-bench --quick
   rollcall-bench P1 P4
-  rollcall-bench P3 P8 --beside ../earlier/target/dist
+  rollcall-bench P3 P8 --beside ../earlier/target/release
 
 Exit codes: 0 no guard is broken, 1 one is, 3 something couldn't be measured. A missed goal is only reported."
 )]

@@ -10,18 +10,18 @@ pub struct Conditions {
     /// Whether `--quick` was set.
     pub quick: bool,
     /// Whether the programs were built as for the packages.
-    pub dist: bool,
+    pub release: bool,
 }
 
 impl Conditions {
     /// The conditions of a run with the programs in `folder`. Cargo names that folder after the profile.
     pub fn of(quick: bool, folder: &Path) -> Self {
-        Self { quick, dist: folder.ends_with("dist") }
+        Self { quick, release: folder.ends_with("release") }
     }
 
     /// Whether the run has the sizes and the build for which the guards on speed and size are set.
     pub fn is_standard(self) -> bool {
-        self.dist && !self.quick
+        self.release && !self.quick
     }
 }
 
@@ -30,11 +30,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_full_run_of_dist_programs_is_standard() {
+    fn only_a_full_run_of_release_programs_is_standard() {
         let is_standard = |quick, folder| Conditions::of(quick, Path::new(folder)).is_standard();
-        assert!(is_standard(false, "target/dist"));
-        assert!(!is_standard(true, "target/dist"));
-        assert!(!is_standard(false, "target/release"));
-        assert!(!is_standard(false, "dist/target/light"));
+        assert!(is_standard(false, "target/release"));
+        assert!(!is_standard(true, "target/release"));
+        assert!(!is_standard(false, "target/debug"));
+        assert!(!is_standard(false, "release/target/light"));
     }
 }

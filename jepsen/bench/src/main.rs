@@ -109,7 +109,7 @@ async fn main() -> ExitCode {
         println!("not measured: {name} needs root");
     }
     if !conditions.is_standard() {
-        println!("not judged: speed and size need the profile dist, without --quick");
+        println!("not judged: speed and size need the profile release, without --quick");
     }
     let summary = Summary::of(&found.rows, conditions);
     println!("{}", summary.line());

@@ -150,7 +150,7 @@ mod tests {
     use crate::comparison::{Baseline, Ratio};
     use crate::limit::Limit::AtLeastTimes;
 
-    const STANDARD: Conditions = Conditions { quick: false, dist: true };
+    const STANDARD: Conditions = Conditions { quick: false, release: true };
 
     fn writes(value: f64) -> Row {
         let comparison = Comparison::new(Baseline::Etcd, Ratio::AtLeast(1.0), &[value], &[10.0]);
@@ -167,7 +167,7 @@ mod tests {
         let expected = json!({
             "machine": null,
             "quick": false,
-            "dist": true,
+            "release": true,
             "rows": [{
                 "id": "P1", "what": "writes", "value": 20.0, "unit": "/s", "beside": 10.0, "ratio": 2.0, "note": "",
                 "goal": "≥ 3 ×", "met": false, "guard": "≥ 1 ×", "verdict": "held",

@@ -88,7 +88,7 @@ mod tests {
 
     fn exit_code(ours: Vec<Vec<Row>>, theirs: Vec<Vec<Row>>) -> u8 {
         let rows = Rounds { ours, theirs }.rows_comparing(&["size"]).unwrap();
-        Summary::of(&rows, Conditions { quick: false, dist: true }).exit_code(&[])
+        Summary::of(&rows, Conditions { quick: false, release: true }).exit_code(&[])
     }
 
     #[test]

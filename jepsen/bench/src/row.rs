@@ -196,7 +196,7 @@ mod tests {
 
     /// The verdicts of a standard run, a quick one, and one with another profile.
     fn verdicts(row: &Row) -> [Verdict; 3] {
-        [(false, true), (true, true), (false, false)].map(|(quick, dist)| row.verdict(Conditions { quick, dist }))
+        [(false, true), (true, true), (false, false)].map(|(quick, release)| row.verdict(Conditions { quick, release }))
     }
 
     #[test]
@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn every_run_judges_correctness() {
-        let quick_and_light = Conditions { quick: true, dist: false };
+        let quick_and_light = Conditions { quick: true, release: false };
         assert_eq!(figure(2.0).require(AtMost(1.0)).verdict(quick_and_light), Broken);
         assert_eq!(verdicts(&figure(1.0).require(AtMost(1.0))), [Held; 3]);
         assert_eq!(verdicts(&figure(2.0).require(AtMost(1.0))), [Broken; 3]);

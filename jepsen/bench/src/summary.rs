@@ -93,8 +93,8 @@ mod tests {
     use crate::limit::Limit::AtMost;
     use crate::row::Figure;
 
-    const STANDARD: Conditions = Conditions { quick: false, dist: true };
-    const QUICK: Conditions = Conditions { quick: true, dist: true };
+    const STANDARD: Conditions = Conditions { quick: false, release: true };
+    const QUICK: Conditions = Conditions { quick: true, release: true };
 
     fn row(id: &str, value: f64) -> Row {
         let comparison = Comparison::new(Baseline::Etcd, Ratio::AtMost(2.0), &[value], &[10.0]);
