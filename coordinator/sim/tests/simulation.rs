@@ -14,7 +14,7 @@ use rollcall_sim::setup::{Setup, Size};
 use rollcall_sim::tasks::{Job, TaskRequest, Tasks, Terms};
 use rollcall_steps::{Hook, RebootRule};
 
-/// `scripts/test` asks for a sample when its simulator is not optimised, or the machine is slow.
+/// `scripts/test` asks for a sample when its simulator is not optimised.
 fn is_sample() -> bool {
     std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1")
 }

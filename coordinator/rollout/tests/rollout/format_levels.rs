@@ -80,7 +80,8 @@ fn assert_same_results<S: Stored>(level: u32) {
     let bytes = std::fs::read(file_of(level)).unwrap();
     let all: Vec<Recorded<S>> = bincode::open(Kind::SNAPSHOT, &bytes).unwrap();
     assert!(bincode::seal(Kind::SNAPSHOT, &all) == bytes, "level {level} is encoded differently");
-    for (number, recorded) in all.into_iter().enumerate() {
+    let stride = if crate::is_sample() && level > 5 { 10 } else { 1 };
+    for (number, recorded) in all.into_iter().enumerate().step_by(stride) {
         let replayed = replay::<S>(level, recorded.log);
         for (at, entry) in replayed.log.iter().enumerate() {
             assert_eq!(replayed.hashes[at], recorded.hashes[at], "level {level}, log {number}: {entry:?}");

@@ -149,6 +149,7 @@ fn known_copy_stays_refused_when_it_changes_its_name() {
 fn wait_for_an_agent_that_is_ahead_of_the_log_names_the_revert() {
     let mut fleet = Fleet::new();
     fleet.expect("upgrade a b c d; run");
+    fleet.clone().expect("start 3; ? explain => wait for the download");
     fleet.world.report("a", Report::AheadOfLog(Revision(1_000))).unwrap();
     fleet.expect("start 3; ? explain => cluster recover; ? explain => not wait for the download");
     fleet.expect("task patch a; ? task explain => cluster recover");

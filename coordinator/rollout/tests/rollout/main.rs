@@ -2,6 +2,7 @@
 //! compiled and linked once.
 #![allow(clippy::unwrap_used, reason = "a test that can't go on panics")]
 
+mod expectation;
 mod history;
 mod script;
 #[path = "../support/mod.rs"]
@@ -33,5 +34,9 @@ mod verbs;
 
 /// The number of cases of a property test. `scripts/test` can ask for a sample, which is the first quarter.
 fn sampled(cases: u32) -> u32 {
-    if std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1") { cases / 4 } else { cases }
+    if is_sample() { cases / 4 } else { cases }
+}
+
+fn is_sample() -> bool {
+    std::env::var_os("ROLLCALL_SAMPLE").is_some_and(|value| value == "1")
 }

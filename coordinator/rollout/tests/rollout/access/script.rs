@@ -13,8 +13,8 @@ use rollcall_rollout::{
 use rollcall_rollout::{Task, TaskSupport, Upgrade};
 
 use super::releases::{self, digest};
-use crate::script;
 use crate::support::{MIDNIGHT, World, agent, release};
+use crate::{expectation, script};
 
 /// A secure cluster with the admin `ada`.
 pub const SECURE: &str = "local init\nlocal invite for-ada user ada admin\nrollcall enrol ada for-ada user";
@@ -49,9 +49,7 @@ impl Scenario {
             let (asked, expected) = line.split_once(" => ").unwrap_or((line, "ok"));
             if let Some(query) = asked.strip_prefix("? ") {
                 let answer = self.query(query);
-                let holds =
-                    expected.strip_prefix("not ").map_or(answer.contains(expected), |text| !answer.contains(text));
-                assert!(holds, "line {number}: {line}\n{answer}");
+                assert!(expectation::holds(asked, &answer, expected), "line {number}: {line}\n{answer}");
             } else {
                 let outcome = self.line(asked);
                 assert_eq!(

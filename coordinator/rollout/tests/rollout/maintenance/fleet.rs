@@ -17,7 +17,7 @@ use super::tasks::Host;
 use crate::support::agent::{self, Caller, Effect, Setback, Suffers};
 use crate::support::shared_machines::{self, NAMES, etcd};
 use crate::support::{World, group, release};
-use crate::{advice, script};
+use crate::{advice, expectation, script};
 
 #[derive(Clone)]
 pub struct Fleet {
@@ -90,8 +90,7 @@ impl Fleet {
                     self.perform(asked).map_or_else(|it| format!("{}: {it}", it.name()), |()| "accepted".to_owned())
                 }
             };
-            let holds = expected.strip_prefix("not ").map_or(answer.contains(expected), |it| !answer.contains(it));
-            assert!(holds, "`{line}` gives: {answer}\nin: {script}");
+            assert!(expectation::holds(asked, &answer, expected), "`{line}` gives: {answer}\nin: {script}");
         }
     }
 

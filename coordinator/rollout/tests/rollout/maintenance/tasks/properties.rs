@@ -163,6 +163,7 @@ fn restored_task_waits_for_the_freeze_and_offers_to_revoke_its_turn() {
     NAMES.into_iter().for_each(|name| drop(world.connect(name)));
     fleet.expect(&format!(
         "? task explain => if the step of a had ended before the cluster was restored
+         ? task explain => rollcall token revoke
          job a quick; settle
          ? task steps => a succeeded (exit 0), b queued
          ? task explain => rollcall freeze lift {freeze}

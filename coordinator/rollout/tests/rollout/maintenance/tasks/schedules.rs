@@ -95,7 +95,7 @@ pub fn query(world: &World, query: &str) -> String {
             )
         }
         "last" => {
-            schedule.results.last().map(|last| format!("{}; {}", last.summary(), last.details().join("; "))).unwrap()
+            schedule.results.last().map(|last| format!("[{}; {}]", last.summary(), last.details().join("; "))).unwrap()
         }
         "picture" => {
             let rows = machines_worst_first(state, schedule).into_iter().map(|node| {
@@ -171,7 +171,7 @@ fn pending_security_update_is_told_once_and_is_a_concern_after_14_days() {
     report(&mut fleet, "a", PendingUpdates { problem: "apt has failed".to_owned(), ..PendingUpdates::default() });
     fleet.expect("examine; clock 20s; examine; ? concern => pending on a for 14d; ? concern => lists of c have not");
     report(&mut fleet, "a", PendingUpdates::default());
-    fleet.expect("node-out c; ? doctor => not machines_overdue");
+    fleet.expect("? doctor => machines_overdue; node-out c; ? doctor => not machines_overdue");
 }
 
 #[test]
