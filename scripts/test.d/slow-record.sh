@@ -1,12 +1,14 @@
 # shellcheck shell=bash
-# shellcheck disable=SC2154 # scripts/test and slow-budget.sh set the variables.
-# Records which slow test has passed on which commit, so that `scripts/test --slow` can resume.
+# shellcheck disable=SC2154 # scripts/test and slow-choice.sh set the variables.
+# Records which slow test has passed on which commit, so that `scripts/test --slow` can resume, and `--changed` can skip tests.
 #
 # The record has a line for each test that has ended: result, commit, seconds and name. An interrupted test leaves none.
 
 SLOW_RECORD=${LOGS%/*}/slow-results
 
 tested_commit=''
+# With --changed, the commit on which a test without a result counts as passed.
+base_commit=''
 declare -A last_result_of_test=() last_pass_of_test=() result_on_this_commit=()
 
 # A checkout with changes, and a copy without git, are no commit. Their results never let a later run skip a test.
@@ -28,7 +30,7 @@ load_slow_record() {
     while IFS=$'\t' read -r result commit _ name; do
         [ -n "$name" ] || continue
         last_result_of_test[$name]="$result $commit"
-        [ "$result" != ok ] || last_pass_of_test[$name]=$commit
+        [[ $result != ok || ! $commit =~ ^[0-9a-f]+$ ]] || last_pass_of_test[$name]=$commit
         [ "$commit" != "$tested_commit" ] || result_on_this_commit[$name]=$result
     done <"$SLOW_RECORD"
 }
@@ -36,6 +38,38 @@ load_slow_record() {
 # has_passed_on_this_commit TEST
 has_passed_on_this_commit() {
     [[ $tested_commit =~ ^[0-9a-f]+$ && ${result_on_this_commit[$1]:-} = ok ]]
+}
+
+# choose_base_commit [COMMIT]: the default is the latest release, on which all slow tests have passed.
+choose_base_commit() {
+    local named=${1:-$(awk '/^[^#]/ { commit = $2 } END { print commit }' scripts/releases.txt)}
+    base_commit=$(git rev-parse --verify --quiet --short=10 "$named^{commit}" 2>/dev/null) && return
+    echo "--changed needs the commit $named, which this copy lacks. Use a clone with git's history, or leave --changed out." >&2
+    exit 2
+}
+
+# reference_commit TEST: prints the commit with which --changed compares its files. It prints nothing if its last run has failed.
+reference_commit() {
+    [[ ${last_result_of_test[$1]:-} = FAILED* ]] || echo "${last_pass_of_test[$1]:-$base_commit}"
+}
+
+# has_same_files TEST COMMIT: whether the checkout has the test's files as that commit has. An unknown commit counts as a change.
+has_same_files() {
+    local files
+    mapfile -t files < <(files_of_test "$1")
+    [ ${#files[@]} -gt 0 ] || return 1
+    # A pack links files of other packs.
+    mapfile -t -O ${#files[@]} files < <(find "${files[@]}" -type l -exec realpath --relative-to=. {} +)
+    git diff --quiet "$2" -- "${files[@]}" 2>/dev/null && [ -z "$(git ls-files --others --exclude-standard -- "${files[@]}")" ]
+}
+
+# is_due TEST: whether --slow runs it.
+is_due() {
+    local commit
+    ! has_passed_on_this_commit "$1" || return 1
+    [ -n "$base_commit" ] || return 0
+    commit=$(reference_commit "$1")
+    [ -z "$commit" ] || ! has_same_files "$1" "$commit"
 }
 
 # record_slow_test RESULT SECONDS TEST: ignores other tests.
@@ -81,6 +115,8 @@ print_slow_report() {
     else
         echo "This checkout has uncommitted changes or no history, so no result counts for a commit."
     fi
+    [ -z "$base_commit" ] ||
+        echo "--changed runs only the tests whose files have changed since they passed. A test that has not run is compared with $base_commit."
 }
 
 exit_if_no_slow_test_is_due() {

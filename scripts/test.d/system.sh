@@ -8,8 +8,6 @@ SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts o
 LAST_SUITES=(check)
 SYSTEM_SUITES=("${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
 FULL_RUN_SUITES=(fuzz all-packs old-glibc)
-# `refit_budget` sets it on a slow machine.
-is_short_of_time=''
 
 declare -A SUITE_SUMMARIES=(
     [lint]="scripts/lint"
@@ -200,7 +198,6 @@ queue_seeds() {
         build_programs checked rollcall-sim
     fi
     queue_simulator --seed $((100000 + $(commit_number seeds))) --iterations 3
-    [ -z "$is_short_of_time" ] || return 0
     # The simulator's own tests run the first 3 full seeds, and the first 12 quick and wide ones.
     queue_simulator --seed 4 --iterations $((last_full - 3))
     queue_simulator --size quick --seed 13 --iterations $((last_quick - 12))
@@ -291,7 +288,7 @@ queue_build_scripts() {
 
 queue_old_glibc() {
     # shellcheck disable=SC2016 # The inner shell expands it.
-    job old-glibc jepsen/tests/old-glibc . env -u RUSTC_WRAPPER -u ROLLCALL_PROFILE bash -c \
+    job old-glibc jepsen/tests/old-glibc . env -u ROLLCALL_PROFILE bash -c \
         'scripts/package --out "$1" && jepsen/tests/old-glibc "$1"' - "$LOGS/old-glibc"
 }
 

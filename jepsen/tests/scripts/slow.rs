@@ -1,23 +1,22 @@
-//! How `scripts/test` chooses slow tests, and how `--slow` resumes.
+//! How `scripts/test` chooses slow tests, and how `--slow` resumes and skips.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::output_of;
-
-const BUDGET_SECONDS: u32 = 2400;
 
 const LOAD_SCRIPTS: &str = r#". scripts/needs.sh; for part in scripts/test.d/*.sh; do . "$part"; done
     with_system=yes only_slow= is_quick= test_filter=() named_suites=() waiting_programs=(machines)
     load_slow_tests"#;
 
 /// Runs the steps in a new repository with today's scripts. Its tests are `t::a` to `t::l`, each with 400 s and a file in
-/// `files`. Stand-ins replace the installers, the build and the test program, which runs that file.
+/// `files`. CI's list has `t::l`. Stand-ins replace the installers, the build and the test program, which runs that file.
 fn in_repository(steps: &str) -> String {
     output_of(&format!(
         r#"mkdir -p "$SCRATCH/copy/files"
         cp -r scripts .cargo "$SCRATCH/copy"
         cd "$SCRATCH/copy"
         for name in {{a..l}}; do touch files/$name; echo "400 t::$name files/$name"; done >scripts/test.d/slow-tests.txt
+        echo t::l >scripts/test.d/ci-tests.txt
         cat >program <<'END'
 #!/bin/bash
 case $* in
@@ -39,125 +38,130 @@ END
     ))
 }
 
-/// The chosen tests of a plan, each with its reason and its seconds.
-fn chosen_in(plan: &str) -> BTreeMap<&str, (&str, u32)> {
-    let rows = plan.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
-    rows.filter_map(|row| match row[..] {
-        [reason, seconds, test] => Some((test, (reason, seconds.parse().ok()?))),
-        _ => None,
-    })
-    .collect()
-}
-
+/// The tests that a plan has for this reason.
 fn chosen_for<'a>(reason: &str, plan: &'a str) -> Vec<&'a str> {
-    chosen_in(plan).into_iter().filter(|(_, choice)| choice.0 == reason).map(|(test, _)| test).collect()
+    let rows = plan.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    rows.filter(|row| row.len() == 3 && row[0] == reason).map(|row| row[2]).collect()
 }
 
 #[test]
-fn trailers_come_first_then_the_latest_changes_and_the_hash_keeps_a_third() {
+fn ci_runs_its_list_and_the_tests_that_trailers_name() {
     let plan = in_repository(
         "commit $'A body.\nslow-test: t::a, t::b (a flake, not c)' 'A last paragraph.'
-        for name in c d e f g h i; do echo >files/$name; commit; done
-        echo >files/j
+        for name in c d e; do echo >files/$name; commit; done
+        commit 'Slow-Test: t::l'
         scripts/test --slow-plan",
     );
+    assert_eq!(chosen_for("listed", &plan), ["t::l"], "{plan}");
     assert_eq!(chosen_for("trailer", &plan), ["t::a", "t::b"], "{plan}");
-    let of_hash = chosen_for("hash", &plan);
-    assert_eq!(of_hash.len(), 2, "{plan}");
-    let latest = ["t::j", "t::i", "t::h", "t::g"].into_iter().filter(|test| !of_hash.contains(test)).take(2);
-    assert_eq!(BTreeSet::from_iter(chosen_for("changed", &plan)), latest.collect(), "{plan}");
-    assert_eq!(plan.split_once("did not fit").unwrap().1.matches("t::").count(), 6, "{plan}");
+    assert!(plan.contains("Left out: 9 other slow tests"), "{plan}");
 }
 
 #[test]
-fn trailers_that_do_not_fit_or_match_nothing_are_named() {
-    let plan = in_repository("commit 'Slow-Test: t::'; commit 'Slow-Test: t::l typo'; scripts/test --slow-plan");
-    assert_eq!(chosen_for("trailer", &plan), ["t::a", "t::b", "t::c", "t::l"], "{plan}");
-    assert_eq!(chosen_for("hash", &plan).len(), 2, "{plan}");
-    assert_eq!(plan.matches("which is NOT in this run").count(), 6, "{plan}");
+fn trailers_that_ci_cannot_run_are_named() {
+    let plan = in_repository(
+        "sed -i 's/^400 t::a/qemu t::a/' scripts/test.d/slow-tests.txt
+        commit 'Slow-Test: t::'; commit 'Slow-Test: typo'; scripts/test --slow-plan",
+    );
+    assert_eq!(chosen_for("trailer", &plan).len(), 10, "{plan}");
+    assert!(plan.contains("A trailer names t::a, which only --slow and --full run"), "{plan}");
     assert!(plan.contains("'Slow-Test: typo' names no slow test"), "{plan}");
 }
 
 #[test]
-fn slow_build_leaves_room_for_fewer_tests_in_the_same_order() {
-    let plan_after = |build_seconds: u32| {
-        in_repository(&format!(
-            "commit 'Slow-Test: t::a'; {LOAD_SCRIPTS}; fill_budget; refit_budget {build_seconds}; print_chosen_tests"
-        ))
-    };
-    assert_eq!(chosen_in(&plan_after(312)).len(), 6);
-    for (build_seconds, counts) in [(325, [1, 1, 1]), (375, [1, 0, 1]), (550, [1, 0, 0])] {
-        let plan = plan_after(build_seconds);
-        assert_eq!(["trailer", "changed", "hash"].map(|reason| chosen_for(reason, &plan).len()), counts, "{plan}");
+fn old_trailer_and_copy_without_git_leave_only_the_list() {
+    for steps in ["commit 'Slow-Test: t::a'; for _ in {1..50}; do commit; done", "rm -rf .git"] {
+        let plan = in_repository(&format!("{steps}; scripts/test --slow-plan"));
+        assert_eq!(chosen_for("listed", &plan), ["t::l"], "{plan}");
+        assert!(plan.contains("Left out: 11 other slow tests"), "{plan}");
+        assert_eq!(plan.contains("lacks some of git's history"), steps == "rm -rf .git", "{plan}");
     }
 }
 
 #[test]
-fn searches_shrink_only_when_no_budget_is_left_and_the_run_says_so() {
-    for (build_seconds, suites, is_sample) in [(499, "", false), (500, "", true), (500, "cluster seeds", false)] {
-        let output = in_repository(&format!(
-            "unset ROLLCALL_SAMPLE; {LOAD_SCRIPTS}; named_suites=({suites})
-            fill_budget; refit_budget {build_seconds}; print_sampled_searches
-            echo sample=$(printenv ROLLCALL_SAMPLE); programs=. queue_seeds"
-        ));
-        assert_eq!(["sample=1", "only a sample"].map(|text| output.contains(text)), [is_sample; 2], "{output}");
-        let seed_jobs = output.lines().filter(|line| line.starts_with("seeds ")).count();
-        assert_eq!(seed_jobs, if is_sample { 1 } else { 4 }, "{output}");
-    }
-}
-
-#[test]
-fn old_trailer_has_no_claim() {
-    let plan = in_repository("commit 'Slow-Test: t::a'; for _ in {1..50}; do commit; done; scripts/test --slow-plan");
-    assert_eq!((chosen_for("trailer", &plan).len(), chosen_in(&plan).len()), (0, 6), "{plan}");
-}
-
-#[test]
-fn copy_without_git_fills_the_budget_by_its_hash() {
-    let plan = in_repository("rm -rf .git; touch Cargo.lock CHANGELOG.md; scripts/test --slow-plan");
-    assert_eq!(chosen_for("hash", &plan).len(), 6, "{plan}");
+fn list_that_names_an_unknown_test_fails_the_run() {
+    let output = in_repository("echo t::renamed >>scripts/test.d/ci-tests.txt; ! scripts/test --system machines 2>&1");
+    assert!(output.contains("names t::renamed, which has no row"), "{output}");
 }
 
 #[test]
 fn trailer_that_a_red_run_prints_chooses_the_failed_test() {
-    let plan = in_repository(
+    let output = in_repository(
         r#"echo false >files/k
         trailer=$(scripts/test --system machines -- t::k | grep -o 'Slow-Test: .*' || true)
         git checkout -q files; commit "$trailer"
         rm ../started; scripts/test --system machines; echo "started $(sort ../started | xargs)""#,
     );
-    assert_eq!(chosen_for("trailer", &plan), ["t::k"], "{plan}");
-    let chosen = Vec::from_iter(chosen_in(&plan).into_keys()).join(" ");
-    assert!(plan.ends_with(&format!("started {chosen}\n")) && plan.contains("did not fit"), "{plan}");
+    assert_eq!(chosen_for("trailer", &output), ["t::k"], "{output}");
+    assert!(output.ends_with("started t::k t::l\n"), "{output}");
 }
 
 #[test]
-fn each_commit_keeps_the_budget_and_commits_reach_every_test_and_system() {
-    let plans = output_of(&format!(
-        r#"{LOAD_SCRIPTS}
-        words_of_trailers() {{ :; }}
-        commit_number() {{ echo $((commit * 1000003)); }}
-        latest_change_first() {{ printf '%s\n' "${{slow_tests[@]}}" | grep -E '^packs|trials'; }}
-        for commit in 0 "${{!slow_tests[@]}}"; do (fill_budget; print_chosen_tests); done"#
+fn list_of_ci_has_a_scheduled_night() {
+    let plan = output_of("scripts/test --slow-plan");
+    assert!(chosen_for("listed", &plan).iter().any(|test| test.starts_with("machines::nights::")), "{plan}");
+}
+
+/// Runs the steps, in which `run OPTION…` prints the tests that `--slow` starts. The first commit is the latest release.
+fn slow_runs(steps: &str) -> Vec<String> {
+    let output = in_repository(&format!(
+        r#"echo "0.1.0 $(git rev-parse HEAD) 1" >scripts/releases.txt
+        commit
+        run() {{ : >../started; scripts/test --slow "$@" >/dev/null || true; echo "ran:$(sort ../started | tr -d 't:\n')"; }}
+        {steps}"#
     ));
-    let plans: Vec<_> = plans.split("These slow tests").skip(1).map(chosen_in).collect();
-    assert_eq!(plans[0], plans[1]);
-    for plan in &plans {
-        let seconds: u32 = plan.values().map(|choice| choice.1).sum();
-        assert!((BUDGET_SECONDS - 100..=BUDGET_SECONDS).contains(&seconds), "{plan:?}");
-    }
-    for (test, seconds) in table() {
-        let count = plans.iter().filter(|plan| plan.contains_key(&*test)).count();
-        match seconds {
-            None => assert_eq!(count, 0, "{test}"),
-            Some(..40) => assert_eq!(count, plans.len(), "{test}"),
-            Some(_) => assert!(count > 0, "{test}"),
-        }
-    }
-    for system in ["::debian_12", "::dnf_", "dnf5"] {
-        let count = plans.iter().filter(|plan| plan.keys().any(|test| test.contains(system))).count();
-        assert!(count * 10 >= plans.len(), "only {count} commits have a test with {system}");
-    }
+    output.lines().filter_map(|line| line.strip_prefix("ran:")).map(str::to_owned).collect()
+}
+
+#[test]
+fn changed_runs_the_tests_whose_files_have_changed_since_they_passed() {
+    let runs = slow_runs(
+        "run --changed
+        echo >files/a; echo >files/b; commit; run --changed
+        echo >unrelated; commit; run --changed
+        echo >>files/b; commit; run --changed
+        git checkout -q HEAD~3 -- files/a; commit; run --changed",
+    );
+    assert_eq!(runs, ["", "ab", "", "b", "a"]);
+}
+
+#[test]
+fn changed_repeats_a_failed_test_and_one_that_passed_with_uncommitted_changes() {
+    let runs = slow_runs(
+        "echo '[ ! -e ../broken ]' >files/a; commit; run --changed
+        touch ../broken; commit; run -- t::a
+        rm ../broken; commit; run --changed; run --changed
+        echo >files/b; run --changed; run --changed",
+    );
+    assert_eq!(runs, ["a", "a", "a", "", "b", "b"]);
+}
+
+#[test]
+fn changed_sees_new_files_and_the_targets_of_links() {
+    let runs = slow_runs(
+        "mkdir files/pack; ln -s ../c files/pack/linked; sed -i 's|files/a|files/pack|' scripts/test.d/slow-tests.txt
+        commit; run --changed=HEAD
+        echo >files/c; commit; run --changed=HEAD~1
+        touch files/pack/new; run --changed=HEAD",
+    );
+    assert_eq!(runs, ["", "ac", "a"]);
+}
+
+#[test]
+fn changed_sees_the_scripts_that_a_listed_one_sources() {
+    let runs = slow_runs(
+        "scripts=jepsen/tests/machines; mkdir -p $scripts; sed -i 's|files/a|first.sh|' scripts/test.d/slow-tests.txt
+        echo '. second.sh' >$scripts/first.sh; echo '. third.sh' >$scripts/second.sh; touch $scripts/third.sh
+        commit; run --changed=HEAD
+        echo >$scripts/third.sh; run --changed=HEAD",
+    );
+    assert_eq!(runs, ["", "a"]);
+}
+
+#[test]
+fn changed_refuses_a_commit_that_the_copy_lacks() {
+    let output = in_repository("! scripts/test --slow --changed 2>&1; ! scripts/test --changed 2>&1");
+    assert!(output.contains("which this copy lacks") && output.contains("--changed needs --slow"), "{output}");
 }
 
 /// Each test of the real table, with its seconds if CI can run it.
@@ -199,15 +203,15 @@ fn queued_tests(settings: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn full_run_and_slow_run_have_every_row_and_a_filter_lifts_the_budget() {
+fn full_run_and_slow_run_have_every_row_and_a_filter_reaches_those_that_ci_leaves_out() {
     let new_test = || "machines::new".to_owned();
     assert_eq!(queued_tests("only_slow=yes"), table().into_keys().collect());
     assert_eq!(queued_tests("ROLLCALL_FULL=1"), table().into_keys().chain([new_test()]).collect());
     let of_ci = table().into_iter().filter_map(|(test, seconds)| seconds.and(Some(test)));
     assert_eq!(queued_tests("test_filter=(--skip absent ::)"), of_ci.chain([new_test()]).collect());
-    let budgeted = queued_tests("");
-    assert!(budgeted.contains(&new_test()), "{budgeted:?}");
-    assert_eq!(queued_tests("test_filter=(--skip absent)"), budgeted);
+    let unfiltered = queued_tests("");
+    assert!(unfiltered.contains(&new_test()), "{unfiltered:?}");
+    assert_eq!(queued_tests("test_filter=(--skip absent)"), unfiltered);
 }
 
 #[test]
