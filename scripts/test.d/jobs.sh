@@ -50,6 +50,12 @@ in_background() {
     set +m
 }
 
+# Waits only for the oldest function, and fails if that has.
+wait_for_oldest() {
+    wait "${background_jobs[0]}" || return
+    background_jobs=("${background_jobs[@]:1}")
+}
+
 # A function that has failed counts as a failed job, because its remaining jobs have not run.
 wait_for_background() {
     local job

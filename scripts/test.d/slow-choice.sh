@@ -172,7 +172,7 @@ print_unchosen_tests() {
 print_slow_test_advice() {
     local result name
     while IFS=$'\t' read -r result _ _ _ name; do
-        [ "$result" != ok ] && [ -n "${cost_of_test[$name]:-}" ] && has_seconds "$name" || continue
+        if [[ $result = ok || -z ${cost_of_test[$name]:-} ]] || ! has_seconds "$name"; then continue; fi
         grep -qxF "$name" "$CI_TESTS" || echo "To run this test in CI, end the fix's commit message with the line: $TRAILER: $name"
     done <"$LOGS/results"
 }

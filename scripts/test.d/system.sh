@@ -3,11 +3,13 @@
 # What `scripts/test --system` adds: the ignored tests, and suites that are no test program of cargo.
 
 # The suites by the time at which they run. See the lanes in scripts/test.
-COMPUTING_SUITES=(lint fuzz seeds)
-SOLITARY_SUITES=(alerts demo all-packs power-cuts jepsen planted build-scripts old-glibc)
+FIRST_SUITES=(lint)
+COMPUTING_SUITES=(fuzz seeds)
+# ORDER: the later ones call cargo, and so wait for the build of the computing tests.
+SOLITARY_SUITES=(alerts power-cuts planted all-packs jepsen demo build-scripts old-glibc)
 LAST_SUITES=(check)
-SYSTEM_SUITES=("${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
-FULL_RUN_SUITES=(fuzz all-packs old-glibc)
+SYSTEM_SUITES=("${FIRST_SUITES[@]}" "${COMPUTING_SUITES[@]}" "${SOLITARY_SUITES[@]}" "${LAST_SUITES[@]}")
+FULL_RUN_SUITES=(fuzz seeds all-packs old-glibc)
 
 declare -A SUITE_SUMMARIES=(
     [lint]="scripts/lint"
@@ -244,12 +246,16 @@ queue_jepsen() {
     if [ -n "${ROLLCALL_FULL:-}" ]; then
         queue_jepsen_run --workload redis --nemesis all --time-limit 1800
     else
-        queue_jepsen_run --workload redis --nemesis "crash,failover,reshard,rewrite" --time-limit 20 --clients 1 --rate 20 --seed 1
+        queue_script scripts/jepsen run --workload redis --nemesis "crash,failover,reshard,rewrite" --time-limit 20 --clients 1 \
+            --rate 20 --seed 1 --out "$TARGET/jepsen"
     fi
 }
 
+# The script would wait for cargo's lock. A full run needs it for another profile.
 queue_jepsen_run() {
-    job jepsen "scripts/jepsen run $*" . scripts/jepsen run "$@" --out "$TARGET/jepsen"
+    local command=("${as_root[@]}" env CARGO_TARGET_DIR="$TARGET" "$programs/rollcall-jepsen")
+    [ -z "${ROLLCALL_FULL:-}" ] || command=(scripts/jepsen)
+    job jepsen "scripts/jepsen run $*" . "${command[@]}" run "$@" --out "$TARGET/jepsen"
 }
 
 queue_planted() {
