@@ -84,6 +84,7 @@ impl Inspected {
             is_from_older_release: !discovery.has_links,
             // An older agent does not say.
             is_only_listed: found.only_listed || rollcall_ident::is_only_listed(&found.unit),
+            is_left_to_pacemaker: found.left_to_pacemaker,
             unit: found.unit,
             group: found.group,
             package: found.package,
@@ -94,6 +95,7 @@ impl Inspected {
             needed_units: found.needed_units,
             started_units: found.started_units,
             problem: found.problem,
+            missing_settings: found.missing_settings,
             ports: found.ports,
         };
         Ok(discovery.services.into_iter().map(sighting).collect())

@@ -48,9 +48,9 @@ pub use derived::orders::{
 };
 pub use derived::plan::{
     AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, Stop, WindowFit, alerts_ahead,
-    changes, hidden_alerts_warning, loss_of_clients, next_leaders, package_notes, parallel_limits, plan, plan_ahead,
-    preview, preview_rollback, preview_upgrade, service_effects, service_notes_of_rollout, service_notes_of_task,
-    task_notes, time_left, waves_ahead,
+    changes, hidden_alerts_warning, loss_of_clients, losses_by_needed_units, next_leaders, package_notes,
+    parallel_limits, plan, plan_ahead, preview, preview_rollback, preview_upgrade, service_effects,
+    service_notes_of_rollout, service_notes_of_task, task_notes, time_left, waves_ahead,
 };
 pub use derived::schedule::{schedule_effects, schedule_obstacles};
 pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};

@@ -43,6 +43,11 @@ fn only_the_machine_that_has_lost_its_peer_gets_a_new_one() {
         assert_mentions(&stderr(&output), &[&format!("Peer {id} on node-1 {expected}")]);
     }
     assert_eq!(cluster.json("node get node-1")["lost_peer_id"], id);
+    // Only the second line works.
+    let invitations = cluster.items("invite list");
+    let kinds =
+        invitations.iter().filter(|invitation| invitation["subject"] == "node-1").map(|invitation| &invitation["kind"]);
+    assert_eq!(kinds.count(), 2, "{invitations:?}");
 }
 
 #[test]

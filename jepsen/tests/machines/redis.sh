@@ -51,6 +51,18 @@ discover_servers() {
     restart_without_config_command
 }
 
+discover_servers_that_deny_the_login() {
+    local machine
+    start_cluster
+    install_from_debian "m1 m2" redis-server
+    configure m1 'user default off' 'user operator on >secret ~* &* +@all' 'save ""'
+    configure m2 'user default off' 'user operator on >secret ~* &* +@all' 'save ""' 'replicaof 10.0.0.1 6379' 'masteruser operator' 'masterauth secret'
+    answers 1 "pack redis can't tell*rollcall adopt redis --nodes m1,m2 --pack redis --set username=USER --set password_file=FILE" discover
+    for machine in m1 m2; do echo secret >"$SITE/$machine/etc/redis-password"; done
+    eventually answers 0 "is adopted" adopt redis --nodes m1,m2 --pack redis --set username=operator --set password_file=/etc/redis-password --yes
+    plan_says m1 "a restart can empty it and its replicas"
+}
+
 restart_lone_server() {
     configure m3 'port 0' 'unixsocket /run/redis/redis.sock' 'save ""' 'dbfilename lone.rdb'
     # A backup is no replica.

@@ -5,7 +5,7 @@
 # package NAME VERSION [DEPENDENCY…]: each dependency is needed in at least this version.
 package() {
     name=$1 version=$2 dependencies=("${@:3}") before_install='' after_install='' before_removal='' obsoletes='' provides=''
-    architecture=all further_fields=''
+    architecture=all further_fields='' further_scripts=''
     files=$SITE/package-files
     rm -rf "$files" && mkdir "$files"
 }
@@ -45,9 +45,9 @@ ship_for_apt() {
 # rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
 ship_for_dnf() {
     printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "AutoReqProv: no" \
-        "Provides: /bin/sh $provides" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
+        "Provides: /bin/sh $provides" "$further_fields" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
         %description %install "cp -a $files/. %{buildroot}" %pre "${before_install:-:} || exit 1" \
-        "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" \
+        "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" "$further_scripts" \
         %files "$(find "$files" -type f -printf '/%P\n')" >"$SITE/package.spec"
     rpmbuild --quiet -bb --define "_topdir $SITE/rpmbuild" --define "_rpmdir $SITE/shared/rpms" --define "__os_install_post %{nil}" \
         --define "_binaries_in_noarch_packages_terminate_build 0" --define "_build_id_links none" "$SITE/package.spec" 2>/dev/null

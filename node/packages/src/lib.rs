@@ -44,7 +44,8 @@ pub use history::Occasion;
 pub use manager::{Lock, Manager, Offer};
 pub use patch::{
     Adopted, CheckTime, LeftOut, Matter, Omission, PatchCheck, PatchPlan, PatchWish, Pending, RebootCause,
-    RestartRules, UnitVerdict, Update, UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, pending, pending_inputs,
+    RestartRules, UnitVerdict, Update, UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, kernel_without_initramfs,
+    pending, pending_inputs,
 };
 pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};

@@ -122,9 +122,12 @@ pub trait Manager {
     /// The release to which the machine must move for further updates, if its sources are locked to one.
     fn newer_release(&self, installed: &Installed) -> Result<Option<NewerRelease>>;
 
-    /// The packages of the kernels that the distribution's own tools would remove beside these changes, except those of
-    /// the `kept` releases.
-    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>>;
+    /// The packages of each kernel that the distribution's own tools would remove beside these changes if nothing needed
+    /// it, except the `kept` releases.
+    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<Vec<String>>>;
+
+    /// The other packages that can't stay without these.
+    fn dependents_of(&self, names: &[String]) -> Result<Vec<String>>;
 
     /// When the lists were last refreshed, by anybody.
     fn refreshed_at(&self) -> Result<Option<SystemTime>>;

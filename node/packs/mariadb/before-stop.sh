@@ -15,6 +15,8 @@ is_set_at_next_start() {
         awk -F = -v name="$1" '
             { $0 = tolower($0); gsub(/_/, "-"); sub(/^--(loose-)?(enable-)?/, "") }
             $1 == name { is_set = NF == 1 || $2 !~ /^(0|off|false|none)?$/ }
+            # The server takes any other word for OFF, also "yes".
+            $1 == name && name == "read-only" && NF > 1 { is_set = $2 ~ /^([1-3]|on|true|no-lock.*)$/ }
             $1 == "skip-" name || $1 == "disable-" name { is_set = 0 }
             END { exit !is_set }'
 }
@@ -47,11 +49,16 @@ check_rows_in_memory() {
     [ -z "$table" ] || add_obstacle cache "a restart would empty the MEMORY table $table $effect: change its engine"
 }
 
+# A former primary may have no source yet.
+is_replicated() { [ "$source_count" != 0 ] || [ -e "$data/had-replicas" ]; }
+
 # Needs `read_state`.
 check_restart() {
     for_each_source check_source
     if is_primary && $is_writable && is_set_at_next_start read-only; then
         add_obstacle read-only "this primary would start with read_only: remove that from its option files"
+    elif ! $is_writable && is_replicated && ! is_set_at_next_start read-only; then
+        add_obstacle writable "it is read-only, but would start writable and take writes that its primary lacks: put read_only into its option files"
     fi
     check_rows_in_memory
 }

@@ -8,10 +8,11 @@ require_numbers max_lag_seconds reconnect_seconds backup_seconds
 # Sets the variables below, or fails with the cause in $reply.
 # shellcheck disable=SC2034 # The hooks use them.
 read_state() {
-    sql "SELECT @@version, @@read_only, @@log_bin, @@pid_file; SHOW SLAVE HOSTS; SHOW ALL SLAVES STATUS" --column-names || return
+    sql "SELECT @@version, @@read_only, @@log_bin, @@pid_file; SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_slave_status';
+        SHOW SLAVE HOSTS; SHOW ALL SLAVES STATUS" --column-names || return
     rows=$(print_line "$reply" | awk -f "$ROLLCALL_PKG_PATH/state.awk")
     server_version='' is_writable=false has_binary_log=false pid_file=''
-    replica_hosts='' replica_count=0 source_count=0 stopped_count=0 is_mutual=false
+    replica_hosts='' replica_count=0 source_count=0 stopped_count=0 is_mutual=false is_semi_synchronous=false
     while read -r kind rest; do
         case $kind in
             version) server_version=${rest%% *} ;;
@@ -24,6 +25,7 @@ read_state() {
                 case ${rest%% *} in stopped | paused) stopped_count=$((stopped_count + 1)) ;; esac
                 ;;
             mutual) is_mutual=true ;;
+            semi-synchronous) is_semi_synchronous=true ;;
         esac
     done <<ROWS
 $rows

@@ -19,7 +19,8 @@ function state_of_source(    connection) {
     return connection == "running" && field("Seconds_Behind_Master") == "NULL" ? "connecting" : connection
 }
 
-$1 == "@@version" || ($1 == "Server_id" && $2 == "Host") || ($1 == "Connection_name" && $2 == "Slave_SQL_State") {
+$1 == "@@version" || ($1 == "Variable_name" && $2 == "Value") ||
+    ($1 == "Server_id" && $2 == "Host") || ($1 == "Connection_name" && $2 == "Slave_SQL_State") {
     table = $1
     for (number = 1; number <= NF; number++) column[$number] = number
     next
@@ -31,6 +32,8 @@ table == "@@version" {
     if ($3 == 1) print "binary-log"
     print "pid-file", $4
 }
+
+table == "Variable_name" && $2 == "ON" { print "semi-synchronous" }
 
 table == "Server_id" {
     is_replica[$1] = 1

@@ -8,7 +8,7 @@ member_count=2
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/mysql/mariadb.conf.d/99-trial.cnf
 traps='replica_goes_first_and_returns repair_after_a_failed_start stopped_replica unreachable_source delayed_replica'
-traps+=' rows_in_memory read_only_at_next_start galera_appears'
+traps+=' rows_in_memory read_only_at_next_start writable_at_next_start semi_synchronous_replica galera_appears'
 
 set_up() {
     local machine
@@ -148,6 +148,31 @@ read_only_at_next_start() {
     restore_config m1
     check_now m1
     await_no_obstacle m1
+}
+
+# As after a switch-over by hand.
+writable_at_next_start() {
+    without_restart expect_refusal writable restart_only m2 sed -i s/^read_only/read_only=yes/ $config_file
+    plan_names m2 writable
+    without_restart expect_refusal writable rollcall patch --nodes m2 --reboot always --yes
+    restore_config m2
+    check_now m2
+    await_no_obstacle m2
+}
+
+# set_semi_synchronous ON|OFF
+set_semi_synchronous() {
+    as_admin m1 "SET GLOBAL rpl_semi_sync_master_enabled = $1"
+    as_admin m2 "STOP SLAVE; SET GLOBAL rpl_semi_sync_slave_enabled = $1; START SLAVE"
+    check_now m2
+}
+
+semi_synchronous_replica() {
+    [[ $(reboot_plan m2) != *semi* ]] || fail_case "the plan names an outage of an asynchronous replica"
+    set_semi_synchronous ON
+    eventually expect '*rpl_semi_sync_master_timeout*' reboot_plan m2
+    expect '*rpl_semi_sync_master_timeout*' eval "rollcall schedule set nightly --nodes m2 --start 02:00 --length 1h --dry-run 2>&1"
+    set_semi_synchronous OFF
 }
 
 # ORDER: the last trap, because it follows the advice to change the pack.

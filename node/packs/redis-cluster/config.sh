@@ -7,7 +7,7 @@ quoted_password='' conf_bind='' conf_port=6379 conf_bus_port='' conf_min_replica
 conf_tls='' conf_tls_port='' conf_ca='' conf_ca_dir='' conf_cert='' conf_key='' conf_client_cert='' conf_client_key=''
 conf_snapshot=dump.rdb conf_aof=appendonly.aof conf_aof_dir=appendonlydir conf_log='' unreadable_file=''
 conf_save=default conf_shutdown='' conf_appends='' conf_cluster='' conf_socket=''
-conf_primary='' quoted_primary_user='' quoted_primary_password=''
+conf_primary='' quoted_primary_user='' quoted_primary_password='' conf_users='' conf_acl_file=''
 
 # The folder in which the server starts.
 case ${unit:+unit:${ROLLCALL_UNIT_DIR:-/}} in
@@ -39,6 +39,8 @@ read_directives() {
             replicaof | slaveof) conf_primary=$value ;;
             masteruser | primaryuser) quoted_primary_user=${value:+$quoted} ;;
             masterauth | primaryauth) quoted_primary_password=${value:+$quoted} ;;
+            user) conf_users=$conf_users${newline?}$quoted ;;
+            aclfile) conf_acl_file=$value ;;
             unixsocket) conf_socket=$value ;;
             logfile) conf_log=$value ;;
             bind) conf_bind=$value ;;
@@ -60,7 +62,7 @@ read_directives() {
             tls-client-key-file) conf_client_key=$value ;;
         esac
     done <<CONFIG
-$(sed -nE 's/\r$//; s/^\s*(include|dir|logfile|bind|port|requirepass|save|replicaof|slaveof|unixsocket|(db|append|master|primary|shutdown-|cluster-|min-|tls-)\S+)\s/\L\1 /Ip')
+$(sed -nE 's/\r$//; s/^\s*(include|dir|logfile|bind|port|requirepass|save|replicaof|slaveof|unixsocket|user|aclfile|(db|append|master|primary|shutdown-|cluster-|min-|tls-)\S+)\s/\L\1 /Ip')
 CONFIG
 }
 

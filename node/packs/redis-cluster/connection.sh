@@ -64,6 +64,14 @@ $2
 COMMANDS
 }
 
+is_login_denied() { case ${problem?} in *NOAUTH* | *WRONGPASS* | *NOPERM* | *"password is wrong"*) ;; *) false ;; esac; }
+
+# Ends a `detect` whose server has not answered.
+cannot_detect() {
+    ! is_login_denied || echo "status settings=username=USER password_file=FILE"
+    unknown "$problem"
+}
+
 redis_from_input() {
     case $1 in /*:0) set -- -s "${1%:0}" ;; *) set -- -h "${1%:*}" -p "${1##*:}" ;; esac
     [ -z "$tls" ] || set -- "$@" --tls ${tls_ca_file:+--cacert "$tls_ca_file"} ${tls_ca_dir:+--cacertdir "$tls_ca_dir"} \

@@ -7,6 +7,7 @@
 
 . "$ROLLCALL_PKG_PATH/lib.sh"
 . "$ROLLCALL_PKG_PATH/trial.sh"
+. "$ROLLCALL_PKG_PATH/users.sh"
 . "$ROLLCALL_PKG_PATH/versions.sh"
 
 inspect_settings() {
@@ -18,6 +19,8 @@ inspect_settings() {
         fail "options has no effect here: edit ${start_file:-"the server's configuration"} instead"
     read_own_state || process_id=
     require_readable_data
+    # A run's command or a package may have replaced the file since `ready-to-update`.
+    if [ -n "$process_id" ] && [ -n "$unit" ] && is_in_turn; then require_saved_users; fi
 }
 
 # Uses the server in the downloaded packages. That may need libraries which only the installation brings.

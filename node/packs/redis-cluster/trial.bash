@@ -6,7 +6,7 @@ client_packages=redis-tools
 member_count=6
 drain_hands_over=true
 config_file=/etc/redis/redis.conf
-traps='missing_masterauth failed_handovers'
+traps='missing_masterauth unsaved_user failed_handovers'
 export REDISCLI_AUTH=secret
 
 set_up() {
@@ -31,6 +31,14 @@ missing_masterauth() {
     client redis-cli -h "$primary" config set masterauth ''
     expect_no_handover no-masterauth
     client redis-cli -h "$primary" config set masterauth secret
+}
+
+unsaved_user() {
+    local primary
+    primary=$(address_of "$(last_member_that true)")
+    client redis-cli -h "$primary" acl setuser shop on '>word'
+    expect_no_handover unsaved-user
+    client redis-cli -h "$primary" acl deluser shop
 }
 
 # The replica has stopped applying writes, so each request holds the primary's clients back until it expires.

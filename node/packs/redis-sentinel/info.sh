@@ -22,6 +22,16 @@ number() { print_line "$info" | sed -n "s/^$1:\([0-9]*\)\$/\1/p"; }
 online_replicas() { print_line "$info" | sed -n 's/^slave[0-9]*:ip=\([^,]*\),port=\([0-9]*\),state=online.*/\1:\2/p' | sort -u; }
 is_watched() { case $info in *" name=sentinel-"*) ;; *) false ;; esac; }
 
+# measure_lag OWN_OFFSET: sets $lag from the primary's $info. That was read later, so some of the difference may be new writes.
+measure_lag() {
+    primary_offset=$(number master_repl_offset)
+    lag=$((primary_offset - $1))
+    if [ "$lag" -gt "${max_lag_bytes?}" ] && read_info "$own" "INFO replication"; then
+        own_offset=$(number slave_repl_offset)
+        lag=$((primary_offset - ${own_offset:-$1}))
+    fi
+}
+
 # read_own_info [MORE_COMMANDS]
 # shellcheck disable=SC2120 # Not every pack asks for more.
 read_own_info() {

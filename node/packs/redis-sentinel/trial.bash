@@ -9,7 +9,7 @@ max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
 traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel dead_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
-traps+=' no_replica'
+traps+=' unsaved_user no_replica'
 
 set_up() {
     local machine folder common
@@ -173,6 +173,12 @@ every_replica_needed() {
     on_servers config set min-replicas-to-write 2
     eventually expect '*min-replicas-to-write*' rollcall patch --reboot always --dry-run
     on_servers config set min-replicas-to-write 0
+}
+
+unsaved_user() {
+    on_servers acl setuser shop on '>word'
+    expect_no_handover unsaved-user
+    on_servers acl deluser shop
 }
 
 # The release that accepts the risk gets its turn on the primary that refuses all others.

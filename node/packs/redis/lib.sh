@@ -18,13 +18,17 @@ has_line() { case $info$newline in *"$newline$1$newline"*) ;; *) false ;; esac; 
 replica_count() { online_replicas | grep -cv ':0$'; }
 
 # Replaces the replica's $info with its primary's answer, which may be an error. Fails if there is none.
-# The hook then stays logged in as the replica is.
+# It logs in as the replica does.
 ask_primary() {
+    set -- "${quoted_username?}" "${quoted_password?}" "${tls?}"
     quoted_username=$quoted_primary_user
     quoted_password=$quoted_primary_password
     tls=$conf_tls
     read_info "$(field master_host):$(number master_port)" "INFO${newline}CONFIG GET min-replicas-to-write" ||
         case $info in *NOAUTH* | *NOPERM* | *DENIED* | *"ERR "*) ;; *) false ;; esac
+    set -- "$@" $?
+    quoted_username=$1 quoted_password=$2 tls=$3
+    return "$4"
 }
 
 addresses_of() { timeout "$query_seconds" getent ahosts -- "$1" | cut -d ' ' -f 1 | sort -u; }

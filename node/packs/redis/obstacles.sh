@@ -4,6 +4,7 @@
 
 . "$ROLLCALL_PKG_PATH/persistence.sh"
 . "$ROLLCALL_PKG_PATH/refusals.sh"
+. "$ROLLCALL_PKG_PATH/users.sh"
 
 upgrade="rollcall upgrade ${ROLLCALL_GROUP%.default}"
 
@@ -57,6 +58,7 @@ find_obstacle() {
     check_mode
     check_next_role
     check_keys
+    ! find_unsaved_user || add_obstacle unsaved-user "$lockout"
 }
 
 # Ends `ready-to-update` or `drain` unless the server may stop.

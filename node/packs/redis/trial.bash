@@ -8,8 +8,8 @@ client_packages=$flavor-tools
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/$flavor/$flavor.conf
 # The last one changes the group's pack.
-traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command slow_primary replicas_locked_out cluster_mode_appears cache'
-[ -n "${TRIAL_SECURE:-}" ] || traps+=' replica_connected_twice sentinel_appears'
+traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user slow_primary replicas_locked_out cluster_mode_appears cache'
+[ -n "${TRIAL_SECURE:-}" ] || traps+=' busy_primary replica_connected_twice sentinel_appears'
 
 # add_lines MACHINE LINE…
 add_lines() { printf '%s\n' "${@:2}" >>"$SITE/$1$config_file"; }
@@ -184,6 +184,42 @@ file_replaced_by_a_command() {
     with_primary_up expect_refusal cache restart_primary sh -c "echo 'appendonly yes' >>$config_file"
     restore_file m1
     expect_no_obstacle m1
+}
+
+unsaved_user() {
+    local acl_file=/etc/$flavor/users.acl
+    primary acl setuser retired off
+    primary acl setuser shop on '>word' '~*' +@all
+    with_primary_up expect_refusal unsaved-user restart_primary true
+    expect_obstacle m1 '*the user shop*CONFIG REWRITE*'
+    add_lines m1 'USER "shop" on >word ~* +@all'
+    expect_no_obstacle m1
+    restore_file m1
+    add_lines m1 "aclfile $acl_file"
+    printf 'user shopping on nopass\r\n' >"$SITE/m1$acl_file"
+    expect_obstacle m1 '*the user shop*ACL SAVE*'
+    printf 'user shop on >word ~* +@all\r\n' >>"$SITE/m1$acl_file"
+    expect_no_obstacle m1
+    restore_file m1
+    primary acl setuser default '-acl|list'
+    expect_no_obstacle m1
+    primary acl deluser shop retired
+    primary acl setuser default +@all
+}
+
+# Between the two questions of the replica's check, the primary takes more than max_lag_bytes, and the replica copies that.
+busy_primary() {
+    install -D /dev/stdin "$SITE/m2/usr/local/bin/$flavor-cli" <<SCRIPT
+#!/bin/sh
+case "\$*" in *10.0.0.1*)
+    head -c 8M /dev/zero | /usr/bin/$flavor-cli -h 10.0.0.1 -x set large
+    printf 'del large\nwait 2 3000\n' | /usr/bin/$flavor-cli -h 10.0.0.1
+    touch /var/lib/$flavor/was-busy
+esac >/dev/null </dev/null
+exec /usr/bin/$flavor-cli "\$@"
+SCRIPT
+    rollcall run --group "$GROUP" --nodes m2 --restart --yes --timeout 1m -- true
+    on m2 rm "/usr/local/bin/$flavor-cli" "/var/lib/$flavor/was-busy"
 }
 
 health_details() { rollcall node get "$1" -o json; }

@@ -131,6 +131,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         changes,
         removed,
         warnings: plan.warnings.0,
+        failed_scripts: plan.failed_scripts.0,
         new_config_files: plan.new_config_files.0,
         dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),
         more_changes: plan.more_changes,

@@ -246,6 +246,30 @@ features! {
         /// The cluster starts patches by itself, and records since when a machine has had security updates pending.
         Schedules,
     }
+    level 10 {
+        /// Each turn of a task, and of a schedule's upgrade, needs the present rights of whoever has started it.
+        PresentRights,
+        /// Whoever has set a schedule may remove or replace it, also if it has come to select other machines.
+        OwnSchedules,
+        /// An invitation to replace a node voids the earlier ones, and those for the peer of that machine.
+        SingleReplacement,
+        /// The hops of a group count for each step that changes its package.
+        MovedHops,
+        /// A schedule takes no member down while one of another generic group with the same package is down.
+        SamePackageBudget,
+        /// Once a primary's patch needs more than its plan has said, the members of its group go in the order of their roles.
+        LateRoleOrder,
+        /// An occurrence's result names who has stopped or paused its work.
+        NamedHalts,
+        /// An occurrence that a clock has begun too early waits for its window.
+        EarlyOccurrences,
+        /// A group whose hooks lack a guard for data is a decision.
+        OutdatedDataGuards,
+        /// A member reports that its unit is left to Pacemaker.
+        PacemakerFacts,
+        /// A patch's result names the packages' scripts that have failed without failing it.
+        FailedScripts,
+    }
 }
 
 impl Feature {

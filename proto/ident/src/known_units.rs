@@ -41,6 +41,12 @@ pub fn is_machine_daemon(unit: &str) -> bool {
     is_among(unit, MACHINE_DAEMONS)
 }
 
+/// Whether the unit is an instance of a template, such as `ceph-mon@m1.service`.
+#[must_use]
+pub fn is_template_instance(unit: &str) -> bool {
+    unit.contains('@')
+}
+
 fn is_among(unit: &str, patterns: &str) -> bool {
     let name = unit.strip_suffix(".service").unwrap_or(unit);
     patterns.split(' ').any(|pattern| {

@@ -16,12 +16,22 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
     ("patroni", 4),
     ("postgresql", 5),
     ("rabbitmq", 5),
-    ("redis-cluster", 5),
-    ("redis-sentinel", 5),
+    ("redis-cluster", 6),
+    ("redis-sentinel", 6),
 ];
 
 /// The length of [`PACK_REVISIONS`] is part of its released type, so further packs stand here.
-const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 5), ("mariadb", 5), ("redis", 5)];
+const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 5), ("mariadb", 6), ("redis", 6)];
+
+/// The latest revision of each pack that has brought a guard against lost data or locked-out clients.
+const DATA_GUARD_REVISIONS: &[(&str, u32)] =
+    &[("mariadb", 6), ("redis", 6), ("redis-cluster", 6), ("redis-sentinel", 6)];
+
+/// Whether the pack has got a guard for data since this revision.
+#[must_use]
+pub fn lacks_data_guard(pack: &str, revision: u32) -> bool {
+    DATA_GUARD_REVISIONS.iter().any(|(known, guarded_since)| *known == pack && revision < *guarded_since)
+}
 
 /// The revisions of the shared functions and of all built-in packs.
 pub fn pack_revisions() -> impl Iterator<Item = (&'static str, u32)> {

@@ -7,13 +7,13 @@ use rollcall_proto::v1;
 use crate::commands::task::{MachineArgs, RuleArgs, job_timeout_arg};
 use crate::commands::window::WindowArgs;
 use crate::display::output::View as _;
-use crate::display::view::{At, Changed, List, ScheduleHistoryView, SchedulePreviewView, ScheduleView};
+use crate::display::view::{At, Changed, ScheduleHistoryView, SchedulePreviewView, ScheduleView};
 use crate::flows::guided::ConsentArgs;
 use crate::input::args::{ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::maintenance::time_zone_warning;
 use crate::remote::app::App;
-use crate::remote::client::{read_options, schedules};
+use crate::remote::client::schedules;
 
 /// The `schedule` subcommands.
 #[derive(Debug, Subcommand)]
@@ -129,13 +129,7 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
 }
 
 async fn list(name: Option<UserName>, read: &ReadArgs, app: &App) -> Result<(), Failure> {
-    let request = v1::ListSchedulesRequest {
-        name: name.as_ref().map(ToString::to_string).unwrap_or_default(),
-        options: read_options(read),
-    };
-    let response = app.client.call(request, async |channel, it| schedules(channel).list(it).await).await?;
-    let list =
-        List { revision: response.revision, items: response.schedules.into_iter().map(ScheduleView::from).collect() };
+    let list = crate::remote::schedules::fetch(name.as_ref(), read, app).await?;
     if name.is_some() { app.output.show(&ScheduleHistoryView(list)) } else { app.output.show(&list) }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod binaries;
 pub mod guided;
+pub mod halted_schedules;
 pub mod live;
 pub mod local_peer;
 pub mod similar_channel;

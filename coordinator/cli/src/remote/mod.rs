@@ -10,4 +10,5 @@ pub mod peers;
 pub mod release_arg;
 pub mod releases;
 pub mod rollouts;
+pub mod schedules;
 pub mod store;

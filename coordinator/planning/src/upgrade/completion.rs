@@ -42,8 +42,12 @@ impl Planning {
         } else {
             cluster.warn_of(&self.choice.doubts);
             plan.set_verdict(UpgradeVerdict::Ready);
+            let known_plans = self.package_plans.clone().filter(|_| groups_going_back.is_empty());
             if let Some(query) = self.plan_query(groups_going_back) {
-                let mut answers = cluster.inspect(query).await?;
+                let mut answers = match known_plans {
+                    Some(answers) => answers,
+                    None => cluster.inspect(query).await?,
+                };
                 answers.retain(|node| moved.contains(&node.name));
                 // The rollout of a schedule leaves a member that refuses the packages.
                 if self.group.is_scheduled && answers.iter().any(|node| node.inventory.plan.is_some()) {
@@ -87,7 +91,7 @@ impl Planning {
     }
 
     /// `None` if the author's own code chooses packages that can't be named here.
-    fn plan_query(&self, groups_going_back: Vec<String>) -> Option<v1::InventoryQuery> {
+    pub(super) fn plan_query(&self, groups_going_back: Vec<String>) -> Option<v1::InventoryQuery> {
         let recipe = self.edition.as_ref().map_or(&self.base.release.recipe, |edition| &edition.recipe);
         let pins = recipe.settings.manifest_pins().ok()?.into_iter().map(|pin| v1::PackagePin {
             names: pin.names().to_vec(),

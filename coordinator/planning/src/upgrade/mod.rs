@@ -1,7 +1,7 @@
 //! Plans the upgrade of one group. A host goes through these steps:
 //!
 //! 1. [`Base::read`] finds the release to build on.
-//! 2. [`Planning::begin`] asks the members and chooses the versions.
+//! 2. [`Planning::begin`] asks the members, chooses the versions, and checks the hops of each group that they move.
 //! 3. Unless the group is up to date, the host writes any [`Edition`] and finds its ident.
 //! 4. [`Planning::complete`] checks the history and the members' package plans.
 
@@ -10,6 +10,7 @@ mod completion;
 mod edition;
 mod history;
 mod members;
+mod moved_groups;
 mod planning;
 mod subject;
 mod wish;

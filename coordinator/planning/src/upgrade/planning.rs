@@ -7,8 +7,8 @@ use rollcall_upgrades::upgrade::{Choice, Decision, Excess, Facts, Group, Hops, I
 use rollcall_upgrades::{Form, Pin};
 
 use super::subject::is_present;
-use super::{Base, Edition, Edits, Subject, members, wish};
-use crate::{Cluster, bare_release, hop_from_wire, package_version, usable_form};
+use super::{Base, Edition, Edits, Subject, members, moved_groups, wish};
+use crate::{Cluster, Inspected, bare_release, hop_from_wire, package_version, usable_form};
 
 /// Which package lists the members answer from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +38,8 @@ pub struct Planning {
     pub(super) related_groups: Vec<GroupName>,
     /// The question to the members about the group's packages.
     pub(super) query: v1::InventoryQuery,
+    /// The members' plans, if they were asked for them.
+    pub(super) package_plans: Option<Vec<Inspected>>,
 }
 
 impl Planning {
@@ -93,7 +95,7 @@ impl Planning {
         plan.setting_changes =
             changes.map(|SettingChange { key, from, to }| v1::SettingChange { key, from, to }).collect();
         let excess = decision.excess.or_else(|| excess_of_release(&base, edition.as_ref()));
-        Ok(Self {
+        let mut planning = Self {
             base,
             edition,
             upgrade,
@@ -104,7 +106,28 @@ impl Planning {
             is_version_named,
             related_groups: intent.related_groups.clone(),
             query,
-        })
+            package_plans: None,
+        };
+        planning.follow_hops_of_moved_groups(is_version_named || intent.allows_one_way, cluster).await?;
+        Ok(planning)
+    }
+
+    /// ORDER: this precedes the new release, whose manifest must say that there is no way back.
+    async fn follow_hops_of_moved_groups<C: Cluster>(
+        &mut self,
+        has_consent: bool,
+        cluster: &C,
+    ) -> Result<(), C::Error> {
+        let may_start = !self.is_up_to_date() && (self.is_version_named || !self.group.is_rolling);
+        let Some(query) = self.plan_query(Vec::new()).filter(|_| may_start) else { return Ok(()) };
+        let answers = cluster.inspect(query).await?;
+        if moved_groups::check_hops(&self.base.subject.name, &answers, has_consent, cluster).await? {
+            self.plan.one_way = true;
+            self.excess.get_or_insert(Excess::OneWay);
+            self.edition.iter_mut().for_each(|edition| edition.recipe.set_one_way(true));
+        }
+        self.package_plans = Some(answers);
+        Ok(())
     }
 
     /// Whether every member runs a release with the chosen versions.

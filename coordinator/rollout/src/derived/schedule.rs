@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime};
 
-use crate::derived::plan::{Stop, loss_of_clients, parallel_limits};
+use crate::derived::plan::{Stop, loss_of_clients, losses_by_needed_units, parallel_limits};
 use crate::model::answer::NameList;
 use crate::model::policy::Mode;
 use crate::model::schedule::Schedule;
@@ -40,7 +40,9 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     let mut adopted = BTreeSet::new();
     for node in schedule.machines_in(state) {
         let losses = state.groups_of(node).filter_map(|(group, member)| loss_of_clients(group, member, stop));
-        losses.for_each(|loss| remarks.add(node, loss));
+        let needed: Vec<String> =
+            state.groups_of(node).flat_map(|(group, _)| group.policy.needed_units.iter().cloned()).collect();
+        losses.chain(losses_by_needed_units(state, node, &needed, &[])).for_each(|loss| remarks.add(node, loss));
         for (group, member) in state.groups_of(node).filter(|(_, member)| !member.facts.cannot_drain.is_empty()) {
             remarks.add(node, format!("{} can't be drained now: {}", group.name, member.facts.cannot_drain));
         }

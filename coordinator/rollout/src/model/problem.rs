@@ -1,5 +1,6 @@
 //! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
-//! peer's full disk, so it logs the start and the end of each. Two warnings are problems too: the reminder, and a degraded group.
+//! peer's full disk, so it logs the start and the end of each. Three warnings are problems too: the reminder, a degraded group, and
+//! hooks that lack a guard for data.
 
 use std::fmt;
 
@@ -16,6 +17,9 @@ pub(crate) const REMINDER_CHECK: &str = "unpatched_without_schedule";
 
 /// The check for a group that serves with less redundancy than it should have. Since feature level 9.
 pub(crate) const DEGRADED_CHECK: &str = "degraded";
+
+/// The check for hooks from an older pack. It is a problem only if they lack a guard for data. Since feature level 10.
+pub(crate) const OUTDATED_PACK_CHECK: &str = "pack_outdated";
 
 /// Names a problem from its start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -53,7 +57,7 @@ pub struct ProblemChanges {
 impl ProblemKey {
     /// Whether it is only a warning of `doctor`.
     pub(crate) fn is_decision(&self) -> bool {
-        [REMINDER_CHECK, DEGRADED_CHECK].contains(&self.check.as_str())
+        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK].contains(&self.check.as_str())
     }
 
     pub(crate) fn of_degraded(group: &GroupName) -> Self {

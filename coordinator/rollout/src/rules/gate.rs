@@ -26,7 +26,7 @@ use crate::rules::task_step::{TaskStep, task_has_room};
 use crate::rules::turn_queue::{Prospect, has_no_earlier};
 use crate::rules::turn_rules::TurnRule;
 use crate::rules::waiter::Waiter;
-use crate::rules::{alerts, downgrade, fetched, finalization, package_plans, quorum, upgrade_terms};
+use crate::rules::{alerts, downgrade, fetched, finalization, package_plans, quorum, same_package, upgrade_terms};
 
 /// Where a disruption asks for admission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,6 +107,7 @@ fn meets_conditions(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingOn> 
     node_is_free(waiter, point)?;
     own_budget_has_room(waiter, point)?;
     groups_can_spare_machine(waiter, point)?;
+    same_package::others_are_up(waiter, |id| point == Point::AfterRunningTurns && waiter.state().has_running_turn(id))?;
     alerts_allow(waiter, point)?;
     // The quorum has counted the machine as down since the grant.
     if point == Point::Widening { Ok(()) } else { quorum::survives_without(waiter.state(), waiter.node()) }
@@ -277,6 +278,7 @@ fn rollout_allows(candidate: &Candidate<'_>, point: Point) -> Result<(), Waiting
         first_goes_alone(candidate)?;
     }
     upgrade_terms::allows(candidate)?;
+    package_plans::moves_keep_to_hops(candidate)?;
     package_plans::moves_are_approved(candidate)?;
     primaries_go_last(candidate)
 }

@@ -3,10 +3,12 @@
 //! INVARIANT I-75: no step takes a member over a hop that its pack forbids, unless an operator has named the release.
 //!
 //! A member's release need not say what is installed, so its package plan counts too. That arrives before its turn.
+//! The plan also shows what the step does to the packages of the machine's other groups.
 
 use rollcall_ident::{HopBan, HopRules, ReleaseIdent, ident_version};
 
-use crate::model::state::{Group, Node, Service, State};
+use crate::model::answer::Cause;
+use crate::model::state::{Group, Node, PackagePlan, Service, State};
 
 /// The public setting of a pack's release with the version of the service's package.
 const VERSION_SETTING: &str = "version";
@@ -41,8 +43,12 @@ pub(crate) fn package_version_of<'a>(state: &'a State, group: &'a Group, release
 
 /// The name of the system package of an adopted group.
 pub(crate) fn system_package_of<'a>(state: &'a State, group: &Group) -> Option<&'a String> {
-    let release = group.target.as_ref().or_else(|| group.adopted_releases().next())?;
-    state.store.get(release)?.settings.get(PACKAGE_SETTING).filter(|package| !package.is_empty())
+    state.store.get(pack_release_of(group)?)?.settings.get(PACKAGE_SETTING).filter(|package| !package.is_empty())
+}
+
+/// The release that has the group's settings.
+pub(crate) fn pack_release_of(group: &Group) -> Option<&ReleaseIdent> {
+    group.target.as_ref().or_else(|| group.adopted_releases().next())
 }
 
 impl State {
@@ -79,14 +85,50 @@ pub(crate) fn forbidden_hop<'a>(
     let from = service.release.as_ref().filter(|from| *from != to)?;
     let version = package_version_of(state, group, to)?;
     let judge = |(from, to): (&'a str, &'a str), is_from_plan| {
-        // A group remembers only its last finalization, which also stands for the series before it.
-        let is_finalized = group.finalized.as_ref().is_some_and(|release| {
-            !rules.is_hop(package_version_of(state, group, release).unwrap_or(release.version()), from)
-        });
-        rules.ban(from, to, is_finalized).map(|ban| ForbiddenHop { rules, from, to, ban, is_from_plan })
+        let ban = rules.ban(from, to, is_finalized(state, group, rules, from))?;
+        Some(ForbiddenHop { rules, from, to, ban, is_from_plan })
     };
     let by_release = package_version_of(state, group, from).and_then(|from| judge((from, version), false));
     by_release.or_else(|| judge(planned_move(state, service, to, version)?, true))
+}
+
+/// A group remembers only its last finalization, which also stands for the series before it.
+fn is_finalized(state: &State, group: &Group, rules: HopRules<'_>, version: &str) -> bool {
+    finalized_version(state, group).is_some_and(|finalized| !rules.is_hop(finalized, version))
+}
+
+fn finalized_version<'a>(state: &'a State, group: &'a Group) -> Option<&'a str> {
+    let release = group.finalized.as_ref()?;
+    Some(package_version_of(state, group, release).unwrap_or(release.version()))
+}
+
+/// Why another group's step may not carry out this plan, which changes the packages of `moved`.
+///
+/// Nobody has named a version for `moved`, so no choice of an operator lifts a ban.
+pub(crate) fn objection_to_move(
+    state: &State,
+    moved: &Group,
+    plan: &PackagePlan,
+    may_be_one_way: bool,
+) -> Option<Cause> {
+    let rules = hops_of(state, pack_release_of(moved)?)?;
+    let name = system_package_of(state, moved)?.clone();
+    let Some(change) = plan.changes.iter().find(|change| change.name == name) else {
+        return (plan.more_change_count > 0).then_some(Cause::HopNotListed { name });
+    };
+    let (from, to) = change.from.clone().zip(change.to.clone())?;
+    if rules.is_hop(&to, &from) {
+        let is_final = finalized_version(state, moved).is_some_and(|finalized| rules.is_hop(&to, finalized));
+        let has_way_back = rules.rule_for(&to, &from).is_some_and(|rule| !rule.is_one_way);
+        return (is_final || !has_way_back).then_some(Cause::HopBackwards { name, from, to });
+    }
+    match rules.ban(&from, &to, is_finalized(state, moved, rules, &from)) {
+        Some(HopBan::NoRule) => Some(Cause::HopWithoutRule { name, from, to }),
+        Some(HopBan::NotFinalized) => Some(Cause::HopBeforeFinalization { name, from, to }),
+        None => {
+            (rules.is_one_way(&from, &to) && !may_be_one_way).then_some(Cause::HopWithoutWayBack { name, from, to })
+        }
+    }
 }
 
 /// Whether the member would take a one-way hop to a release, by its plan or else by what it runs.

@@ -1,6 +1,6 @@
 //! How a member counts in its group: as disrupted, broken, set aside, or as one of two primaries.
 
-use rollcall_ident::{Feature, GroupName, Millis, NodeId};
+use rollcall_ident::{Feature, GroupName, Millis, NOT_CHECKED_YET, NodeId};
 
 use crate::legacy;
 use crate::model::answer::Cause;
@@ -10,9 +10,6 @@ use crate::model::policy::{Policy, WarningPolicy};
 use crate::model::state::{Group, Health, Node, Service, State};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::downgrade;
-
-/// What an agent reports with the health `unknown`, from its start until its first check has ended.
-const NOT_CHECKED_YET: &str = "not sampled yet";
 
 impl State {
     /// The shortest value of `timeout` among the node's groups, or the default if it has none.

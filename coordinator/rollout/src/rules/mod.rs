@@ -48,6 +48,7 @@ pub(crate) mod primary_last;
 pub(crate) mod quorum;
 pub(crate) mod recheck;
 pub(crate) mod routine_upgrade;
+pub(crate) mod same_package;
 pub(crate) mod schedule;
 pub(crate) mod shared_versions;
 pub(crate) mod soak;

@@ -34,7 +34,7 @@ pub(crate) fn add_needing_groups(state: &State, node: &Node, units: &[String], g
     }
 }
 
-fn assigned_unit<'a>(group: &'a Group, node: &Node) -> Option<&'a String> {
+pub(crate) fn assigned_unit<'a>(group: &'a Group, node: &Node) -> Option<&'a String> {
     let assignment = group.assignment.as_ref()?;
     assignment.adopted.get(&node.id).map(|adoption| &adoption.unit).or(assignment.unit.as_ref())
 }

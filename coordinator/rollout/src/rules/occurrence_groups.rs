@@ -1,12 +1,15 @@
 //! Takes stock of the groups that an occurrence upgrades.
 
-use rollcall_ident::{GroupName, StableSort as _};
+use rollcall_ident::{Feature, GroupName, StableSort as _};
 
+use crate::model::log::Actor;
 use crate::model::map::Map;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftReason, MachineMark, MachineOutcome, Occurrence, OccurrenceResult, Schedule,
 };
-use crate::model::state::{Group, Node, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, State, Step, Way};
+use crate::model::state::{
+    Group, Node, Phase, Rollout, RolloutKind, RolloutOf, RolloutStatus, SkipCause, State, Step, Way,
+};
 use crate::rules::schedule::OpenMachines;
 use crate::rules::waiting::bad_members;
 
@@ -27,6 +30,13 @@ pub(crate) fn outcome_of_upgrade(state: &State, part: &GroupPart) -> GroupOutcom
         _ if is_over && rollout.in_flight.is_empty() && !rollout.is_complete() => GroupOutcome::Failed,
         _ => GroupOutcome::Running,
     }
+}
+
+/// The operator who has ended or paused the work.
+pub(crate) fn halted_by<Of: RolloutOf>(state: &State, work: &Rollout<Of>) -> Option<Actor> {
+    let ended_by = work.end_request.as_ref().map(|request| &request.by);
+    let paused_by = work.paused_by.as_ref().filter(|_| work.status == RolloutStatus::Paused).map(|pause| &pause.by);
+    ended_by.or(paused_by).filter(|_| state.has(Feature::NamedHalts)).cloned()
 }
 
 fn is_upgraded(step: &Step) -> bool {

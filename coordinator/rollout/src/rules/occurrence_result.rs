@@ -12,7 +12,7 @@ use crate::model::schedule::{
 };
 use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
 use crate::model::task::{JobKind, Task, summary_of};
-use crate::rules::occurrence_groups::mark_of_member;
+use crate::rules::occurrence_groups::{halted_by, mark_of_member};
 use crate::rules::schedule::OpenMachines;
 use crate::rules::suspects::has_ended_turn_well;
 
@@ -93,6 +93,7 @@ impl<'a> Stock<'a> {
             with_security_updates: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Pending),
             without_scan: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
+            halted_by: self.patch.and_then(|patch| halted_by(self.state, patch)),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
             ..OccurrenceResult::new(self.occurrence.clone(), outcome, self.state.now.wall_time)
         }

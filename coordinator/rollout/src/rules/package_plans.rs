@@ -1,4 +1,4 @@
-//! The rights, the approvals and the budgets that a rollout needs for what its system packages do to other groups.
+//! The rights, the approvals, the hops and the budgets that a rollout needs for what its system packages do to other groups.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use rollcall_ident::{Feature, GroupName, NodeId};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{Effect, Group, IndexedPlan, PackageChange, Phase, Rollout, State, StepSet, Way};
 use crate::rules::candidate::Candidate;
+use crate::rules::hops::objection_to_move;
 use crate::rules::task_step::TaskStep;
 
 /// BOUND: the broken members whose changes a plan is compared with. Each has paused a rollout.
@@ -47,6 +48,19 @@ pub(crate) fn moves_are_approved(step: &Candidate<'_>) -> Result<(), WaitingOn> 
     let moved = step.plan().filter(|_| step.step.way == Way::Forward).into_iter().flat_map(|plan| &plan.moved_groups);
     let groups: Vec<GroupName> = moved.filter(|it| lacks_approval(step.state, step.rollout, it)).cloned().collect();
     if groups.is_empty() { Ok(()) } else { Err(WaitingOn::ApprovalFor { groups }) }
+}
+
+/// INVARIANT I-75: a moved group's hops count in both directions. A one-way hop needs a release with `rollback = false`, so
+/// that neither the cluster nor the agent goes back.
+pub(crate) fn moves_keep_to_hops(step: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { state, rollout, node, .. } = *step;
+    let Some(plan) = step.plan().filter(|_| state.has(Feature::MovedHops)) else { return Ok(()) };
+    let may_be_one_way = rollout.is_one_way && step.upgrade_terms().is_none();
+    let mut moved_groups = plan.moved_groups.iter().filter_map(|name| state.groups.get(name));
+    moved_groups.try_for_each(|moved| match objection_to_move(state, moved, plan, may_be_one_way) {
+        Some(why) => Err(WaitingOn::MovedHop { node: node.name.clone(), group: moved.name.clone(), why: why.into() }),
+        None => Ok(()),
+    })
 }
 
 /// Whether the step installs a package version that has broken a member of `neighbour` on another machine.

@@ -33,6 +33,7 @@ pub(crate) fn own_obstacle(first: &Candidate<'_>) -> Option<WaitingOn> {
         | WaitingOn::PrefetchFailed { .. }
         | WaitingOn::NoWayBack { .. }
         | WaitingOn::MachineNeeded { .. }
+        | WaitingOn::MovedHop { .. }
         | WaitingOn::RightsMissing { .. }
         | WaitingOn::OtherDomain { .. }
         | WaitingOn::LastServing { .. } => true,

@@ -2,19 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, Millis, NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId, UserName, WallTime};
 
-use crate::model::access::{LOCAL_PREFIX, Proof};
-use crate::model::answer::Rejection;
+use crate::model::access::{AccessRejection, LOCAL_PREFIX, Proof};
+use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Proposal};
 use crate::model::policy::{Freeze, openness};
-use crate::model::schedule::{CLOCK_TOLERANCE, GroupOutcome, GroupPart, OccurrenceOutcome, Schedule, ScheduleVerb};
+use crate::model::schedule::{
+    CLOCK_TOLERANCE, GroupOutcome, GroupPart, Occurrence, OccurrenceOutcome, Schedule, ScheduleVerb,
+};
 use crate::model::state::{Group, Node, State};
 use crate::model::task::{Job, JobKind, PatchJob, PatchTerms, StartTask, VersionSets};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// The shortest time between two openings.
 pub(crate) const DAY: Millis = Millis::from_secs(24 * 3_600);
+
+/// BOUND: an occurrence that waits for its window keeps other patches from its machines.
+const LONGEST_EARLY_WAIT: Millis = Millis(DAY.0 / 2);
 
 /// Why a schedule waits for a person to take it over.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +30,16 @@ pub enum ScheduleHalt {
     /// It would have no occurrence until the real time gets there.
     #[error("it was set while the leader's clock was ahead, or that clock is behind now")]
     SetInFuture,
-    /// Whoever has set it was removed, or has lost their key or their role.
+    /// Whoever has set it is no longer a user.
+    #[error("{} has set it, and was removed", .0.0)]
+    SetterRemoved(Actor),
+    /// Its setter may have other keys. Whoever has had this one may have set the schedule in their name.
+    #[error("{} has set it with a key that was revoked since", .0.0)]
+    KeyRevoked(Actor),
+    /// Nothing proves who has set it.
+    #[error("it was set before the cluster became secure")]
+    Unproved,
+    /// Whoever has set it has lost their role.
     #[error("{} has set it, and may no longer patch ({})", .by.0, .why.name().replace('_', " "))]
     RightsLost {
         /// That caller.
@@ -46,7 +60,16 @@ impl Schedule {
             return Some(ScheduleHalt::SetInFuture);
         }
         let why = state.authorize_task(self.proof, state.now, JobKind::Patch, []).err()?;
-        Some(ScheduleHalt::RightsLost { by: self.set_by.clone(), why: Box::new(why) })
+        let by = self.set_by.clone();
+        let is_user = || by.0.parse().is_ok_and(|name| state.access().users.contains_key(&name));
+        Some(match why {
+            Rejection::Access(AccessRejection::KeyRevoked | AccessRejection::UnknownKey) => {
+                let is_removed = matches!(self.proof, Proof::Key(_)) && !is_user();
+                if is_removed { ScheduleHalt::SetterRemoved(by) } else { ScheduleHalt::KeyRevoked(by) }
+            }
+            Rejection::Access(AccessRejection::Unauthenticated) => ScheduleHalt::Unproved,
+            why => ScheduleHalt::RightsLost { by, why: Box::new(why) },
+        })
     }
 
     /// The machines that it selects now, by name.
@@ -118,6 +141,17 @@ impl Schedule {
         now.0.saturating_add(CLOCK_TOLERANCE.0) < self.calendar_read_at.0
     }
 
+    /// Whether the running occurrence may wait for its window, after the clock has gone back. It must take no other's place.
+    pub(crate) fn may_await_window(&self, state: &State) -> bool {
+        let now = state.now.wall_time;
+        self.running.as_ref().filter(|running| running.is_early_in(state)).is_some_and(|running| {
+            let longest_wait =
+                if running.requested_by.is_some() { self.spec.window.length } else { LONGEST_EARLY_WAIT };
+            running.opens_at.0 - now.0 <= longest_wait.0
+                && self.next_opening(now).is_none_or(|next| running.opens_at <= next)
+        })
+    }
+
     /// The revision of the occurrence for which the leader must ask the machines.
     #[must_use]
     pub fn unplanned_occurrence(&self, state: &State) -> Option<Revision> {
@@ -143,6 +177,23 @@ impl Schedule {
             reason: Some(format!("schedule {name}")),
             ..Proposal::internal(verb.on(name).proved(self.proof))
         }
+    }
+}
+
+/// Holds the work of an occurrence that a clock has begun too early. Another leader's clock may open the window later.
+pub(crate) fn occurrence_has_opened(state: &State, work: RolloutId) -> Result<(), WaitingOn> {
+    let running = state.schedules.values().filter_map(|schedule| schedule.running.as_ref());
+    let mut early = running.filter(|running| running.is_early_in(state));
+    match early.find(|running| running.patch == Some(work) || running.upgrade_ids().any(|id| id == work)) {
+        Some(running) => Err(WaitingOn::OutsideWindow { opens_at: Some(running.opens_at) }),
+        None => Ok(()),
+    }
+}
+
+impl Occurrence {
+    /// Whether it waits for its window.
+    pub(crate) fn is_early_in(&self, state: &State) -> bool {
+        state.now.wall_time < self.opens_at && !self.is_cut_short && state.has(Feature::EarlyOccurrences)
     }
 }
 

@@ -15,6 +15,7 @@ use crate::rules::budget::is_uncovered;
 use crate::rules::needed_units::add_needing_groups;
 use crate::rules::patch_terms::postponement;
 use crate::rules::quorum::may_reach_a_peers_key;
+use crate::rules::schedule::occurrence_has_opened;
 use crate::rules::suspects::awaited_decision;
 use crate::rules::turn_rules::TurnRule;
 
@@ -58,6 +59,21 @@ impl<'a> TaskStep<'a> {
         self.state.groups_of(self.node).filter(move |(group, it)| it.release.is_some() && scope.contains(&group.name))
     }
 
+    /// The services whose roles decide its place: those that go down, and those of groups that may need a further turn.
+    fn ordered(&self) -> impl Iterator<Item = (&'a Group, &'a Service)> + use<'a> {
+        let scope = self.scope();
+        let late_groups = &self.task.machines.late_groups;
+        self.state.groups_of(self.node).filter(move |(group, service)| {
+            service.release.is_some() && (scope.contains(&group.name) || late_groups.contains(&group.name))
+        })
+    }
+
+    /// Whether its present turn may end with a reboot or a restart that a primary must wait for.
+    fn may_need_further_turn(&self) -> bool {
+        self.task.machines.late_groups.iter().any(|group| self.node.services.contains_key(group))
+            && self.state.disruptions.get(&self.node.id).is_none_or(|open| open.scope != Scope::Machine)
+    }
+
     /// Whether its turn counts in the budget of every group on the machine. A command may stop anything, and any service
     /// may need a unit that a patch restarts.
     pub fn uses_every_budget(&self) -> bool {
@@ -74,7 +90,7 @@ impl<'a> TaskStep<'a> {
     }
 
     fn duty(&self) -> Duty {
-        let roles = || self.disturbed().filter(|(group, _)| group.policy.primary_last).map(|(_, it)| it.primary);
+        let roles = || self.ordered().filter(|(group, _)| group.policy.primary_last).map(|(_, it)| it.primary);
         match (roles().any(|is_primary| is_primary), roles().all(|is_primary| is_primary)) {
             (false, _) => Duty::NoPrimary,
             (true, false) => Duty::Mixed,
@@ -136,7 +152,10 @@ impl<'a> TaskStep<'a> {
     fn place_if_queued(&self) -> TaskPlace {
         let (scope, readiness) = (self.scope(), self.readiness());
         let groups = self.state.groups_of(self.node).map(|(it, _)| (it.name.clone(), scope.contains(&it.name)));
-        let needs_no_budget = self.keeps_going() && scope == Scope::Services(Vec::new()) && !self.uses_every_budget();
+        let needs_no_budget = self.keeps_going()
+            && scope == Scope::Services(Vec::new())
+            && !self.uses_every_budget()
+            && self.ordered().next().is_none();
         let kind = MachineKind {
             is_routine: !self.is_repair(),
             is_untouched: !self.step.is_disturbed,
@@ -151,7 +170,7 @@ impl<'a> TaskStep<'a> {
             (readiness <= Readiness::Unplanned || tries_again) && self.node.hold.is_none()
         };
         let mut replicas = Vec::new();
-        for (group, _) in self.disturbed().filter(|(_, service)| is_coming && !service.primary) {
+        for (group, _) in self.ordered().filter(|(_, service)| is_coming && !service.primary) {
             let sets = self.sets_in(group).map_or_else(|| vec![String::new()], <[String]>::to_vec);
             replicas.extend(sets.into_iter().map(|set| (group.name.clone(), set)));
         }
@@ -176,6 +195,9 @@ impl<'a> TaskStep<'a> {
             return Err(WaitingOn::ApprovalOfMachines { groups: unapproved.into_iter().collect() });
         }
         self.wait_by_terms().map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
+        if self.task.queued_since.is_some() {
+            occurrence_has_opened(self.state, self.task.id)?;
+        }
         self.primaries_go_last()
     }
 
@@ -229,29 +251,34 @@ impl<'a> TaskStep<'a> {
         }
     }
 
-    /// INVARIANT I-56: a task disturbs no machine for which its starter lacks the rights, also one that has changed since.
+    /// INVARIANT I-56: a task disturbs no machine for which its starter lacks the rights, also if either has changed since.
     fn is_within_rights(&self) -> Result<(), WaitingOn> {
         let node = || self.node.name.clone();
         if let Some(group) = self.node.services.keys().find(|group| !self.task.limit.allow(group.as_str())) {
             return Err(WaitingOn::RightsMissing { node: node(), group: group.clone() });
         }
-        let lacks_admin = !self.task.machines.may_take_any && self.state.needs_admin(self.node);
-        if lacks_admin { Err(WaitingOn::AdminMissing { node: node() }) } else { Ok(()) }
+        let needs_admin = || self.state.needs_admin(self.node);
+        if !self.task.machines.may_take_any && needs_admin() {
+            return Err(WaitingOn::AdminMissing { node: node() });
+        }
+        let key = self.task.machines.starter_key;
+        self.state.check_present_rights(key, self.task.kind, self.node, self.node.services.keys(), needs_admin)
     }
 
     /// A primary waits for the queued replicas of its own group, or of its own sets.
     fn primaries_go_last(&self) -> Result<(), WaitingOn> {
         let duty = self.duty();
         let mut queue = self.task.machines.queue.clone();
-        if self.keeps_going() && duty != Duty::NoPrimary {
+        if duty != Duty::NoPrimary && (self.keeps_going() || !self.task.machines.late_groups.is_empty()) {
             // A replica can still be left for later until it has passed commit point B.
-            let uncommitted = self.task.steps_in_flight().filter(|step| !step.phase.is_past_b());
-            for other in uncommitted.filter_map(|step| Self::new(self.state, self.task, step.node)) {
+            let may_be_left = |other: &Self| self.keeps_going() && !other.step.phase.is_past_b();
+            let in_flight = self.task.steps_in_flight().filter_map(|step| Self::new(self.state, self.task, step.node));
+            for other in in_flight.filter(|other| may_be_left(other) || other.may_need_further_turn()) {
                 queue.put(&other.place_if_queued(), Some(()));
             }
         }
         let may_repair = !self.keeps_going() || self.step.failures > 0;
-        let primaries = self.disturbed().filter(|(group, service)| group.policy.primary_last && service.primary);
+        let primaries = self.ordered().filter(|(group, service)| group.policy.primary_last && service.primary);
         let mut before = BTreeSet::new();
         for (group, _) in primaries.filter(|_| !(may_repair && self.is_repair())) {
             let sets: Vec<Option<&str>> = match self.sets_in(group) {

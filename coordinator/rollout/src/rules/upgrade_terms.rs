@@ -8,10 +8,11 @@ use rollcall_ident::Feature;
 use crate::model::answer::{Cause, WaitingOn};
 use crate::model::schedule::{ScheduleSpec, SharedVersion, UpgradeTerms};
 use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State};
-use crate::model::task::PatchWait;
+use crate::model::task::{JobKind, PatchWait};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::candidate::Candidate;
 use crate::rules::hops::{is_one_way_hop, system_package_of};
+use crate::rules::schedule::occurrence_has_opened;
 
 impl ScheduleSpec {
     fn exclusion_test(&self) -> impl Fn(&str) -> bool {
@@ -87,6 +88,7 @@ impl UpgradeTerms {
 pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let Some(terms) = candidate.upgrade_terms() else { return Ok(()) };
     wait_by_terms(candidate, terms).map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
+    occurrence_has_opened(candidate.state, candidate.rollout.id)?;
     match terms.shared_version {
         Some(SharedVersion::Awaits(first)) => Err(WaitingOn::FirstAlone { node: candidate.state.name_of(first) }),
         Some(SharedVersion::GoesFirst | SharedVersion::FailedIn(_)) | None => Ok(()),
@@ -103,6 +105,8 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
     }
     let objection = if !terms.spec.selects(node) || !group.policy.scheduled_upgrades {
         Some(Cause::NotSelected)
+    } else if !is_within_setters_rights(candidate, terms) {
+        Some(Cause::SetterLacksRights)
     } else if is_one_way_hop(state, group, service, &rollout.target) {
         Some(Cause::OneWayHop)
     } else if let Some(SharedVersion::FailedIn(other)) = &terms.shared_version {
@@ -114,6 +118,14 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
     };
     let beyond = objection.map(|why| PatchWait::BeyondSchedule { node: node.name.clone(), why: why.into() });
     beyond.or_else(|| earlier_fault(candidate))
+}
+
+/// INVARIANT I-78: each turn asks the setter's present rights.
+fn is_within_setters_rights(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> bool {
+    let Candidate { state, group, node, .. } = *candidate;
+    let taken_down = node.services.keys().filter(|name| **name == group.name || candidate.takes_down(name));
+    let needs_patcher = || !state.access().allows_operators(&group.name) && state.needs_admin(node);
+    state.check_present_rights(terms.setter_key, JobKind::Patch, node, taken_down, needs_patcher).is_ok()
 }
 
 /// A member that had the target before this rollout, and is broken. One rollout for both would have paused.

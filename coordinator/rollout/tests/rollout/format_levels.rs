@@ -104,7 +104,8 @@ fn logs_of_later_levels_give_the_same_results() {
         let recorded: Vec<_> = logs(level).into_iter().map(|log| replay::<State>(level, log)).collect();
         std::fs::write(file_of(level), bincode::seal(Kind::SNAPSHOT, &recorded)).unwrap();
     }
-    (6..=level).for_each(assert_same_results::<State>);
+    // A level is recorded before its release. The suite `tidy` fails if a released one has no file.
+    (6..=level).filter(|level| file_of(*level).exists()).for_each(assert_same_results::<State>);
 }
 
 /// No recorded log fills the table of outcomes.

@@ -66,15 +66,17 @@ impl World {
     }
 
     /// Sets the machine's package plan, and reports it if a prefetch is ordered. The words are `nothing`, or any of
-    /// `affects=GROUP`, `moves=GROUP`, `stale=UNIT` and `from=VERSION`.
+    /// `affects=GROUP`, `moves=GROUP`, `stale=UNIT`, `name=PACKAGE`, `from=VERSION`, `to=VERSION` and `more=COUNT`.
     pub fn plan_packages(&mut self, name: &str, words: &[&str]) {
         let values = |key: &'static str| words.iter().filter_map(move |word| word.strip_prefix(key));
         let moved_groups: Vec<GroupName> = values("moves=").map(|group| group.parse().unwrap()).collect();
         let affected = values("affects=").map(|group| group.parse().unwrap());
         let from = values("from=").next().unwrap_or("1.0").to_owned();
+        let to = values("to=").next().unwrap_or("2.0").to_owned();
+        let package = values("name=").next().unwrap_or("libssl3").to_owned();
         let plan = PackagePlan {
-            changes: vec![PackageChange { name: "libssl3".to_owned(), from: Some(from), to: Some("2.0".to_owned()) }],
-            more_change_count: 0,
+            changes: vec![PackageChange { name: package, from: Some(from), to: Some(to) }],
+            more_change_count: values("more=").map(|count| count.parse::<u32>().unwrap()).sum(),
             restarted_units: values("affects=").map(|group| format!("{group}.service")).collect(),
             affected_groups: affected.chain(moved_groups.clone()).collect(),
             moved_groups,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{PACK_REVISIONS, is_machine_daemon, is_only_listed};
+use rollcall_ident::{PACK_REVISIONS, is_machine_daemon, is_only_listed, is_template_instance};
 
 use super::grouping::{Partners, Sighting, partners_among};
 
@@ -49,6 +49,12 @@ pub enum NotAdopted {
     /// This other unit decides where it runs.
     #[error("{0} starts and stops it")]
     StartedBy(String),
+    /// A start by the agent could add a second server on the same data.
+    #[error("it is disabled on a machine with Pacemaker, which may start and stop it")]
+    Pacemaker,
+    /// Instances with other names may be its cluster, and a group of one would go down beside them.
+    #[error("it is an instance of a template without a pack, so its partners are unknown")]
+    TemplateInstance,
     /// The user has said so.
     #[error("--exclude names it")]
     Excluded,
@@ -68,6 +74,8 @@ impl NotAdopted {
             Self::MachineDaemon => Some("machine_daemon"),
             Self::OnlyListed => Some("only_listed"),
             Self::StartedBy(_) => Some("started_by_other"),
+            Self::Pacemaker => Some("pacemaker"),
+            Self::TemplateInstance => Some("template_instance"),
             Self::Excluded => Some("excluded"),
             Self::Unknown(_) | Self::Unsupported(_) => None,
         }
@@ -134,10 +142,13 @@ impl<'a> Estate<'a> {
         let members = &partners.members[..];
         let first = members[0];
         self.check_adoptable(members)?;
-        let nodes = members.iter().map(|member| member.node.as_str()).collect::<Vec<_>>().join(",");
+        let nodes = node_list(members);
         let group = self.group_for(partners).map_err(|doubt| {
             NotAdopted::Unknown(format!("{doubt}; to choose its group, run `rollcall adopt GROUP --nodes {nodes}`"))
         })?;
+        if first.pack.is_empty() && members.len() == 1 && group.is_none() && is_template_instance(&first.unit) {
+            return Err(NotAdopted::TemplateInstance);
+        }
         if first.pack == KEEPALIVED && members.len() == 1 && group.is_none() {
             return Err(NotAdopted::Unsupported(format!(
                 "no standby was found; start it, or run `rollcall adopt GROUP --nodes {nodes} --pack {KEEPALIVED} --set accept=no-successor`"
@@ -175,12 +186,14 @@ impl<'a> Estate<'a> {
             Err(NotAdopted::StartedBy(starter.unit.clone()))
         } else if is_machine_daemon(&first.unit) {
             Err(NotAdopted::MachineDaemon)
+        } else if members.iter().any(|member| member.is_left_to_pacemaker) {
+            Err(NotAdopted::Pacemaker)
         } else if members.iter().all(|member| member.is_only_listed) {
             Err(NotAdopted::OnlyListed)
         } else if let Some(Sighting { node, .. }) = members.iter().find(|member| member.is_only_listed) {
             unsupported(&format!("on {node}, {}; adopt it yourself to agree to that", NotAdopted::OnlyListed))
         } else if !first.problem.is_empty() {
-            Err(NotAdopted::Unknown(format!("the pack {} can't tell its cluster: {}", first.pack, first.problem)))
+            Err(NotAdopted::Unknown(doubt_of_pack(members)))
         } else if let Some(other) = self.unsure.get(first.pack.as_str()).filter(|_| !first.links.is_empty()) {
             Err(NotAdopted::Unknown(format!(
                 "{other} can't tell, and may be its partner; --nodes can leave {other} out"
@@ -268,6 +281,24 @@ impl<'a> Estate<'a> {
             }
         }
     }
+}
+
+fn node_list(members: &[&Sighting]) -> String {
+    members.iter().map(|member| member.node.as_str()).collect::<Vec<_>>().join(",")
+}
+
+/// Why the pack can't tell, with the command that gives it the settings which it lacks.
+fn doubt_of_pack(members: &[&Sighting]) -> String {
+    let Sighting { pack, problem, missing_settings, .. } = members[0];
+    let doubt = format!("the pack {pack} can't tell its cluster: {problem}");
+    if missing_settings.is_empty() {
+        return doubt;
+    }
+    let (group, nodes) = (pack.split('-').next().unwrap_or_default(), node_list(members));
+    format!(
+        "{doubt}; fill in the login, and for the machines of one cluster run `rollcall adopt {group} --nodes {nodes} --pack {pack} --set {}`",
+        missing_settings.join(" --set ")
+    )
 }
 
 /// A port on which all members listen, also after a restart.

@@ -27,10 +27,14 @@ pub struct Sighting {
     pub started_units: Vec<String>,
     /// A patch would not restart it.
     pub is_only_listed: bool,
+    /// It is disabled on a machine with Pacemaker.
+    pub is_left_to_pacemaker: bool,
     /// Its agent or its peer is older than 0.6, and knows fewer packs and no links.
     pub is_from_older_release: bool,
     /// Why the pack can't tell.
     pub problem: String,
+    /// The settings without which it can't, each as `NAME=PLACEHOLDER`.
+    pub missing_settings: Vec<String>,
     /// The TCP ports on which it listens.
     pub ports: Vec<u32>,
 }

@@ -107,6 +107,32 @@ impl Hops {
         }
     }
 
+    /// Judges what the upgrade of `mover` does to this group's package. Each move has a node, and the old and the new version.
+    /// Returns whether one is a one-way hop.
+    ///
+    /// # Errors
+    /// This group's own upgrade would refuse such a move.
+    pub fn check_moves<'a>(
+        &self,
+        mover: &str,
+        moves: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>,
+        has_consent: bool,
+    ) -> Result<bool, Refusal> {
+        let mut problems = NodeTexts::default();
+        let mut is_one_way = false;
+        for (node, from, to) in moves {
+            is_one_way |= self.rules().is_one_way(from, to);
+            if let Some(obstacle) = self.obstacle(from, to, has_consent) {
+                problems.add(node, format!("it also moves {}, and {}", self.group, self.explain(obstacle, from, to)));
+            }
+        }
+        if problems.is_empty() {
+            Ok(is_one_way)
+        } else {
+            Err(Refusal::HopRefused { group: mover.to_owned(), problems })
+        }
+    }
+
     /// The warning for a one-way hop to a series on which the pack has not run.
     #[must_use]
     pub fn untried(&self, pin: &Pin) -> Option<String> {

@@ -92,3 +92,22 @@ fn series_without_a_trial_is_named() {
     assert!(untried("4.10.0-1").unwrap().contains("not run with web 4.10, only with 3.13, 4.1"));
     assert_eq!(Hops::default().untried(&Pin::new("web", "4.0.1")), None);
 }
+
+#[test]
+fn move_by_another_group_keeps_to_the_same_hops() {
+    let judge = |from, to, has_consent| {
+        hops(Some("3.13"))
+            .check_moves("shop.default", [("a", from, to)], has_consent)
+            .map_err(|refusal| refusal.to_string())
+    };
+    assert_eq!(judge("3.12", "3.13", false), Ok(false));
+    assert_eq!(judge("3.13", "4.0", true), Ok(true));
+    for (from, to, has_consent, expected) in [
+        ("3.13", "4.0", false, "has no way back"),
+        ("3.12", "4.0", true, "can't follow 3.12"),
+        ("4.0", "3.13", true, "can't run after 4.0"),
+    ] {
+        let refusal = judge(from, to, has_consent).unwrap_err();
+        assert!(refusal.contains("it also moves web.default") && refusal.contains(expected), "{refusal}");
+    }
+}

@@ -9,6 +9,8 @@ use super::tasks::machines_offering;
 use crate::machine_pages::SCHEDULES_PAGE;
 use crate::page::Page;
 
+const DNF_4: [&str; 4] = ["dnf", "dnf-plugins-core", "rpm", "createrepo-c"];
+
 const FIRST_CASE: &str = "library_update_restarts_its_users_once";
 
 #[test]
@@ -25,8 +27,7 @@ fn apt_patches_reboot_choose_versions_and_survive_faults() {
 
 /// Each call of dnf takes seconds, so its cases are in several tests.
 fn run_with_dnf(cases: &str) {
-    machines_offering(&["dnf", "dnf-plugins-core", "rpm", "createrepo-c"])
-        .run(&format!(". keep-going.sh; run_cases dnf 'm1 m2' {cases}"));
+    machines_offering(&DNF_4).run(&format!(". keep-going.sh; run_cases dnf 'm1 m2' {cases}"));
 }
 
 #[test]
@@ -75,6 +76,19 @@ fn apt_patch_gets_right_what_plain_apt_does() {
 #[ignore = "needs root and machines with systemd"]
 fn dnf_patch_gets_right_what_plain_dnf_does() {
     run_with_dnf("$SCRIPT_CASES obsolete_package_is_replaced_unless_it_is_protected");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn apt_patch_boots_no_broken_kernel_and_removes_unneeded_ones() {
+    SystemdMachines::start().run(". boot-folder.sh; run_cases apt 'm1 m2' $BOOT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn dnf_patch_boots_no_broken_kernel_and_removes_unneeded_ones() {
+    machines_offering(&DNF_4)
+        .run(". boot-folder.sh; run_cases dnf 'm1 m2' other_failed_script_is_named $RPM_BOOT_CASES");
 }
 
 #[test]

@@ -10,6 +10,12 @@ fn replicas_are_found_together_and_lone_servers_say_what_they_forget() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn server_that_denies_the_login_gets_a_command_with_placeholders() {
+    SystemdMachines::start().run(". redis.sh; discover_servers_that_deny_the_login");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn database_under_the_generic_pack_gets_its_own_without_a_restart() {
     SystemdMachines::start().run(". redis.sh; adopt_with_generic_pack; change_packs");
 }

@@ -46,6 +46,12 @@ fn dnf5_patches_restart_reboot_and_choose_versions() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn dnf5_patch_boots_no_broken_kernel_and_removes_unneeded_ones() {
+    run_with_dnf5("boot-folder.sh", "m1 m2", "$RPM_BOOT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn dnf5_patches_survive_faults_and_follow_scripts_and_obsoletes() {
     let cases = "$SCRIPT_CASES obsolete_package_is_replaced_unless_it_is_protected $FAULT_CASES";
     run_with_dnf5("whole-machine.sh", "m1 m2", cases);

@@ -67,6 +67,10 @@ passes! {
     rabbitmq_passes_turns_without_a_restart_and_guards_its_queues: "scripts/trial rabbitmq busy_queue run return classic_queue returns_alone",
     rabbitmq_passes_with_long_connections_and_a_rewritten_file: "scripts/trial rabbitmq twice rewrite long",
     rabbitmq_pair_names_its_outage_and_keeps_its_queue: "TRIAL_PAIR=1 scripts/trial rabbitmq pause_minority restart drain",
+    mariadb_keeps_a_replica_read_only_and_names_a_semi_synchronous_one:
+        "scripts/trial mariadb writable_at_next_start semi_synchronous_replica",
+    redis_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis unsaved_user busy_primary",
+    sentinel_keeps_its_users: "scripts/trial redis-sentinel unsaved_user",
     redis_passes: "scripts/trial redis upgrade rollback restart patch drain dead silent run return twice rewrite long",
     redis_primary_that_saves_nothing_stays_up_unless_it_is_a_cache: "scripts/trial redis saves_nothing night_leaves_the_primary cache",
     redis_checks_its_next_start_and_awaits_its_replicas:

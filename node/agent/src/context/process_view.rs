@@ -23,6 +23,8 @@ pub struct ProcessView {
     pub is_starting: bool,
     /// The unit is down, and neither systemd nor the agent is going to start it.
     pub stays_down: bool,
+    /// The unit is disabled on a machine with Pacemaker.
+    pub is_left_to_pacemaker: bool,
     /// How often somebody else has restarted the unit since the agent started.
     pub foreign_start_count: u64,
     /// The last process that systemd has stopped as planned, unless the unit has crashed since.

@@ -4,12 +4,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::chown;
 use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use rollcall_ident::{StableSort as _, mask_secrets};
+use rollcall_ident::{StableSort as _, is_machine_daemon, mask_secrets};
 use rollcall_packages::{RunningService, is_unit_among};
 use rollcall_release::{UnpackedPack, built_in_packs, built_in_text};
 use rollcall_steps::Hook;
@@ -36,6 +37,9 @@ const MAX_WORD_LENGTH: usize = 255;
 
 /// The exit code with which `detect` says that the unit is not the service of its pack.
 const OTHER_SERVICE: i32 = 1;
+
+/// The pack whose links are floating addresses.
+const KEEPALIVED: &str = "keepalived";
 
 /// The part of a pack's `adopt.toml` that discovery reads.
 #[derive(Deserialize)]
@@ -73,10 +77,26 @@ pub struct Discovered {
     pub detection: Detection,
     /// Why that pack can't tell.
     pub problem: String,
+    /// The settings without which it can't, each as `NAME=PLACEHOLDER`.
+    pub missing_settings: Vec<String>,
     /// The TCP ports on which it listens.
     pub ports: BTreeSet<u16>,
     /// A patch would not restart it.
     pub is_only_listed: bool,
+    /// It is disabled on a machine with Pacemaker.
+    pub is_left_to_pacemaker: bool,
+}
+
+/// Why a `detect` can't tell.
+struct Doubt {
+    problem: String,
+    missing_settings: Vec<String>,
+}
+
+impl From<String> for Doubt {
+    fn from(problem: String) -> Self {
+        Self { problem, missing_settings: Vec::new() }
+    }
 }
 
 /// What `detect` says of a unit that it recognizes.
@@ -112,7 +132,7 @@ pub async fn discover(
     let helpers: Vec<&String> =
         PACKS.iter().map(|(_, rules)| rules).filter(runs_here).flat_map(|it| &it.helper_units).collect();
     let is_helper = |unit: &str| helpers.iter().any(|helper| is_unit_among(unit, &[helper.as_str()]));
-    let (mut bus, mut all) = (Bus::default(), Vec::new());
+    let (mut bus, mut all, mut servers) = (Bus::default(), Vec::new(), Vec::new());
     for service in services {
         if !is_wanted(&service.name) || is_unit_among(&service.name, &OF_THE_SYSTEM) || is_helper(&service.name) {
             continue;
@@ -121,14 +141,20 @@ pub async fn discover(
         let addresses = listening_addresses(state.main_pid);
         let packs: Vec<_> = PACKS.iter().filter(|(_, rules)| is_unit_among(&service.name, &rules.units)).collect();
         let group = node.group_of(&state).map(|group| group.to_string()).unwrap_or_default();
+        let is_left_to_pacemaker = bus.is_left_to_pacemaker(&state).await;
+        let gets_no_group = service.is_only_listed || is_left_to_pacemaker || is_machine_daemon(&service.name);
+        if !group.is_empty() || !gets_no_group {
+            servers.push((service.name.clone(), addresses.clone()));
+        }
         if packs.is_empty() && (!group.is_empty() || addresses.iter().all(|it| it.ip().is_loopback())) {
             continue;
         }
         let package: Option<String> = ask(Question::OwnerOf(service.unit_file.clone()), LIMIT).await?;
-        let ports = addresses.iter().map(std::net::SocketAddr::port).collect();
+        let ports = addresses.iter().map(SocketAddr::port).collect();
         let (unit, package) = (service.name.clone(), package.unwrap_or_default());
         let is_only_listed = service.is_only_listed;
-        let mut found = Discovered { unit, group, package, ports, is_only_listed, ..Discovered::default() };
+        let mut found =
+            Discovered { unit, group, package, ports, is_only_listed, is_left_to_pacemaker, ..Discovered::default() };
         for (pack, rules) in packs {
             if rules.yields_to.contains(&found.pack) {
                 continue;
@@ -136,15 +162,33 @@ pub async fn discover(
             match detect(pack, node, scratch, &service, &state).await {
                 Ok(None) => {}
                 Ok(Some(detection)) => {
-                    found = Discovered { pack: (*pack).to_owned(), detection, problem: String::new(), ..found };
+                    let (problem, missing_settings) = Default::default();
+                    found = Discovered { pack: (*pack).to_owned(), detection, problem, missing_settings, ..found };
                     break;
                 }
-                Err(problem) => (found.pack, found.problem) = ((*pack).to_owned(), mask_secrets(&problem)),
+                Err(Doubt { problem, missing_settings }) => {
+                    let problem = mask_secrets(&problem);
+                    found = Discovered { pack: (*pack).to_owned(), problem, missing_settings, ..found };
+                }
             }
         }
         all.push(found);
     }
+    for holder in all.iter_mut().filter(|found| found.pack == KEEPALIVED) {
+        let Detection { links, needed_units, .. } = &mut holder.detection;
+        let behind =
+            servers.iter().filter(|(unit, addresses)| *unit != holder.unit && listens_at_any(addresses, links));
+        needed_units.extend(behind.map(|(unit, _)| unit.clone()));
+    }
     Ok(all)
+}
+
+fn listens_at_any<'a>(listening: impl IntoIterator<Item = &'a SocketAddr>, floating: &[String]) -> bool {
+    let floating: Vec<IpAddr> = floating.iter().filter_map(|text| text.split('/').next()?.parse().ok()).collect();
+    let serves = |own: IpAddr, address: &IpAddr| {
+        own.to_canonical() == *address || (own.is_unspecified() && (own.is_ipv6() || address.is_ipv4()))
+    };
+    listening.into_iter().any(|own| floating.iter().any(|address| serves(own.ip(), address)))
 }
 
 /// `None` if the unit is not the pack's service. The hook runs as the server's user if the pack's other
@@ -155,7 +199,7 @@ async fn detect(
     scratch: &Path,
     service: &RunningService,
     state: &UnitState,
-) -> Result<Option<Detection>, String> {
+) -> Result<Option<Detection>, Doubt> {
     let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
     let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
     let of_unit = || Account::find_by_name_or_id(&service.user).filter(|account| account.uid != 0);
@@ -200,6 +244,9 @@ async fn detect(
             started_units: words("starts"),
         })),
         Exit::Code(OTHER_SERVICE) => Ok(None),
-        _ => Err(end.last_line().map_or_else(|| end.summary(hook), str::to_owned)),
+        _ => Err(Doubt {
+            problem: end.last_line().map_or_else(|| end.summary(hook), str::to_owned),
+            missing_settings: words("settings"),
+        }),
     }
 }

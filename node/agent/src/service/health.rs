@@ -112,7 +112,7 @@ impl Default for HealthView {
 impl HealthView {
     /// The view before the first sample.
     pub(crate) fn pending() -> Self {
-        let detail = "not sampled yet".to_owned();
+        let detail = rollcall_ident::NOT_CHECKED_YET.to_owned();
         Self { health: Health::Unknown, detail, is_pending: true, answered: 0, ..Self::default() }
     }
 
@@ -122,7 +122,7 @@ impl HealthView {
     }
 
     fn unsampled(instance: &Instance) -> Self {
-        let detail = "not sampled yet".to_owned();
+        let detail = rollcall_ident::NOT_CHECKED_YET.to_owned();
         Self { instance: Some(instance.clone()), health: Health::Unknown, detail, answered: 0, ..Self::default() }
     }
 

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::context::package_state::StaleView;
 use crate::context::process_view::{Dependents, ProcessView};
 use crate::context::service::ServiceContext;
+use crate::host::systemd::LEFT_TO_PACEMAKER;
 use crate::service::health::HealthView;
 
 /// Begins the detail of a service whose `undrain` has not succeeded.
@@ -70,7 +71,11 @@ impl Inputs {
         let sampled = health.instance.as_ref().map(|instance| &instance.release);
         let is_one_way = health.facts.is_one_way && sampled == release.as_ref();
         let planned_stop_pid = self.process.borrow().planned_stop_pid;
-        let facts = ServiceFacts { dependents, dependent_groups, voters, is_one_way, planned_stop_pid, ..health.facts };
+        let mut facts =
+            ServiceFacts { dependents, dependent_groups, voters, is_one_way, planned_stop_pid, ..health.facts };
+        if self.process.borrow().is_left_to_pacemaker {
+            (facts.is_left_to_pacemaker, facts.cannot_drain) = (true, format!("its unit {LEFT_TO_PACEMAKER}"));
+        }
         ServiceStatus {
             facts: self.stale.borrow_and_update().added_to(facts, health.instance.as_ref()),
             group: group.clone(),

@@ -10,6 +10,7 @@ use rollcall_ident::Millis;
 use crate::host::backoff::Backoff;
 use crate::host::process::{Exit, Process};
 use crate::host::systemd::shutdown_inhibitor;
+use crate::host::task::spawn_blocking;
 use crate::tools::peers::JOIN_VARIABLE;
 
 /// BOUND: runs of the reboot command. After the last one the caller fails, which brings its services back.
@@ -36,8 +37,17 @@ pub(crate) enum StillUp {
     Unwanted,
     #[error("the machine must reboot, and {lock} has blocked that for {waited}, the agent's inhibitor_timeout")]
     Inhibited { lock: String, waited: Millis },
+    #[error(
+        "the machine stays up, because its next kernel {0} has no initramfs: run dracut, or update-initramfs and update-grub, and retry"
+    )]
+    NoInitramfs(String),
     #[error("reboot_command {command:?} was run {TRIES} times and the machine wasn't rebooted: {last}")]
     NoEffect { command: Vec<String>, last: String },
+}
+
+/// Why the machine would not come back from a reboot. An agent that can't read `/boot` knows of no obstacle.
+pub(crate) async fn obstacle_to_boot() -> Option<StillUp> {
+    spawn_blocking(rollcall_packages::kernel_without_initramfs).await.ok()?.ok()?.map(StillUp::NoInitramfs)
 }
 
 /// What differs between the callers of [`Rebooter::reboot`]: what they record, and what they watch meanwhile.
@@ -109,6 +119,9 @@ impl Rebooter {
                 return Ok(StillUp::Cancelled);
             }
             if let Some(obstacle) = self.await_inhibitors(caller).await? {
+                return Ok(obstacle);
+            }
+            if let Some(obstacle) = obstacle_to_boot().await {
                 return Ok(obstacle);
             }
             if !caller.wants_reboot() {

@@ -1,8 +1,17 @@
 //! The packages of Debian's and Ubuntu's kernels.
 
+use std::collections::BTreeSet;
+
+use rollcall_ident::StableSort as _;
+
 use super::{Apt, FRESH_STATUS, parse};
 use crate::error::Result;
+use crate::manager::Installed;
 use crate::tool::{read, tool};
+use crate::versions::compare_deb;
+
+/// apt keeps this many of the newest kernels, whether or not anything needs them.
+const KERNELS_THAT_APT_KEEPS: usize = 2;
 
 /// The release of the kernel in a package such as `linux-image-6.1.0-28-amd64`.
 pub(super) fn kernel_in(name: &str) -> Option<&str> {
@@ -20,19 +29,55 @@ fn abi_in(name: &str) -> Option<String> {
     Some(number.map_or_else(|| version.to_owned(), |number| format!("{version}-{number}")))
 }
 
-/// The packages of whole kernels among those that `apt-get autoremove` would remove, except for the `kept` releases.
-pub(super) fn old_kernels(apt: &Apt, kept: &[String]) -> Result<Vec<String>> {
-    let simulation = read(&mut tool("apt-get", [FRESH_STATUS, "--simulate", "autoremove"]))?;
-    let unneeded = parse::simulation(&simulation, &apt.architecture).into_iter().filter(|change| change.to.is_none());
-    Ok(of_old_kernels(unneeded.map(|change| change.name).collect(), kept))
+/// The packages of each kernel that `apt-get autoremove` would remove, or keeps only for a package such as a driver.
+pub(super) fn old_kernels(apt: &Apt, installed: &Installed, kept: &[String]) -> Result<Vec<Vec<String>>> {
+    let mut old = by_kernel(&removals(apt, ["autoremove"])?, kept);
+    let all: Vec<String> = installed.0.keys().cloned().collect();
+    let mut images: Vec<&String> = all.iter().filter(|name| kernel_in(name).is_some()).collect();
+    images.stable_sort_by(|left, right| compare_deb(&installed.0[*right].version, &installed.0[*left].version));
+    images.truncate(KERNELS_THAT_APT_KEEPS);
+    for mut packages in by_kernel(&all, kept) {
+        // What keeps the image may be among the kernel's own packages, as its headers are.
+        packages.truncate(1);
+        let is_known = images.contains(&&packages[0]) || old.iter().any(|known| known[0] == packages[0]);
+        if !is_known
+            && !read(&mut tool("apt-mark", ["showauto", &packages[0]]))?.is_empty()
+            && dependents_of(apt, &packages)?.iter().any(|name| !is_metapackage(name))
+        {
+            old.push(packages);
+        }
+    }
+    Ok(old)
 }
 
-fn of_old_kernels(mut unneeded: Vec<String>, kept: &[String]) -> Vec<String> {
+pub(super) fn dependents_of(apt: &Apt, names: &[String]) -> Result<Vec<String>> {
+    let command = ["--allow-change-held-packages", "-o", "APT::Get::AutomaticRemove=false", "remove", "--"];
+    let mut changed = removals(apt, command.into_iter().chain(names.iter().map(String::as_str)))?;
+    changed.retain(|name| !names.contains(name));
+    Ok(changed)
+}
+
+fn removals<'a>(apt: &Apt, arguments: impl IntoIterator<Item = &'a str>) -> Result<Vec<String>> {
+    let simulation = read(tool("apt-get", [FRESH_STATUS, "--simulate"]).args(arguments))?;
+    let removed = parse::simulation(&simulation, &apt.architecture).into_iter().filter(|change| change.to.is_none());
+    Ok(removed.map(|change| change.name).collect())
+}
+
+/// Such as `linux-image-cloud-amd64`, which keeps the newest kernel of its flavour.
+fn is_metapackage(name: &str) -> bool {
+    name.starts_with("linux-") && abi_in(name).is_none()
+}
+
+/// The packages of each kernel whose image is among `names`, with an image first, except for the `kept` releases.
+fn by_kernel(names: &[String], kept: &[String]) -> Vec<Vec<String>> {
     let kept: Vec<String> = kept.iter().filter_map(|release| abi_in(release)).collect();
-    let old: Vec<String> = unneeded.iter().filter_map(|name| abi_in(kernel_in(name)?)).collect();
-    let is_old = |abi: String| old.contains(&abi) && !kept.contains(&abi);
-    unneeded.retain(|name| name.starts_with("linux-") && abi_in(name).is_some_and(is_old));
-    unneeded
+    let old: BTreeSet<String> = names.iter().filter_map(|name| abi_in(kernel_in(name)?)).collect();
+    let packages_of = |abi: &String| {
+        let own = names.iter().filter(|name| name.starts_with("linux-") && abi_in(name).as_ref() == Some(abi));
+        let (images, others): (Vec<String>, Vec<String>) = own.cloned().partition(|name| kernel_in(name).is_some());
+        [images, others].concat()
+    };
+    old.iter().filter(|abi| !kept.contains(abi)).map(packages_of).collect()
 }
 
 #[cfg(test)]
@@ -57,7 +102,7 @@ mod tests {
         let old = ["linux-image-6.1.0-2-amd64", "linux-headers-6.1.0-2-common", "linux-image-6.12.9+deb13-amd64"];
         let others =
             ["linux-image-6.1.0-28-amd64", "linux-headers-6.1.0-28-common", "linux-kbuild-6.1", "libold-6.1.0-2"];
-        let unneeded = old.iter().chain(&others).map(ToString::to_string).collect();
-        assert_eq!(of_old_kernels(unneeded, &["6.1.0-28-amd64".to_owned()]), old);
+        let unneeded: Vec<String> = old.iter().chain(&others).map(ToString::to_string).collect();
+        assert_eq!(by_kernel(&unneeded, &["6.1.0-28-amd64".to_owned()]), [&old[..2], &old[2..]]);
     }
 }

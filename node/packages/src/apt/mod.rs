@@ -238,8 +238,12 @@ impl Manager for Apt {
         Ok(None)
     }
 
-    fn old_kernels(&self, _: &Installed, _: &[Change], kept: &[String]) -> Result<Vec<String>> {
-        kernels::old_kernels(self, kept)
+    fn old_kernels(&self, installed: &Installed, _: &[Change], kept: &[String]) -> Result<Vec<Vec<String>>> {
+        kernels::old_kernels(self, installed, kept)
+    }
+
+    fn dependents_of(&self, names: &[String]) -> Result<Vec<String>> {
+        kernels::dependents_of(self, names)
     }
 
     fn refreshed_at(&self) -> Result<Option<SystemTime>> {

@@ -7,6 +7,7 @@ mod lists;
 mod locks;
 mod parse;
 mod release_lock;
+mod script_failures;
 mod side_by_side;
 mod turn;
 mod updates;
@@ -21,6 +22,7 @@ use std::time::SystemTime;
 use self::generation::Generation;
 pub(crate) use self::generation::find_dnf;
 use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
+pub(crate) use self::script_failures::passed_script_failures;
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
 use crate::package_log::run_logged;
@@ -154,17 +156,6 @@ impl Dnf {
         }
         Err(Error::Failed(format!("dnf's versionlock holds another version: run dnf versionlock delete {locked}")))
     }
-
-    /// Whether only packages among `changes` need these.
-    fn can_remove(names: &[&String], changes: &[Change]) -> Result<bool> {
-        let test = run(tool("rpm", ["--erase", "--test", "--"]).args(names))?;
-        if !test.is_ok() && !test.says("is needed by") {
-            return Err(Error::Failed(format!("rpm can't tell what needs {}: {}", listed(names), test.quote(&[]))));
-        }
-        let mut users = test.text.lines().filter_map(|line| line.split("is needed by (installed) ").nth(1));
-        // rpm writes NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE.
-        Ok(users.all(|user| changes.iter().any(|it| user.rsplitn(3, '-').nth(2) == Some(split_name(&it.name).0))))
-    }
 }
 
 impl Manager for Dnf {
@@ -235,10 +226,23 @@ impl Manager for Dnf {
         ReleaseLock::find(&self.shelves())?.map_or(Ok(None), |lock| lock.newer(installed))
     }
 
-    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<String>> {
-        let old = side_by_side::beyond_limit(installed, changes, kept, side_by_side::limit()?);
-        let is_unneeded = old.is_empty() || Self::can_remove(&Vec::from_iter(&old), &[])?;
-        Ok(if is_unneeded { old } else { Vec::new() })
+    fn old_kernels(&self, installed: &Installed, changes: &[Change], kept: &[String]) -> Result<Vec<Vec<String>>> {
+        let mut by_version = BTreeMap::<_, Vec<String>>::new();
+        for name in side_by_side::beyond_limit(installed, changes, kept, side_by_side::limit()?) {
+            by_version.entry(installed.version_of(&name)).or_default().push(name);
+        }
+        Ok(by_version.into_values().collect())
+    }
+
+    fn dependents_of(&self, names: &[String]) -> Result<Vec<String>> {
+        let test = run(tool("rpm", ["--erase", "--test", "--"]).args(names))?;
+        if !test.is_ok() && !test.says("is needed by") {
+            return Err(Error::Failed(format!("rpm can't tell what needs {}: {}", listed(names), test.quote(&[]))));
+        }
+        let users = test.text.lines().filter_map(|line| line.split("is needed by (installed) ").nth(1));
+        // rpm writes NAME-[EPOCH:]VERSION-RELEASE.ARCHITECTURE.
+        let names: BTreeSet<&str> = users.map(|user| user.rsplitn(3, '-').nth(2).unwrap_or(user)).collect();
+        Ok(names.into_iter().map(str::to_owned).collect())
     }
 
     fn refreshed_at(&self) -> Result<Option<SystemTime>> {
@@ -361,8 +365,10 @@ impl Manager for Dnf {
                 changes.push(change(name, None));
             }
         }
-        let removed: Vec<&String> = request.remove.iter().filter(|name| !table.removals.contains(name)).collect();
-        if !removed.is_empty() && !Self::can_remove(&removed, &changes)? {
+        let removed: Vec<String> =
+            request.remove.iter().filter(|name| !table.removals.contains(name)).cloned().collect();
+        let is_changed = |user: &String| changes.iter().any(|change| split_name(&change.name).0 == user);
+        if !removed.is_empty() && !self.dependents_of(&removed)?.iter().all(is_changed) {
             return Err(Error::Failed(format!("another package needs {}", listed(removed))));
         }
         self.check_version_locks(&changes)?;
@@ -479,9 +485,7 @@ fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>)
     scripts.offline.inspect(|offline| offline.apply_to(&mut command));
     let _turn = turn::take();
     let ended = run_logged(command, scripts.log)?;
-    // rpm counts a package as installed although its last script has failed.
-    let failures = ["in POSTIN scriptlet", "in %post scriptlet", "in post-install scriptlet", "warning: %post("];
-    if ended.is_ok() && !failures.iter().any(|failure| ended.says(failure)) {
+    if ended.is_ok() && !script_failures::has_failed_to_finish(&ended.text) {
         return Ok(());
     }
     let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed", "Transaction failed"]);

@@ -24,6 +24,7 @@ impl Transactions {
         let history = History::load(records)?;
         self.folders.note_running_units(&patch.plan.occasion.rollout)?;
         self.folders.note_config_files(&patch.plan.occasion.rollout)?;
+        self.folders.note_installation(patch)?;
         let installed = self.manager.installed()?;
         let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == patch.plan.occasion);
         // Somebody may have upgraded or removed a package since an interruption.
@@ -38,7 +39,7 @@ impl Transactions {
             self.owe_restarts_to(&[&plan.shipped_units[..], &patch.restarted_units].concat())?;
             let outcome = self.install(&plan, &self.guard_for_patch(units)?, lock);
             self.forget_doubts()?;
-            outcome?;
+            outcome.and(self.folders.note_installation(patch))?;
         }
         self.start_owed_units()?;
         Owed::close_notes(records)?;

@@ -30,6 +30,7 @@ struct Image {
     is_new: bool,
     /// Its initial file system was.
     has_new_initrd: bool,
+    has_initrd: bool,
     bytes: u64,
 }
 
@@ -53,15 +54,28 @@ impl Folders {
     }
 }
 
+/// The release that the next boot takes, if it has no initial file system although the running one has one.
+///
+/// # Errors
+/// `/boot` or the boot loader's settings can't be read.
+pub fn kernel_without_initramfs() -> Result<Option<String>> {
+    Ok(Kernels::of_machine()?.without_initrd().cloned())
+}
+
 impl Kernels {
     pub fn load(records: &Path) -> Result<Self> {
+        let failed = load_json(&records.join(FAILED_FILE), "the name of the kernel that has failed to boot")?;
+        Ok(Self { failed, ..Self::of_machine()? })
+    }
+
+    fn of_machine() -> Result<Self> {
         let booted_at = text_of("/proc/stat")?.lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
         Ok(Self {
             running: rustix::system::uname().release().to_string_lossy().into_owned(),
             images: images_in(Path::new(BOOT), booted_at.unwrap_or(i64::MAX))?,
             choice: Choice::load()?,
             is_container: CONTAINER_SIGNS.iter().any(|sign| Path::new(sign).exists()),
-            failed: load_json(&records.join(FAILED_FILE), "the name of the kernel that has failed to boot")?,
+            failed: None,
         })
     }
 
@@ -83,7 +97,9 @@ impl Kernels {
     pub fn with(mut self, releases: &[String]) -> Self {
         for release in releases {
             self.images.entry(release.clone()).or_default().is_new = true;
-            if let Choice::LastInstalled(entry) = &mut self.choice {
+            if let Choice::LastInstalled(entry) = &mut self.choice
+                && variant_of(release) == variant_of(&self.running)
+            {
                 entry.clone_from(release);
             }
         }
@@ -117,13 +133,30 @@ impl Kernels {
         })
     }
 
+    fn without_initrd(&self) -> Option<&String> {
+        self.expected().filter(|release| !self.images[*release].has_initrd && self.images[&self.running].has_initrd)
+    }
+
+    /// Whether the next boot takes neither the `planned` release nor a later one.
+    pub fn passes_over(&self, planned: &str) -> bool {
+        let is_other = |expected: &String| expected != planned && numbers_in(expected) <= numbers_in(planned);
+        self.running != planned
+            && variant_of(planned) == variant_of(&self.running)
+            && self.expected().is_some_and(is_other)
+    }
+
+    /// The release that should run: an installed one that an earlier patch has `planned` in vain, or the expected one.
+    pub fn wanted(&self, planned: Option<String>) -> Option<String> {
+        planned.filter(|it| self.images.contains_key(it) && self.passes_over(it)).or_else(|| self.expected().cloned())
+    }
+
     /// Whether the boot loader puts this release's flavour before that of the running one, whatever their versions.
     fn has_preferred_flavour(&self, release: &str) -> bool {
         matches!(&self.choice, Choice::Newest(flavours) if place_in(flavours, release) < place_in(flavours, &self.running))
     }
 
     /// Refuses `count` new kernels that do not fit, once the `removed` releases are gone.
-    pub fn check_room(&self, count: usize, removed: &[String]) -> Result<()> {
+    pub fn check_room(&self, count: usize, removed: &[String], advice: &str) -> Result<()> {
         if count == 0 || metadata_of(Path::new(BOOT))?.is_none() {
             return Ok(());
         }
@@ -137,8 +170,7 @@ impl Kernels {
             return Ok(());
         }
         Err(Error::Failed(format!(
-            "{BOOT} has {} MiB free, but the new kernel needs about {} MiB: remove an old kernel, which `rollcall \
-             patch --remove-old-kernels` does",
+            "{BOOT} has {} MiB free, but the new kernel needs about {} MiB: {advice}",
             free >> 20,
             needed.div_ceil(1 << 20)
         )))
@@ -156,6 +188,7 @@ fn images_in(boot: &Path, booted_at: i64) -> Result<BTreeMap<String, Image>> {
         let image = Image {
             is_new: kernel.ctime() > booted_at,
             has_new_initrd: initrd.as_ref().is_some_and(|initrd| initrd.ctime() > booted_at),
+            has_initrd: initrd.as_ref().is_some_and(|initrd| initrd.len() > 0),
             bytes: kernel.len() + initrd.map_or(0, |initrd| initrd.len()),
         };
         images.insert(release.to_owned(), image);
@@ -172,6 +205,11 @@ fn release_of(file: &str) -> Option<&str> {
 /// These order the releases of one distribution.
 fn numbers_in(release: &str) -> Vec<u64> {
     release.split(['.', '-', '+', '~']).filter_map(|part| part.parse().ok()).collect()
+}
+
+/// Only the kernels of one variant move the default entry of a machine with rpm.
+fn variant_of(release: &str) -> Option<&'static str> {
+    ["+debug", "+rt", ".rt", "+64k", "uek"].into_iter().find(|sign| release.contains(sign))
 }
 
 fn flavour_of(release: &str) -> String {
@@ -254,6 +292,33 @@ mod tests {
         kernels.failed = Kernels::load(records.path()).unwrap().failed;
         assert_eq!(outlook(&kernels), (Some(NEW), false));
         assert_eq!(outlook(&kernels.with(&[NEW.to_owned()])), (Some(NEW), true));
+    }
+
+    #[test]
+    fn next_kernel_needs_an_initrd_only_if_the_running_one_has_one() {
+        for (with_initrd, expected) in [(&[][..], None), (&[OLD], Some(NEW)), (&[OLD, NEW], None), (&[NEW], None)] {
+            let mut kernels = machine(&[OLD, NEW], "");
+            with_initrd.iter().for_each(|release| kernels.images.get_mut(*release).unwrap().has_initrd = true);
+            assert_eq!(kernels.without_initrd().map(String::as_str), expected, "{with_initrd:?}");
+        }
+    }
+
+    #[test]
+    fn default_entry_that_has_not_moved_passes_over_the_planned_kernel() {
+        let saved = |release| format!("GRUB_DEFAULT=saved\nsaved_entry=4f2a-{release}\nUPDATEDEFAULT=yes");
+        assert!(machine(&[OLD, NEW], &saved(OLD)).passes_over(NEW));
+        assert!(machine(&[OLD], "").passes_over(NEW), "its image is missing");
+        assert!(!machine(&[OLD, NEW], &saved(NEW)).passes_over(NEW));
+        assert!(!machine(&[OLD, NEW, "6.1.0-30-cloud-amd64"], "").passes_over(NEW));
+        assert_eq!(machine(&[OLD, NEW], &saved(OLD)).wanted(Some(NEW.to_owned())).as_deref(), Some(NEW));
+        assert_eq!(machine(&[OLD], "").wanted(Some(NEW.to_owned())).as_deref(), Some(OLD), "somebody has removed it");
+    }
+
+    #[test]
+    fn kernel_of_another_variant_does_not_become_the_default() {
+        let settings = format!("GRUB_DEFAULT=saved\nsaved_entry=4f2a-{OLD}\nUPDATEDEFAULT=yes");
+        let kernels = machine(&[OLD], &settings).with(&[NEW.to_owned(), "6.9.0-1.el9uek.x86_64".to_owned()]);
+        assert_eq!(outlook(&kernels), (Some(NEW), true));
     }
 
     #[test]

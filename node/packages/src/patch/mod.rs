@@ -21,6 +21,8 @@ mod boot_loader;
 mod config_files;
 mod installation;
 mod kernels;
+mod notes;
+mod old_kernels;
 mod outcome;
 mod owed;
 mod pending;
@@ -34,6 +36,7 @@ mod updaters;
 mod warnings;
 mod wish;
 
+pub use kernels::kernel_without_initramfs;
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
 pub(crate) use owed::Owed;
 pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};

@@ -30,7 +30,7 @@ pub struct PatchPlan {
     pub is_init_stale: bool,
     /// Why the machine needs a reboot afterwards. A package's script may still ask for one.
     pub reboot: Option<RebootCause>,
-    /// The release of the kernel that runs after a reboot. `None` in a container, or if the boot loader's choice is unknown.
+    /// The release of the kernel that should run after a reboot. `None` in a container, or if the boot loader's choice is unknown.
     pub expected_kernel: Option<String>,
     /// What an operator should know beforehand.
     pub warnings: Vec<Warning>,
@@ -127,8 +127,14 @@ pub struct PatchCheck {
     pub reboot: Option<RebootCause>,
     /// The release of the running kernel.
     pub running_kernel: String,
-    /// As in [`PatchPlan`].
+    /// The release that runs after a reboot, if that is known.
     pub expected_kernel: Option<String>,
+    /// As `expected_kernel` of [`PatchPlan`].
+    pub wanted_kernel: Option<String>,
+    /// The kernel that this patch has installed for the next boot, if the boot loader takes an earlier one.
+    pub passed_over_kernel: Option<String>,
+    /// The packages' scripts that have failed in this patch without failing its installation.
+    pub failed_scripts: Vec<String>,
     /// The packages' new configuration files that this patch has put beside changed ones.
     pub new_config_files: Vec<String>,
 }

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::basis::basis_of;
 use super::kernels::Kernels;
+use super::old_kernels::OldKernels;
 use super::outcome::{LeftOut, Omission, PatchPlan, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
 use super::selection::{Selection, Selector};
-use super::warnings::{Warning, warnings_for};
+use super::warnings::{Matter, Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::history::History;
@@ -122,10 +123,11 @@ impl Transactions {
         // Which kernels are old also depends on the boot loader and on apt's marks.
         let is_settled =
             begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels && has_same_sources;
-        let (Selection { changes, left_out }, urgencies) = match earlier {
-            Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => {
-                (Selection { changes: earlier.plan.changes, left_out: earlier.left_out }, earlier.urgencies)
-            }
+        let (Selection { changes, left_out, kept_kernels }, urgencies) = match earlier {
+            Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => (
+                Selection { changes: earlier.plan.changes, left_out: earlier.left_out, ..Selection::default() },
+                earlier.urgencies,
+            ),
             earlier => {
                 self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels, &dead_sources)?
             }
@@ -133,7 +135,9 @@ impl Transactions {
         let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
         let mut patch =
             PatchPlan { plan, urgencies, left_out, basis, has_fresh_lists, dead_sources, ..PatchPlan::default() };
-        self.foresee_reboot(&mut patch, kernels)?;
+        self.foresee_reboot(&mut patch, kernels, &advice_on_full_boot(wish, &kept_kernels))?;
+        patch.warnings =
+            kept_kernels.into_iter().map(|subject| Warning { subject, matter: Matter::KeptKernel }).collect();
         self.foresee_restarts(&mut patch, wish, installed)?;
         Ok(patch)
     }
@@ -203,8 +207,9 @@ impl Transactions {
         let mut removed: Vec<String> = begun().filter(|it| it.to.is_none()).map(|it| it.name.clone()).collect();
         if selector.wish.removes_old_kernels {
             let old = self.manager.old_kernels(installed, &selection.changes, kept_kernels)?;
-            // The packages of a kernel need each other.
-            removed.extend(if old.iter().any(|name| selector.ban_on(name).is_some()) { Vec::new() } else { old });
+            let old = OldKernels::choose(old, |name| selector.ban_on(name), |names| self.manager.dependents_of(names))?;
+            removed.extend(old.removed);
+            selection.kept_kernels = old.kept;
         }
         // The solver finishes an unfinished package without listing it.
         let further = unfinished.into_iter().map(|pin| (pin.name, Some(pin.version)));
@@ -258,16 +263,17 @@ impl Transactions {
         }
     }
 
-    fn foresee_reboot(&self, patch: &mut PatchPlan, kernels: Kernels) -> Result<()> {
+    fn foresee_reboot(&self, patch: &mut PatchPlan, kernels: Kernels, advice: &str) -> Result<()> {
         let changes = &patch.plan.changes;
         let new = changes.iter().filter_map(Change::new_pin);
         let releases = Vec::from_iter(new.filter_map(|pin| self.manager.kernel_in(&pin)).collect::<BTreeSet<_>>());
         let removed = changes.iter().filter(|change| change.to.is_none()).filter_map(Change::old_pin);
         let removed: BTreeSet<String> = removed.filter_map(|pin| self.manager.kernel_in(&pin)).collect();
-        kernels.check_room(releases.len(), &Vec::from_iter(removed))?;
+        kernels.check_room(releases.len(), &Vec::from_iter(removed), advice)?;
         let kernels = kernels.with(&releases);
         patch.reboot = reboot_cause(self.manager(), &kernels, &patch.plan.changes)?;
-        patch.expected_kernel = kernels.expected().cloned();
+        patch.expected_kernel =
+            kernels.wanted(self.folders.installation_notes(&patch.plan.occasion.rollout)?.earlier_kernel);
         Ok(())
     }
 
@@ -294,9 +300,20 @@ impl Transactions {
         patch.is_init_stale = stale.has_init();
         patch.processes = users.pids;
         let newer_release = self.manager.newer_release(installed)?;
-        patch.warnings =
-            newer_release.map(Warning::from).into_iter().chain(warnings_for(patch, &needs.units)?).collect();
+        let warnings = newer_release.map(Warning::from).into_iter().chain(warnings_for(patch, &needs.units)?);
+        patch.warnings.retain(|warning| warning.matter == Matter::KeptKernel);
+        patch.warnings.extend(warnings);
         Ok(())
+    }
+}
+
+fn advice_on_full_boot(wish: &PatchWish, kept_kernels: &[String]) -> String {
+    if !wish.removes_old_kernels {
+        "remove an old kernel, which `rollcall patch --remove-old-kernels` does".to_owned()
+    } else if kept_kernels.is_empty() {
+        "the patch may remove no further kernel, so remove one by hand, or make room otherwise".to_owned()
+    } else {
+        format!("make room by hand; an old kernel stays, because {}", kept_kernels.join(", and "))
     }
 }
 
@@ -314,5 +331,5 @@ fn rest_of(begun: &[&Change], selector: &Selector<'_>) -> Selection {
         let (from, reason) = (installed.version_of(name)?.clone(), selector.ban_on(name).unwrap_or_else(waits));
         Some(LeftOut { name: name.clone(), from, to: newer.version.clone(), urgency: newer.urgency, reason })
     });
-    Selection { left_out: left_out.collect(), changes }
+    Selection { left_out: left_out.collect(), changes, ..Selection::default() }
 }

@@ -124,7 +124,12 @@ impl Transactions {
         let kernels = Kernels::load(&self.folders.records)?;
         let is_needed = |unit: &String| needs.units.is_needed_by(unit, &rules.protected);
         let rollout = self.folders.prepared_patch()?.map(|patch| patch.plan.occasion.rollout);
+        let notes =
+            rollout.as_ref().map(|rollout| self.folders.installation_notes(rollout)).transpose()?.unwrap_or_default();
         Ok(PatchCheck {
+            passed_over_kernel: notes.kernel.filter(|planned| kernels.passes_over(planned)),
+            wanted_kernel: kernels.wanted(notes.earlier_kernel),
+            failed_scripts: notes.failed_scripts.into_iter().collect(),
             new_config_files: rollout.map(|rollout| self.folders.new_config_files(&rollout)).unwrap_or_default(),
             has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),
             stale_units: needs.restarted.into_iter().collect(),

@@ -33,6 +33,8 @@ pub(super) struct Selector<'a> {
 pub(super) struct Selection {
     pub changes: Vec<Change>,
     pub left_out: Vec<LeftOut>,
+    /// Why each old kernel stays that the wish would remove.
+    pub kept_kernels: Vec<String>,
 }
 
 /// The pins that the solver has accepted together, and the others with their reasons.
@@ -64,7 +66,7 @@ impl Selector<'_> {
             search.changes = self.attempt(&search.accepted)?.map_err(failure)?;
         }
         search.changes.stable_sort_by(|left, right| left.name.cmp(&right.name));
-        Ok(Selection { left_out: self.left_out(&search), changes: search.changes })
+        Ok(Selection { left_out: self.left_out(&search), changes: search.changes, ..Selection::default() })
     }
 
     fn source_of(&self, pin: &Pin) -> Option<&String> {

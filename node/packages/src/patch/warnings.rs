@@ -11,10 +11,10 @@ use crate::needrestart;
 use crate::units::Units;
 use crate::updates::NewerRelease;
 
-/// A warning about one unit, or about the machine's release.
+/// A warning about one unit, a kernel, or the machine's release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Warning {
-    /// The unit's real name, or the newer release.
+    /// The unit's real name, the newer release, or what keeps the kernel.
     pub subject: String,
     /// What is the matter with it.
     pub matter: Matter,
@@ -34,6 +34,8 @@ pub enum Matter {
     NewerRelease,
     /// They are locked, and the newest release is unknown.
     UnknownRelease,
+    /// An old kernel can't be removed.
+    KeptKernel,
 }
 
 /// `units` knows those that the changed packages ship.
@@ -70,6 +72,7 @@ impl fmt::Display for Warning {
                 "needrestart's config spares {unit}, but the patch restarts it; to spare it, add it to no_restart in \
                  the agent's config"
             ),
+            Matter::KeptKernel => write!(f, "an old kernel stays, because {}", self.subject),
             Matter::NewerRelease => write!(
                 f,
                 "dnf's releasever hides the updates of release {0}; to get them, write {0} or latest into \

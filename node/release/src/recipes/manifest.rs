@@ -4,6 +4,9 @@ use crate::PackagePin;
 use serde::Deserialize;
 use toml::{Table, Value};
 
+/// Precedes `rollback = false` in a release of a pack without hops.
+const ONLY_THIS_RELEASE: &str = "# This upgrade takes another group over a one-way hop.\n";
+
 /// The text of a manifest that is valid TOML and has an ident.
 #[derive(Debug, Clone)]
 pub struct ManifestText {
@@ -48,9 +51,19 @@ impl ManifestText {
     /// Adds or removes `rollback = false`.
     pub fn set_one_way(&mut self, is_one_way: bool) {
         const LINE: &str = "rollback = false\n";
+        let others = self.text.replacen(ONLY_THIS_RELEASE, "", 1).replacen(LINE, "", 1);
         self.values.remove("rollback");
         self.values.extend(is_one_way.then(|| ("rollback".to_owned(), false.into())));
-        self.take_text(format!("{}{}", if is_one_way { LINE } else { "" }, self.text.replacen(LINE, "", 1)));
+        self.take_text(format!("{}{}", if is_one_way { LINE } else { "" }, others));
+    }
+
+    /// Marks the `rollback = false` that [`Self::set_one_way`] has added, so that nobody takes it for the author's.
+    pub fn limit_to_this_release(&mut self) {
+        self.take_text(format!("{ONLY_THIS_RELEASE}{}", self.text));
+    }
+
+    pub fn is_limited_to_this_release(&self) -> bool {
+        self.text.contains(ONLY_THIS_RELEASE)
     }
 
     /// An empty value removes the key.

@@ -174,10 +174,19 @@ impl Recipe {
         self.changes_in(other).iter().any(|change| !pin_keys.contains(&change.key))
     }
 
-    /// Says in the manifest whether the hop to this release is one-way, if the pack has hops and leaves that open.
+    /// Says in the manifest whether the hop to this release is one-way, if the pack leaves that open.
+    ///
+    /// Without hops in the pack, an author's own `rollback = false` stays.
     pub fn set_one_way(&mut self, is_one_way: bool) {
-        if (is_one_way || !self.pack().hops().is_empty()) && !Self::of(self.pack()).manifest.names_rollback() {
+        if Self::of(self.pack()).manifest.names_rollback() {
+            return;
+        }
+        let has_hops = !self.pack().hops().is_empty();
+        if has_hops || self.manifest.is_limited_to_this_release() || (is_one_way && !self.manifest.is_one_way()) {
             self.manifest.set_one_way(is_one_way);
+            if is_one_way && !has_hops {
+                self.manifest.limit_to_this_release();
+            }
         }
     }
 

@@ -27,6 +27,9 @@ pub(super) fn write(base: &Recipe, new: &Recipe, name: &str, into: &Path) -> Res
     let mut manifest = base.manifest.clone();
     if manifest.is_one_way() != new.manifest.is_one_way() {
         manifest.set_one_way(new.manifest.is_one_way());
+        if new.manifest.is_limited_to_this_release() {
+            manifest.limit_to_this_release();
+        }
     }
     let manifest = manifest.render(name, &new.settings.manifest_pins()?);
     for (file, text) in [(SCRIPT, script), (SETTINGS_FILE, settings), (MANIFEST, manifest)] {

@@ -40,6 +40,8 @@ pub struct PatchPlan {
     pub new_config_files: Warnings,
     /// The sources that could not be refreshed, each with its error.
     pub dead_sources: Warnings,
+    /// After its turn: the packages' scripts that have failed without failing the installation.
+    pub failed_scripts: Warnings,
 }
 
 /// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.

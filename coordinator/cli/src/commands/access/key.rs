@@ -8,6 +8,7 @@ use rollcall_tls::{Invitation, InvitationKind, KeyId};
 use super::secret_output::{NewSecret, OutArgs};
 use super::{lifetime, pattern, show_changed};
 use crate::display::view::{KeyView, List};
+use crate::flows::halted_schedules::naming_halted;
 use crate::input::args::{ListArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
@@ -91,7 +92,7 @@ pub async fn run(command: KeyCommand, app: &App) -> Outcome {
         KeyCommand::Revoke { id, write } => {
             let request = v1::RevokeRequest { id: id.clone(), options: Some(write.into_wire()) };
             let call = app.client.call(request, async |channel, request| access(channel).revoke_key(request).await);
-            show_changed(call.await?, &format!("key {id} revoked"), app)
+            show_changed(naming_halted(call, app).await?, &format!("key {id} revoked"), app)
         }
     }
 }

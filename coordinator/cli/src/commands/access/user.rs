@@ -5,6 +5,7 @@ use rollcall_proto::v1;
 
 use super::{Role, grant, pattern, show_changed};
 use crate::display::view::{List, UserView};
+use crate::flows::halted_schedules::naming_halted;
 use crate::input::args::{ListArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
@@ -63,13 +64,13 @@ pub async fn run(command: UserCommand, app: &App) -> Outcome {
             let done = format!("{name} is {} for {scope}", grant.roles.join(" and "));
             let request = v1::SetRolesRequest { name, grant: Some(grant), options: Some(write.into_wire()) };
             let call = app.client.call(request, async |channel, request| access(channel).set_roles(request).await);
-            show_changed(call.await?, &done, app)
+            show_changed(naming_halted(call, app).await?, &done, app)
         }
         UserCommand::Remove(UserArgs { name, write }) => {
             let request =
                 v1::UserRequest { name: name.clone(), options: Some(write.into_wire()), keep_keys: Vec::new() };
             let call = app.client.call(request, async |channel, request| access(channel).remove_user(request).await);
-            show_changed(call.await?, &format!("user {name} removed"), app)
+            show_changed(naming_halted(call, app).await?, &format!("user {name} removed"), app)
         }
         UserCommand::Confirm { user: UserArgs { name, write }, keep_key: keep_keys } => {
             let app = &app.local_by_default();

@@ -24,7 +24,7 @@ use self::view::{AdoptView, NodeView};
 use crate::commands::pack::{parse_pack, warn_of_old_form};
 use crate::display::view::{AssignmentView, GroupView, MemberView};
 use crate::flows::guided::{
-    ConsentArgs, SelectorArgs, SettingArgs, assign, await_members, changes_text, declare_group, say,
+    ConsentArgs, SelectorArgs, SettingArgs, assign, await_first_checks, await_members, changes_text, declare_group, say,
 };
 use crate::input::args::{Format, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
@@ -327,6 +327,7 @@ async fn check_members(name: &GroupName, view: &mut AdoptView, app: &App) -> Out
     let is_checked = |member: &MemberView| member.release.as_ref() == releases.get(&member.node_name) || !view.changed;
     let names: Vec<String> = releases.keys().cloned().collect();
     let group = await_members(name, &names, is_checked, app).await?;
+    let group = await_first_checks(group, &names, app).await?;
     view.add_health(&group);
     let passes = |health: &str| {
         health == "healthy" || (health == "warning" && group.policy.on_warning.as_deref() == Some("pass"))

@@ -1,7 +1,7 @@
 //! `rollcall node replace --with-peer`: replaces a lost machine that ran both an agent and a peer.
 //!
 //! The peer is removed first, because that rotates the CA and the invitations must pin the new one. Repeating the command
-//! after that step only makes new invitations.
+//! after that step only makes new invitations, which void the earlier ones.
 
 use rollcall_ident::Feature;
 use rollcall_proto::v1;
@@ -85,10 +85,19 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
         note(&format!("The turn of {0} is revoked. `rollcall status` shows the work that it has paused.", node.name));
     }
     let node_secret = NewSecret::unreserved(InvitationKind::Node);
+    let is_linked = Feature::SingleReplacement.is_in(status.feature_level);
+    let of_peer =
+        v1::InviteRequest { replaces: if is_linked { old.clone() } else { String::new() }, ..Default::default() };
+    if !is_linked && lost_peer.is_none() {
+        note(
+            "warning: an earlier line still adds a voter; `rollcall invite list` and `rollcall invite revoke` end that",
+        );
+    }
+    // ORDER: the node's invitation voids the earlier one for the peer, and would also void the new one.
     let request = v1::InviteRequest { replaces: old, grant: grant(&[], groups), ..Default::default() };
     let for_node = invite::register(&node_secret, request, write.for_follow_up(), app).await?;
     let peer_secret = NewSecret::unreserved(InvitationKind::Peer);
-    let for_peer = invite::register(&peer_secret, v1::InviteRequest::default(), write.for_follow_up(), app).await?;
+    let for_peer = invite::register(&peer_secret, of_peer, write.for_follow_up(), app).await?;
     let line = format!("{} && {}", peer_secret.into_line(&for_peer)?, node_secret.into_line(&for_node)?);
 
     if !node.labels.is_empty() {

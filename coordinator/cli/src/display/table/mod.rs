@@ -19,7 +19,7 @@ mod plan;
 mod quarantine;
 mod receiver;
 mod rollout;
-mod schedule;
+pub mod schedule;
 mod snapshot;
 mod status;
 mod step;

@@ -123,6 +123,8 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
         plan.reboot_left_out.as_ref().map(|why| format!("a reboot is due: {why}")),
         (!plan.dead_sources.is_empty())
             .then(|| format!("updates unknown: {}", some_of(page, &plan.dead_sources, "; "))),
+        (!plan.failed_scripts.is_empty())
+            .then(|| format!("failed scripts: {}", some_of(page, &plan.failed_scripts, ", "))),
         (!plan.new_config_files.is_empty())
             .then(|| format!("new configuration to merge: {}", some_of(page, &plan.new_config_files, ", "))),
     ];

@@ -73,7 +73,7 @@ fn occurrence_lines(page: &Page, occurrence: &OccurrenceView) -> String {
 }
 
 /// The command that sets the schedule as it is.
-fn command_line(schedule: &ScheduleView) -> String {
+pub fn command_line(schedule: &ScheduleView) -> String {
     let window = &schedule.window;
     let mut options = vec![("start", window.start_time.clone()), ("length", Millis(window.length_ms).to_string())];
     options.push(("time-zone", window.time_zone.clone()));

@@ -31,6 +31,8 @@ pub struct PatchPlanView {
     pub new_config_files: Vec<String>,
     /// The sources that could not be refreshed. Their updates are unknown.
     pub dead_sources: Vec<String>,
+    /// After its turn: the packages' scripts that have failed without failing the installation.
+    pub failed_scripts: Vec<String>,
     #[serde(skip)]
     pub has_work: bool,
 }
@@ -117,6 +119,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             warnings: plan.warnings,
             new_config_files: plan.new_config_files,
             dead_sources: plan.dead_sources,
+            failed_scripts: plan.failed_scripts,
             has_work,
         }
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
-use rollcall_ident::{GroupName, NodePattern, PackageName, ParseError, StableSort as _};
+use rollcall_ident::{GroupName, NOT_CHECKED_YET, NodePattern, PackageName, ParseError, StableSort as _};
 use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 use rollcall_upgrades::NodeTexts;
@@ -20,6 +20,9 @@ use crate::remote::groups;
 
 /// BOUND: the wait for the agents, unless `--timeout` is given. Each downloads a release and runs one health check.
 const JOIN_LIMIT: Duration = Duration::from_secs(60);
+
+/// A first check that ends as `unknown` changes no health, so no event announces it.
+const UNKNOWN_RESULT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The options that select nodes.
 #[derive(Debug, clap::Args)]
@@ -176,6 +179,32 @@ pub async fn await_members(
         missing.iter().map(|node| (node.as_str(), cause_of(node).unwrap_or("its agent's log says why".to_owned())));
     let heading = format!("{name} assigns these nodes, but they are not ready; their agents keep trying");
     Err(Failure::TimedOut(format!("{heading}{}", NodeTexts::from_iter(causes))))
+}
+
+/// Waits until none of `nodes` runs its first health check any more. The agents limit that check.
+pub async fn await_first_checks(mut group: GroupView, nodes: &[String], app: &App) -> Result<GroupView, Failure> {
+    let name: GroupName = group.name.parse().map_err(Failure::failed)?;
+    let is_checking = |member: &MemberView| {
+        member.presence == "present"
+            && member.health_detail.as_deref() == Some(NOT_CHECKED_YET)
+            && nodes.contains(&member.node_name)
+    };
+    let waiting = async {
+        let mut revision = None;
+        while group.members.iter().any(is_checking) {
+            if let Some(revision) = revision {
+                tokio::time::timeout(UNKNOWN_RESULT_INTERVAL, await_event(&name, revision, app))
+                    .await
+                    .unwrap_or(Ok(()))?;
+            }
+            let fetched = groups::fetch(name.as_str(), &ReadArgs::default(), app).await?;
+            (group, revision) = (fetched.item, Some(fetched.revision));
+        }
+        Ok(group)
+    };
+    let limit = app.config.watch_timeout.unwrap_or(Duration::MAX);
+    let overdue = || Failure::TimedOut(format!("{name} is adopted, but a first health check has not ended yet"));
+    tokio::time::timeout(limit, waiting).await.map_err(|_| overdue())?
 }
 
 /// Waits for an event of the group after `revision`, or until the stream breaks.

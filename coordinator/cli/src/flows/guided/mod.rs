@@ -15,7 +15,7 @@ use crate::input::failure::{Exit, Outcome};
 use crate::remote::app::App;
 pub use consent::{ConsentArgs, confirm};
 pub use inspection::{fold_answers, fold_stream, gather, inspect, refuse_problems, spinner, warn_of};
-pub use members::{SelectorArgs, assign, await_members, declare_group};
+pub use members::{SelectorArgs, assign, await_first_checks, await_members, declare_group};
 pub use planner_host::{pack_release_of, release_of, stored_releases};
 pub use roll::{Roll, RollView, announce};
 pub use settings::{SettingArgs, SettingChangeView, changes_text};

@@ -62,7 +62,9 @@ impl Transition<'_> {
                 self.take_over_node(*id, *id, name, *key, &Patterns::default())?
             }
             (Applicant::User, Some(Invitee::User { name, .. })) => self.admit_user(name, *key)?,
-            (Applicant::Peer { id, address }, Some(Invitee::Peer)) => self.admit_peer(*id, address)?,
+            (Applicant::Peer { id, address }, Some(Invitee::Peer | Invitee::PeerOfReplacement(_))) => {
+                self.admit_peer(*id, address)?
+            }
             (_, Some(other)) => {
                 return Err(AccessRejection::WrongInvitation { invitee: other.to_string(), command }.into());
             }

@@ -1,6 +1,6 @@
 //! Creates and voids invitations. `enrol.rs` uses them.
 
-use rollcall_ident::{Millis, PeerId, SecretHash};
+use rollcall_ident::{Feature, Millis, PeerId, SecretHash};
 
 use super::limits::{INVITATIONS, check_groups, check_patterns, check_ttl, expect_valid};
 use crate::apply::Transition;
@@ -25,6 +25,16 @@ impl Transition<'_> {
                 check_groups(groups)?;
                 expect_valid("uses", uses == 1, Cause::ReplacementHasOneUse)?;
                 self.name_of_known_node(*node).ok_or_else(|| Rejection::UnknownNode(node.to_string()))?;
+                // Two lines that are both pasted would add two voters.
+                if self.state.has(Feature::SingleReplacement) {
+                    self.void_invitations(|earlier| earlier.invitee.replaced_node() == Some(*node));
+                }
+            }
+            Invitee::PeerOfReplacement(node) => {
+                self.expect_feature(Feature::SingleReplacement)?;
+                expect_valid("uses", uses == 1, Cause::ReplacementHasOneUse)?;
+                self.name_of_known_node(*node).ok_or_else(|| Rejection::UnknownNode(node.to_string()))?;
+                self.void_invitations(|earlier| earlier.invitee == *invitee);
             }
             Invitee::User { name, grant } => self.ensure_user(name, grant.as_ref())?,
             Invitee::Peer | Invitee::RestoredNodes => {}

@@ -1,6 +1,6 @@
 //! Starts the upgrades of an occurrence, and records how each of its groups stands.
 
-use rollcall_ident::{GroupName, Revision, RolloutId, UserName};
+use rollcall_ident::{Feature, GroupName, Revision, RolloutId, UserName};
 
 use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -11,7 +11,7 @@ use crate::model::schedule::{
 use crate::model::state::{AlarmKey, DeadlineKey, RolloutStatus};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::downgrade::is_target;
-use crate::rules::occurrence_groups::{members_behind, outcome_of_upgrade};
+use crate::rules::occurrence_groups::{halted_by, members_behind, outcome_of_upgrade};
 use crate::rules::patch_terms::patience_after;
 use crate::rules::shared_versions::changed_standings;
 
@@ -94,6 +94,7 @@ impl Transition<'_> {
 
     fn set_upgrade_terms(&mut self, name: &UserName, id: RolloutId) {
         let spec = self.state.schedules[name].spec.clone();
+        let setter_key = self.state.schedules[name].proof.key().filter(|_| self.state.has(Feature::PresentRights));
         let running = self.running_mut(name);
         let terms = UpgradeTerms {
             spec,
@@ -106,6 +107,7 @@ impl Transition<'_> {
             has_changed_nothing: false,
             dependencies: Default::default(),
             shared_version: None,
+            setter_key,
         };
         let policy = self.policy_of(id);
         self.state
@@ -158,7 +160,11 @@ impl Transition<'_> {
                 outcome => outcome,
             };
             if outcome != part.outcome {
-                self.part_mut(name, &part.group).outcome = outcome;
+                let upgrade = part.rollout.and_then(|id| self.state.rollouts.get(&id));
+                let halted_by = upgrade.and_then(|upgrade| halted_by(self.state, upgrade));
+                let changed = self.part_mut(name, &part.group);
+                changed.outcome = outcome;
+                changed.halted_by = halted_by;
                 if !is_over && part.rollout.is_some() {
                     self.plan_followers_again(name, &part.group);
                 }

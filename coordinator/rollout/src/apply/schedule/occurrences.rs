@@ -35,7 +35,8 @@ impl Transition<'_> {
                 .results
                 .retain(|result| result.outcome != OccurrenceOutcome::Missed || result.occurrence.until <= now);
             schedule.running.take_if(|running| !running.has_started_work() && now < running.opens_at);
-            if schedule.running.as_ref().is_some_and(|running| now < running.opens_at) {
+            let is_early = schedule.running.as_ref().is_some_and(|running| now < running.opens_at);
+            if is_early && !self.state.schedules[name].may_await_window(self.state) {
                 self.cut_short(name);
             }
             self.state.alarms.clear(&AlarmKey::Schedule(name.clone()));
@@ -124,8 +125,8 @@ impl Transition<'_> {
             self.end_unstarted(name, running.clone());
         } else if !is_over {
             let obstacle = schedule.obstacle_at(self.state, now);
-            let wakes_at =
-                self.state.openness_of_uncovered().next_edge.map_or(running.until, |edge| edge.min(running.until));
+            let own_edge = if running.is_early_in(self.state) { running.opens_at } else { running.until };
+            let wakes_at = self.state.openness_of_uncovered().next_edge.map_or(own_edge, |edge| edge.min(own_edge));
             if obstacle != running.obstacle {
                 self.running_mut(name).obstacle = obstacle;
             }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Fence, GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, Fence, GroupName, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Rejection};
 use crate::model::disruption::{Scope, Stage};
-use crate::model::state::Phase;
+use crate::model::state::{Group, Phase};
 use crate::model::task::{JobKind, PatchPlan, TaskFailure, TaskProgress, TaskReport};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::task_step::TaskStep;
@@ -115,6 +115,7 @@ impl Transition<'_> {
                 Scope::Machine => *granted == Scope::Machine,
             };
         if !is_covered && !is_planted(Planted::GrownPlanGoesOn) {
+            self.order_late_groups(id, node);
             return self.end_task_turn(id, node, Phase::Queued);
         }
         if needed != *granted || needs_every_budget != open.uses_every_budget {
@@ -131,10 +132,37 @@ impl Transition<'_> {
         let machine = self.step_mut(id, node).machine_mut();
         (machine.plan, machine.needs_turn) = (Some(plan.clone()), true);
         machine.unfinished_turns += 1;
-        match machine.unfinished_turns {
+        let unfinished_turns = machine.unfinished_turns;
+        self.order_late_groups(id, node);
+        match unfinished_turns {
             ..=MAX_UNFINISHED_TURNS => self.begin_task_verification(id, node),
             turns => {
                 self.fail_task_step(id, node, "too_many_turns", Cause::PlanKeepsGrowing { turns }.into(), String::new())
+            }
+        }
+    }
+
+    /// Follows a plan that has outgrown its turn. The other members of a primary's groups may need the same, although their
+    /// plans don't show it yet. They get the places that they would have if their plans did.
+    fn order_late_groups(&mut self, id: RolloutId, node: NodeId) {
+        let Some(step) = TaskStep::in_flight(self.state, node).filter(|_| self.state.has(Feature::LateRoleOrder))
+        else {
+            return;
+        };
+        let needed = step.scope();
+        let late_groups = self.state.groups_of(step.node).filter(|(group, service)| {
+            group.policy.primary_last
+                && service.primary
+                && needed.contains(&group.name)
+                && !step.task.machines.late_groups.contains(&group.name)
+        });
+        let late_groups: Vec<Group> = late_groups.map(|(group, _)| group.clone()).collect();
+        for group in late_groups {
+            self.task_mut(id).machines.late_groups.insert(group.name);
+            for member in group.members.keys() {
+                if self.state.tasks[&id].steps.contains_key(member) {
+                    self.place_task_step(id, *member);
+                }
             }
         }
     }

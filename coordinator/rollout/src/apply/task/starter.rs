@@ -15,10 +15,7 @@ impl Transition<'_> {
     pub(super) fn make_caller_starter(&self, task: &mut Task) -> Result<(), Rejection> {
         let identity = self.proof.map(|proof| self.state.identify(proof, self.now)).transpose()?;
         task.machines.may_take_any = identity.is_none_or(|it| self.state.may_take_any_machine(it, task.kind));
-        task.machines.starter_key = match self.proof.filter(|_| self.state.has(Feature::TaskConsent)) {
-            Some(Proof::Key(key) | Proof::Bearer(key)) => Some(key),
-            Some(Proof::Local | Proof::Claimed) | None => None,
-        };
+        task.machines.starter_key = self.proof.filter(|_| self.state.has(Feature::TaskConsent)).and_then(Proof::key);
         task.started_by = self.actor.clone();
         task.limit = self.limit.clone();
         Ok(())

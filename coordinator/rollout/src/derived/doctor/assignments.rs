@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, ReleaseIdent, is_machine_daemon, is_only_listed};
+use rollcall_ident::{Feature, ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
 
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::Advice;
@@ -43,12 +43,33 @@ pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     // Below this level, the command of the advice is refused.
     for group in state.groups.values().filter(|_| state.has(Feature::Schedules)) {
+        let name = &group.name;
+        let release = || {
+            Advice::run_line(format!("rollcall group delete {name} --unassign"))
+                .remark(", which leaves the units running")
+        };
+        let left = state.members(group).filter(|(_, service)| service.facts.is_left_to_pacemaker);
+        if let Some(nodes) = few(left.map(|(node, _)| node.name.as_str())) {
+            let text = format!(
+                "its unit is disabled on {nodes}, beside Pacemaker; the agent neither starts nor upgrades it, and `rollcall patch` \
+                 leaves its packages out. Enable the unit if Pacemaker does not run it"
+            );
+            found.add(Severity::Warning, of_group(group), text, release());
+            continue;
+        }
         let adoptions = group.assignment.iter().flat_map(|assignment| assignment.adopted.values());
         let units: BTreeSet<&str> = adoptions.map(|adoption| adoption.unit.as_str()).collect();
-        let what = if units.iter().all(|unit| is_only_listed(unit)) {
-            "a unit that a patch only lists"
+        let holds_up =
+            "`rollcall patch` leaves its packages out, and its budget can hold up the patches of all its machines";
+        let (what, harm) = if units.iter().all(|unit| is_only_listed(unit)) {
+            ("a unit that a patch only lists", holds_up)
         } else if units.iter().all(|unit| is_machine_daemon(unit)) {
-            "a usual daemon of every machine"
+            ("a usual daemon of every machine", holds_up)
+        } else if group.members.len() == 1 && units.iter().all(|unit| is_template_instance(unit)) {
+            (
+                "one instance of a template",
+                "its budget does not count the other instances, which may share a quorum with it",
+            )
         } else {
             continue;
         };
@@ -57,13 +78,8 @@ pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
             None => group.adopted_releases().all(|release| is_guessed(state, release)),
         };
         let Some(units) = few(units).filter(|_| is_guess && !group.members.is_empty()) else { continue };
-        let name = &group.name;
-        let text = format!(
-            "it has adopted {units}, {what}; `rollcall patch` leaves its packages out, and its budget can hold up the \
-             patches of all its machines"
-        );
-        let advice = Advice::run_line(format!("rollcall group delete {name} --unassign"))
-            .remark(", which leaves the units running")
+        let text = format!("it has adopted {units}, {what}; {harm}");
+        let advice = release()
             .or(Advice::run_line(format!("rollcall upgrade {name} --check COMMAND")).when("to keep the group,"));
         found.add(Severity::Warning, of_group(group), text, advice);
     }

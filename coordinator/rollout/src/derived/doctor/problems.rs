@@ -1,15 +1,18 @@
-//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder
-//! and degraded groups take the same way.
+//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder,
+//! degraded groups and hooks without a guard for data take the same way.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{ClusterTime, Feature, GroupName, Millis, PeerId};
 
+use super::releases::lacks_guard_for_data;
 use super::{Finding, Severity, of_group};
 use crate::derived::explain::Degradation;
 use crate::model::concern::Subject;
-use crate::model::problem::{DEGRADED_CHECK, MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK};
+use crate::model::problem::{
+    DEGRADED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK,
+};
 use crate::model::state::{Group, State};
 use crate::rules::concerns::{concerns, groups_with_errors};
 use crate::rules::quorum::{nodes_of, possible_loss};
@@ -76,7 +79,11 @@ impl LastingErrors {
         self.follow_losses(now, &degradations);
         // Without a leader nothing is logged, and `status` says that itself.
         let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
-        let counts = |finding: &Finding| finding.severity == Severity::Error || finding.check == REMINDER_CHECK;
+        let counts = |finding: &Finding| {
+            finding.severity == Severity::Error
+                || finding.check == REMINDER_CHECK
+                || names_missing_guard(state, finding)
+        };
         let errors: Vec<&Finding> =
             findings.iter().filter(|finding| counts(finding) && !is_own(finding.check)).collect();
         let is_silent = |subject: &str| errors.iter().any(|it| it.check == "peer_unreachable" && it.subject == subject);
@@ -119,6 +126,14 @@ impl LastingErrors {
             loss.is_flapping |= loss.recovered_at.take().is_some();
         }
     }
+}
+
+/// A schedule swaps no hooks, so only a person brings a new guard to a group. An older peer would take the problem for an error.
+fn names_missing_guard(state: &State, finding: &Finding) -> bool {
+    let lacks_guard = |name: &GroupName| state.groups.get(name).is_some_and(|group| lacks_guard_for_data(state, group));
+    finding.check == OUTDATED_PACK_CHECK
+        && state.has(Feature::OutdatedDataGuards)
+        && groups_of(state, finding).iter().any(lacks_guard)
 }
 
 /// How long a finding lasts before it is a problem.

@@ -1,12 +1,12 @@
 //! Checks of what the members really run.
 
-use rollcall_ident::pack_revision;
+use rollcall_ident::{lacks_data_guard, pack_revision};
 
 use super::{Context, Findings, Severity, of_group};
 use crate::derived::advice::Advice;
 use crate::derived::explain::drift_advice;
 use crate::derived::plan::notes_of_kind;
-use crate::model::state::Service;
+use crate::model::state::{Group, Service, State};
 use crate::rules::finalization::members_behind;
 
 pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
@@ -26,6 +26,12 @@ impl Service {
     }
 }
 
+/// Whether a member's hooks lack a guard for data that this program's pack has.
+pub(super) fn lacks_guard_for_data(state: &State, group: &Group) -> bool {
+    let mut facts = state.members(group).map(|(_, service)| &service.facts);
+    facts.any(|facts| facts.pack_revision.is_some_and(|revision| lacks_data_guard(&facts.pack, revision)))
+}
+
 pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     let outdated_release = |service: &Service| {
         service
@@ -37,7 +43,8 @@ pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     };
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "pack", outdated_release) {
-            let text = format!("{} on {} was made from an older pack, which lacks fixes", note.text, note.nodes);
+            let lacking = if lacks_guard_for_data(context.state, group) { "a guard for its data" } else { "fixes" };
+            let text = format!("{} on {} was made from an older pack, which lacks {lacking}", note.text, note.nodes);
             let advice = if group.adopted_releases().next().is_some() {
                 Advice::run_line(format!("rollcall upgrade {}", group.name)).remark(", which first swaps the hooks")
             } else {

@@ -17,6 +17,7 @@ use super::revert::ignored_order_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
 use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
+use crate::model::task::PatchWait;
 
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
@@ -142,6 +143,10 @@ pub(super) fn remedies(state: &State, on: &WaitingOn, rollout: &Rollout) -> Advi
     remedies_in(state, on, rollout, &state.groups[&rollout.group]).or(lost_step_advice(state, on))
 }
 
+pub(super) fn same_package_advice(node: &NodeName) -> AdviceList {
+    Advice::wait(format!("wait for the turn of {node}, or repair its service")).into()
+}
+
 /// `group` is the one whose gate gave the reason.
 fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) -> AdviceList {
     let id = rollout.id;
@@ -195,6 +200,10 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             budget_advice(state, group, on).or(first.and_then(|node| let_go_advice(state, group, node, on)))
         }
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
+        WaitingOn::Patch(PatchWait::SamePackageDown { node, .. }) => same_package_advice(node),
+        WaitingOn::MovedHop { node, group, .. } => stop(rollout)
+            .remark(format!(", and choose the version of {group} with `rollcall upgrade {group}`"))
+            .or(skip(node)),
         WaitingOn::Patch(own) => match own.node() {
             Some(node) => Advice::manual(format!("remove that cause on {node}; the upgrade tries again by itself"))
                 .or(Advice::wait("at the end of its window, the schedule leaves the member for later")),

@@ -4,6 +4,7 @@ use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use super::advice::{
     AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
+    same_package_advice,
 };
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
@@ -113,6 +114,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::Patch(PatchWait::SuspectVersions { rollout: other }) => {
             suspects_advice(*other).or(Advice::run(Action::Stop { rollout }))
         }
+        WaitingOn::Patch(PatchWait::SamePackageDown { node, .. }) => same_package_advice(node),
         WaitingOn::Rechecks { .. } => recheck_wait(),
         WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {

@@ -24,7 +24,7 @@ pub use alerts::{AlertsAhead, alerts_ahead, hidden_alerts_warning};
 pub use changes::changes;
 pub use notes::PlanNote;
 pub(crate) use notes::{of_kind as notes_of_kind, on_members as notes_on_members};
-pub use outages::{Stop, loss_of_clients};
+pub use outages::{Stop, loss_of_clients, losses_by_needed_units};
 pub use packages::package_notes;
 pub use parallel::parallel_limits;
 pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
@@ -43,6 +43,7 @@ use crate::rules::finalization::is_due;
 use crate::rules::gate::Point;
 use crate::rules::lock_queue::first_in_queues;
 use crate::rules::quorum;
+use crate::rules::same_package::generic_package_of;
 use crate::rules::shared_versions::may_try_for_others;
 use crate::rules::task_turns::next_turn;
 use crate::rules::waiter::Waiter;
@@ -60,7 +61,8 @@ pub fn plan(state: &State) -> Vec<Command> {
         Command::GrantToken { node, .. } => {
             // A step that uses other groups' budgets, or tries a version for them, is the only grant of this round.
             let is_wide = step_of(command).is_some_and(|step| {
-                step.has_wide_scope() || step.node.is_drained() || may_try_for_others(step.rollout)
+                let shares_budget = step.upgrade_terms().is_some() && generic_package_of(state, step.group).is_some();
+                step.has_wide_scope() || step.node.is_drained() || may_try_for_others(step.rollout) || shares_budget
             });
             let is_alone = chosen.is_empty() || !(is_wide || has_wide);
             has_wide |= is_wide && is_alone;

@@ -2,7 +2,7 @@
 
 use rollcall_ident::ReleaseIdent;
 
-use super::outages::{Stop, loss_of_clients};
+use super::outages::{Stop, loss_of_clients, losses_by_needed_units};
 use crate::derived::downgrades::{downgraded_by, forbidden_hops_of, kept_by};
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
@@ -60,6 +60,10 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
         let problem = counts.then(|| sets_of(&group.policy, node, service).err()).flatten();
         problem.map(|problem| format!("it goes alone, because its sets are unknown: {problem}")).unwrap_or_default()
     };
+    let of_needing_groups = |node: &Node, service: &Service| {
+        let restarted = Vec::from_iter((!service.facts.switches_in_place).then(|| group.name.clone()));
+        losses_by_needed_units(state, node, &[], &restarted).join("; ")
+    };
     let out = |node: &Node, _: &Service| {
         let later = if group.policy.catch_up { "and is caught up later" } else { "and needs another rollout later" };
         let text = || format!("it is out, so it is skipped unless it returns in time, {later}");
@@ -67,6 +71,7 @@ pub(super) fn notes(state: &State, group: &Group) -> Vec<PlanNote> {
     };
     [
         of_kind(state, group, "outage", |service| loss_of_clients(group, service, Stop::IfNeeded).unwrap_or_default()),
+        on_members(state, group, "outage", of_needing_groups),
         on_members(state, group, "sets_unknown", sets_unknown),
         on_members(state, group, "out", out),
         of_kind(state, group, "drift", |service| service.facts.drift.clone()),

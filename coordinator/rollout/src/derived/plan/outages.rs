@@ -1,8 +1,9 @@
 //! What the clients of a group lose in a member's turn, although every budget holds.
 
-use rollcall_ident::is_database;
+use rollcall_ident::{GroupName, is_database};
 
-use crate::model::state::{Group, Service};
+use crate::model::state::{Group, Node, Service, State};
+use crate::rules::needed_units::assigned_unit;
 
 /// How a turn takes a member down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,6 +30,21 @@ pub fn loss_of_clients(group: &Group, member: &Service, stop: Stop) -> Option<St
         (!facts.forgets.is_empty()).then(|| format!("in a restart or a reload, {name} forgets {}", facts.forgets));
     let losses = [outage, forgotten, unguarded_database(group, member)];
     losses.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+}
+
+/// What the clients of the node's groups lose while these units, and those of these groups, restart.
+#[must_use]
+pub fn losses_by_needed_units(state: &State, node: &Node, units: &[String], groups: &[GroupName]) -> Vec<String> {
+    let of_groups = groups.iter().filter_map(|name| assigned_unit(state.groups.get(name)?, node));
+    let restarted: Vec<&String> = units.iter().chain(of_groups).collect();
+    let loss = |(group, member): (&Group, &Service)| {
+        let unit = restarted.iter().find(|unit| group.policy.needs_any_of(std::slice::from_ref(unit)))?;
+        let keeps_its_clients = member.instance.is_some() && !member.facts.safeguards?.drains;
+        keeps_its_clients.then(|| {
+            format!("while {unit} restarts, the clients of {} get errors, because nothing drains it", group.name)
+        })
+    };
+    state.groups_of(node).filter_map(loss).collect()
 }
 
 /// The generic pack knows nothing of a database's files or replicas.

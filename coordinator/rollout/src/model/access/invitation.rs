@@ -86,6 +86,8 @@ pub enum Invitee {
         /// The roles. `None` for a person who exists.
         grant: Option<Grant>,
     },
+    /// The peer on the machine that takes over this node. Since feature level 10.
+    PeerOfReplacement(NodeId),
 }
 
 impl Invitee {
@@ -94,8 +96,16 @@ impl Invitee {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Node { .. } | Self::Replacement { .. } | Self::RestoredNodes => "node",
-            Self::Peer => "peer",
+            Self::Peer | Self::PeerOfReplacement(_) => "peer",
             Self::User { .. } => "user",
+        }
+    }
+
+    /// The node whose machine it replaces.
+    pub(crate) fn replaced_node(&self) -> Option<NodeId> {
+        match self {
+            Self::Replacement { node, .. } | Self::PeerOfReplacement(node) => Some(*node),
+            Self::Node { .. } | Self::RestoredNodes | Self::Peer | Self::User { .. } => None,
         }
     }
 
@@ -104,6 +114,7 @@ impl Invitee {
         match self {
             Self::Node { .. } | Self::Peer => format!("rollcall invite {}", self.kind()),
             Self::Replacement { node, .. } => format!("rollcall node replace {node}"),
+            Self::PeerOfReplacement(node) => format!("rollcall node replace {node} --with-peer"),
             Self::RestoredNodes => "rollcall node replace NODE".to_owned(),
             Self::User { name, .. } => format!("rollcall invite user {name}"),
         }
@@ -115,6 +126,7 @@ impl fmt::Display for Invitee {
         match self {
             Self::Node { names, groups } => write!(f, "nodes named {names} in groups {groups}"),
             Self::Replacement { node, .. } => write!(f, "the replacement of node {node}"),
+            Self::PeerOfReplacement(node) => write!(f, "the peer beside the replacement of node {node}"),
             Self::RestoredNodes => f.write_str("the nodes of the restored cluster"),
             Self::Peer => f.write_str("peers"),
             Self::User { name, .. } => write!(f, "user {name}"),

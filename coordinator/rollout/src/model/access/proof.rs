@@ -26,6 +26,16 @@ pub enum Proof {
     Claimed,
 }
 
+impl Proof {
+    /// The key that the caller has used.
+    pub(crate) fn key(self) -> Option<KeyId> {
+        match self {
+            Self::Key(key) | Self::Bearer(key) => Some(key),
+            Self::Local | Self::Claimed => None,
+        }
+    }
+}
+
 impl fmt::Display for Proof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

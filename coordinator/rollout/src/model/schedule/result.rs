@@ -7,6 +7,7 @@ use rollcall_ident::{GroupName, NodeName, RolloutId, WallTime};
 
 use super::{GroupOutcome, GroupPart, Occurrence};
 use crate::model::answer::{NameList, Reason};
+use crate::model::log::Actor;
 use crate::model::policy::in_words;
 use crate::model::state::SkipCause;
 use crate::model::task::LeftStep;
@@ -73,6 +74,8 @@ pub struct OccurrenceResult {
     pub left_group_count: u32,
     /// The first versions that it keeps from its machines because they are suspect, in words.
     pub suspect_versions: String,
+    /// Who has stopped or paused its patch. Since feature level 10.
+    pub halted_by: Option<Actor>,
 }
 
 /// What an occurrence has done to a machine, from worst to best. The names are part of the API.
@@ -132,7 +135,7 @@ record! { OccurrenceResult {
     optional: [
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
-        13 left_group_count, 14 suspect_versions, 15 without_scan,
+        13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by,
     ],
 }}
 
@@ -189,6 +192,7 @@ impl OccurrenceResult {
             upgraded_group_count: 0,
             left_group_count: 0,
             suspect_versions: String::new(),
+            halted_by: None,
         }
     }
 
@@ -229,8 +233,14 @@ impl OccurrenceResult {
             OccurrenceOutcome::Paused if self.groups.iter().any(|part| part.outcome == GroupOutcome::Paused) => {
                 format!("{work}; an upgrade is paused")
             }
-            OccurrenceOutcome::Paused => format!("{work}; its patch is paused"),
-            OccurrenceOutcome::Stopped => format!("{work}; its patch was stopped"),
+            OccurrenceOutcome::Paused => match &self.halted_by {
+                Some(by) => format!("{work}; its patch was paused by {}", by.0),
+                None => format!("{work}; its patch is paused"),
+            },
+            OccurrenceOutcome::Stopped => match &self.halted_by {
+                Some(by) => format!("{work}; its patch was stopped by {}", by.0),
+                None => format!("{work}; its patch was stopped"),
+            },
             OccurrenceOutcome::Missed => format!("has missed its occurrence of {due}"),
             OccurrenceOutcome::Frozen => format!("has skipped its occurrence of {due} for a freeze"),
             OccurrenceOutcome::Halted => format!("has skipped its occurrence of {due}, because it had stopped"),

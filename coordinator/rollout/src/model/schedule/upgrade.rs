@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, NodeId, Revision, RolloutId, WallTime};
+use rollcall_ident::{GroupName, KeyId, NodeId, Revision, RolloutId, WallTime};
 
 use super::ScheduleSpec;
 use crate::model::log::Actor;
@@ -69,6 +69,8 @@ pub struct GroupPart {
     pub versions: String,
     /// The other rollout for which it was left.
     pub(crate) other_rollout: Option<RolloutId>,
+    /// Who has stopped, aborted or paused its upgrade. Since feature level 10.
+    pub(crate) halted_by: Option<Actor>,
 }
 
 /// An upgrade that the leader has planned for an occurrence.
@@ -105,6 +107,8 @@ pub(crate) struct UpgradeTerms {
     /// What its members have got beside the service's own packages.
     pub dependencies: BTreeSet<PatchedVersion>,
     pub shared_version: Option<SharedVersion>,
+    /// The key with which the schedule was set. Since feature level 10.
+    pub setter_key: Option<KeyId>,
 }
 
 /// How an upgrade stands with those that bring the same version to other groups.
@@ -120,12 +124,15 @@ pub(crate) enum SharedVersion {
 
 record! { GroupPart {
     required: [group, due_since],
-    optional: [1 outcome, 2 verdict, 3 rollout, 4 versions, 5 other_rollout],
+    optional: [1 outcome, 2 verdict, 3 rollout, 4 versions, 5 other_rollout, 6 halted_by],
 }}
 
 record! { UpgradeTerms {
     required: [spec, until],
-    optional: [1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies, 8 shared_version],
+    optional: [
+        1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies,
+        8 shared_version, 9 setter_key,
+    ],
 }}
 
 impl GroupOutcome {
@@ -151,6 +158,7 @@ impl GroupPart {
             rollout: None,
             versions: String::new(),
             other_rollout: None,
+            halted_by: None,
         }
     }
 
@@ -180,6 +188,9 @@ impl fmt::Display for GroupPart {
                 None => f.write_str("was left"),
             },
         }?;
+        if let Some(by) = &self.halted_by {
+            write!(f, ", which {} has halted", by.0)?;
+        }
         if !verdict.why.is_empty() {
             write!(f, "{}: {}", if self.rollout.is_some() { ", and gets nothing newer" } else { "" }, verdict.why)?;
         }

@@ -62,6 +62,8 @@ pub struct ServiceFacts {
     pub degraded: String,
     /// Its drain and its check, if they are known.
     pub safeguards: Option<rollcall_ident::Safeguards>,
+    /// Its unit is disabled on a machine with Pacemaker, so the agent neither starts nor upgrades it. Since feature level 10.
+    pub is_left_to_pacemaker: bool,
 }
 
 impl ServiceFacts {

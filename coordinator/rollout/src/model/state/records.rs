@@ -140,7 +140,7 @@ record! { ServiceFacts {
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
         15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid, 21 cannot_serve,
-        22 forgets, 23 safeguards, 24 degraded,
+        22 forgets, 23 safeguards, 24 degraded, 25 is_left_to_pacemaker,
     ],
 }}
 

@@ -143,6 +143,8 @@ pub struct Machines {
     pub(crate) slow_nodes: BTreeSet<NodeId>,
     /// Who has run `schedule start`. Like its starter, they can't approve it.
     pub(crate) requested_by: Option<Actor>,
+    /// The groups with a primary that has needed more than its plan said. Since feature level 10.
+    pub(crate) late_groups: BTreeSet<GroupName>,
 }
 
 /// The part of a step that only a task has.
@@ -198,7 +200,7 @@ record! { Machines {
     required: [],
     optional: [
         1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks,
-        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes, 15 requested_by,
+        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes, 15 requested_by, 16 late_groups,
     ],
 }}
 

@@ -68,6 +68,7 @@ pub enum PatchWait {
     UnhealthyBefore { node: NodeName, group: GroupName },
     SuspectVersions { rollout: RolloutId },
     BeyondSchedule { node: NodeName, why: Reason },
+    SamePackageDown { node: NodeName, group: GroupName },
 }
 
 record! { PatchTerms {
@@ -94,7 +95,8 @@ impl PatchWait {
             Self::Setback { node, .. }
             | Self::InOtherPatch { node, .. }
             | Self::UnhealthyBefore { node, .. }
-            | Self::BeyondSchedule { node, .. } => Some(node),
+            | Self::BeyondSchedule { node, .. }
+            | Self::SamePackageDown { node, .. } => Some(node),
             Self::OutOfTime | Self::SuspectVersions { .. } => None,
         }
     }
@@ -112,6 +114,9 @@ impl fmt::Display for PatchWait {
                 write!(f, "{group} on {node}, which is not healthy before its turn")
             }
             Self::BeyondSchedule { node, why } => write!(f, "{node}, which the schedule may not upgrade: {why}"),
+            Self::SamePackageDown { node, group } => {
+                write!(f, "{group} on {node}, which is down and may be part of the same cluster")
+            }
             Self::SuspectVersions { rollout } => write!(f, "a decision about the suspect versions of {rollout}"),
         }
     }

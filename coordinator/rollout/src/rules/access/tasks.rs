@@ -1,12 +1,13 @@
 //! Who may start and steer a patch, a run or a drain. Each acts on whole machines, so every group on them has a say.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, KeyId, NodeId, RolloutId};
 
 use super::Identity;
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{Proof, Role, SecurityMode};
+use crate::model::answer::WaitingOn;
 use crate::model::log::{RolloutVerb, Stamp};
-use crate::model::state::State;
+use crate::model::state::{Node, State};
 use crate::model::task::{JobKind, Task, TaskRejection};
 
 impl State {
@@ -25,6 +26,31 @@ impl State {
             return Ok(());
         }
         Rules { state: self, identity: self.identify(proof, now)? }.may_start_task(kind, nodes)
+    }
+
+    /// Checks that the holder of `key` may still take down the node, or these groups on it, for such work.
+    ///
+    /// A key that no longer works is left to the rules that pause its tasks and halt its schedules.
+    pub(crate) fn check_present_rights<'g>(
+        &self,
+        key: Option<KeyId>,
+        kind: JobKind,
+        node: &Node,
+        groups: impl IntoIterator<Item = &'g GroupName>,
+        needs_admin: impl FnOnce() -> bool,
+    ) -> Result<(), WaitingOn> {
+        let Some(key) = key.filter(|_| self.has(Feature::PresentRights)) else { return Ok(()) };
+        let mut holders = [Proof::Key(key), Proof::Bearer(key)].into_iter();
+        let Some(identity) = holders.find_map(|proof| self.identify(proof, self.now).ok()) else { return Ok(()) };
+        let rules = Rules { state: self, identity };
+        let has_roles = rules.may_start_task(kind, []).is_ok();
+        if let Some(group) = groups.into_iter().find(|group| !has_roles || rules.covers(Some(group)).is_err()) {
+            return Err(WaitingOn::RightsMissing { node: node.name.clone(), group: group.clone() });
+        }
+        if has_roles && (self.may_take_any_machine(identity, kind) || !needs_admin()) {
+            return Ok(());
+        }
+        Err(WaitingOn::AdminMissing { node: node.name.clone() })
     }
 
     /// Whether the caller may start such a task on machines with a peer or without a group.

@@ -24,8 +24,10 @@ fn archive_of(version: &str) -> Archive {
     }
 }
 
-fn settings_of(version: &str) -> BTreeMap<String, String> {
-    [("version".to_owned(), version.to_owned())].into()
+/// Words like `package=ceph-mon` are further settings.
+fn settings_of(version: &str, words: &[&str]) -> BTreeMap<String, String> {
+    let settings = words.iter().filter_map(|word| word.split_once('=')).chain([("version", version)]);
+    settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
 /// `1>2` is a hop. With `!` after it, it is one-way, and with `f` it needs a finalization.
@@ -39,7 +41,7 @@ fn hops(words: &[&str]) -> Vec<Hop> {
             needs_finalize: word.contains('f'),
         }
     };
-    words.iter().map(hop).collect()
+    words.iter().filter(|word| word.contains('>')).map(hop).collect()
 }
 
 /// `copy BASE VERSION` is a peer's start of an upgrade, which it calls routine unless `excess` follows.
@@ -55,7 +57,7 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
             copy: Some(VersionCopy {
                 base: release(base),
                 archive: archive_of(version),
-                settings: settings_of(version),
+                settings: settings_of(version, options),
                 is_routine: !options.contains(&"excess"),
             }),
             request: Some(digest(version).0),
@@ -87,7 +89,7 @@ fn store_command(words: &[&str]) -> Option<StoreCommand> {
         ["upload-pack", version, ref rules @ ..] => StoreCommand::RecordWithHops {
             release: release(version),
             archive: archive_of(version),
-            settings: settings_of(version),
+            settings: settings_of(version, rules),
             hops: hops(rules),
         },
         ["note-hops", version, ref rules @ ..] => {

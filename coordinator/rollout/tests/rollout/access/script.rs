@@ -105,6 +105,15 @@ impl Scenario {
                 let any_agent_acts = |world: &mut World| names.iter().any(|name| agent::act(world, name));
                 while host.act(world, name) || any_agent_acts(world) || !world.plan().is_empty() {}
             }
+            ["patch-agents"] => {
+                let mut hosts: Vec<_> = world
+                    .machines
+                    .keys()
+                    .map(|name| (name.clone(), crate::maintenance::tasks::Host::default()))
+                    .collect();
+                hosts.iter_mut().for_each(|(_, host)| host.set_needs(&["app.service"]));
+                while hosts.iter_mut().any(|(name, host)| host.act(world, name)) || !world.plan().is_empty() {}
+            }
             ["because"] => world.reason = Some("a reason".to_owned()),
             ["run"] => world.run(true),
             ["plan"] => drop(world.plan()),
@@ -198,6 +207,7 @@ impl Scenario {
             ("doctor", _) => {
                 diagnose(state, state.now()).iter().map(|it| format!("{} {}", it.severity, it.check)).collect()
             }
+            ("findings", _) => diagnose(state, state.now()).into_iter().map(|finding| finding.text).collect(),
             ("assigned", _) => super::assignments::assigned(world),
             ("without-key", _) => names(state.callers_without_key(state.now())),
             ("on-old-ca", _) => names(state.callers_on_old_ca()),
@@ -322,6 +332,7 @@ fn access_command(world: &mut World, words: &[&str]) -> Option<AccessCommand> {
                     Invitee::User { name: user.parse().unwrap(), grant: roles.first().copied().map(grant) }
                 }
                 ["peer"] => Invitee::Peer,
+                ["peer", node] => Invitee::PeerOfReplacement(machine_id(world, node)),
                 _ => return None,
             };
             let uses = option("uses").map_or(1, |uses| uses.parse().unwrap());

@@ -58,7 +58,13 @@ fn assert_views_agree(state: &State) {
         let is_error =
             findings.iter().any(|it| it.severity == Severity::Error && subjects.contains(&Some(it.subject.clone())));
         assert!(is_error || concern.severity == ConcernSeverity::Decision, "doctor lacks {text:?}: {findings:?}");
-        let groups = state.groups_behind(&concern.subject).into_iter().map(Subject::Group);
+        // A run for one group does not trouble another that it only waits for.
+        let task = if let Subject::Rollout(id) = &concern.subject { state.tasks().get(id) } else { None };
+        let only_group = task.and_then(|task| {
+            if let rollcall_rollout::Job::Run(run) = task.target.as_ref() { run.group.clone() } else { None }
+        });
+        let groups = only_group.map_or_else(|| state.groups_behind(&concern.subject), |group| vec![group]);
+        let groups = groups.into_iter().map(Subject::Group);
         for subject in groups.chain([concern.subject.clone()]) {
             let opening = explain(state, &subject).unwrap().remove(0);
             assert_ne!(opening.advice.to_string(), "no action needed", "{opening:?} above {text:?}");

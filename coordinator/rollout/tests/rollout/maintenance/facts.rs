@@ -41,6 +41,8 @@ impl Fleet {
             "sole_primary_of" => facts.sole_primary_of = value,
             "voters" => facts.voters = value.parse().ok(),
             "pack" => facts.pack_revision = value.parse().ok(),
+            "pacemaker" => facts.is_left_to_pacemaker = value == "yes",
+            "pack_name" => facts.pack = value,
             "dependent" => {
                 (facts.dependent_groups, facts.dependents) = (vec![value.parse().unwrap()], vec!["etcd.service".into()])
             }

@@ -24,7 +24,7 @@ struct Kind {
     begin: &'static str,
 }
 
-const KINDS: [Kind; 15] = [
+const KINDS: [Kind; 16] = [
     Kind { name: "update", preparation: "", begin: "start 3" },
     Kind { name: "rollback", preparation: "start 3; settle", begin: "undo" },
     Kind { name: "catch-up", preparation: "", begin: "runs a 0; act a; runs b 0; act b" },
@@ -33,6 +33,11 @@ const KINDS: [Kind; 15] = [
     Kind { name: "reload", preparation: "", begin: "rollout reload" },
     Kind { name: "finalize", preparation: "says abcd can_finalize", begin: "rollout finalize" },
     Kind { name: "swap", preparation: "fetches abcd swap", begin: "start 3" },
+    Kind {
+        name: "scheduled",
+        preparation: "pending a 0; pending b 0; pending c 0; pending d 0; schedule store 1; schedule adopt; schedule set daily 20:00 8h",
+        begin: "schedule start; schedule no-work; schedule upgrade 1 3",
+    },
     Kind { name: "lock", preparation: "", begin: "lock a; lock b" },
     Kind { name: "patch", preparation: "needs abcd redis.default", begin: "task patch abcd" },
     Kind {
@@ -231,7 +236,20 @@ impl Trial<'_> {
         }
         let rollout = state.latest_rollout(&group()).unwrap();
         let has_swapped = rollout.steps.values().any(|step| step.is_swap);
-        assert_eq!(if has_swapped { "swap" } else { column_of_rollout(rollout.kind) }, self.kind.name);
+        // The terms of a schedule end with its window.
+        let is_scheduled = rollout.ends_by_itself()
+            || state
+                .schedules()
+                .values()
+                .flat_map(|schedule| schedule.results.iter())
+                .flat_map(|result| &result.groups)
+                .any(|part| part.rollout == Some(rollout.id));
+        let column = match (has_swapped, is_scheduled) {
+            (true, _) => "swap",
+            (false, true) => "scheduled",
+            (false, false) => column_of_rollout(rollout.kind),
+        };
+        assert_eq!(column, self.kind.name);
         status_of(rollout)
     }
 }
@@ -288,6 +306,7 @@ columns! {
     reload_meets_every_guard: "reload",
     finalize_meets_every_guard: "finalize",
     swap_meets_every_guard: "swap",
+    scheduled_upgrade_meets_every_guard: "scheduled",
     lock_meets_every_guard: "lock",
     patch_meets_every_guard: "patch",
     patch_that_keeps_going_meets_every_guard: "keep-going",

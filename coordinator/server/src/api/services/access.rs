@@ -296,7 +296,11 @@ fn invitee(state: &State, request: &v1::InviteRequest) -> Result<Invitee, Status
             let node = find_node_id(state, replaces)?;
             (Invitee::Replacement { node, groups: grant.groups }, &["replaces", "groups"])
         }
-        "peer" => (Invitee::Peer, &[]),
+        "peer" if replaces.is_empty() => (Invitee::Peer, &[]),
+        "peer" if !state.has(Feature::SingleReplacement) => {
+            return Err(level_too_low("`replaces` for a peer", Feature::SingleReplacement, state.feature_level()));
+        }
+        "peer" => (Invitee::PeerOfReplacement(find_node_id(state, replaces)?), &["replaces"]),
         "user" => {
             let grant = Some(grant).filter(|grant| *grant != Grant::default());
             (Invitee::User { name: convert::required("user", user)?, grant }, &["user", "roles", "groups"])

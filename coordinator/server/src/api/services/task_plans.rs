@@ -7,7 +7,7 @@ use rollcall_ident::{Feature, GroupName, NodeId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Job, KeepGoingOrder, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning,
-    loss_of_clients, parallel_limits, service_effects,
+    loss_of_clients, losses_by_needed_units, parallel_limits, service_effects,
 };
 use tonic::Status;
 
@@ -185,6 +185,11 @@ fn planned(state: &State, job: &Job, answer: v1::InspectResponse, keeps_going: b
                 true => losses_on(state, node, &plan.groups, Stop::IfNeeded),
                 false => losses_on(state, node, &drained_groups, Stop::Always),
             });
+            if plan.reboot.is_empty() {
+                let stops = |name: &GroupName| node.services.get(name).is_some_and(|it| !it.facts.switches_in_place);
+                let stopped: Vec<GroupName> = restarts.groups.into_iter().filter(stops).collect();
+                warnings.extend(losses_by_needed_units(state, node, &plan.restarted_units, &stopped));
+            }
             v1::MachinePlan { drained_groups, warnings, patch: Some(plan), ..outline }
         }
         None if problem == NOT_CONNECTED => v1::MachinePlan { skipped: SkipCause::Offline.to_string(), ..outline },

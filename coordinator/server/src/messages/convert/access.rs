@@ -41,6 +41,7 @@ pub fn invitation(access: &Access, id: &SecretHash, invitation: &Invitation) -> 
         Invitee::Node { names, groups } => (names.to_string(), Some(group_limit(groups))),
         Invitee::Replacement { node, groups } => (access.name_of(&KeyHolder::Node(*node)), Some(group_limit(groups))),
         Invitee::RestoredNodes => ("restored nodes".to_owned(), None),
+        Invitee::PeerOfReplacement(node) => (access.name_of(&KeyHolder::Node(*node)), None),
         Invitee::Peer => (String::new(), None),
         Invitee::User { name, .. } => (name.to_string(), access.users.get(name).map(|user| grant(&user.grant))),
     };

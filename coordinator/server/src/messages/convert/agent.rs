@@ -143,6 +143,7 @@ pub fn node_report(
                     }
                     facts.failed_recheck &= Feature::Rechecks.is_in(feature_level);
                     facts.borrowed_hooks &= Feature::DrainFacts.is_in(feature_level);
+                    facts.left_to_pacemaker &= Feature::PacemakerFacts.is_in(feature_level);
                     facts.can_finalize &= Feature::Finalization.is_in(feature_level);
                     facts.planned_stop_pid =
                         facts.planned_stop_pid.filter(|_| Feature::PlannedStops.is_in(feature_level));

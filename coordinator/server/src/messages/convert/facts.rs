@@ -51,6 +51,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         can_finalize,
         switches_in_place,
         planned_stop_pid,
+        left_to_pacemaker,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -82,6 +83,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         can_finalize,
         switches_in_place,
         planned_stop_pid,
+        is_left_to_pacemaker: left_to_pacemaker,
     })
 }
 
@@ -171,6 +173,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         can_finalize: facts.can_finalize,
         switches_in_place: facts.switches_in_place,
         planned_stop_pid: facts.planned_stop_pid,
+        left_to_pacemaker: facts.is_left_to_pacemaker,
     })
 }
 

@@ -146,6 +146,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         warnings,
         new_config_files,
         dead_sources,
+        failed_scripts,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -161,6 +162,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         reboot: cut(reboot),
         reboot_left_out: cut(reboot_left_out),
         removed: removed.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
+        failed_scripts: first_units(failed_scripts),
         new_config_files: first_units(new_config_files),
         dead_sources: dead_sources
             .iter()
@@ -208,6 +210,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         warnings: plan.warnings,
         new_config_files: plan.new_config_files,
         dead_sources: plan.dead_sources,
+        failed_scripts: plan.failed_scripts,
     }
 }
 

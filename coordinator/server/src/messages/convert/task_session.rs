@@ -85,6 +85,9 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
             plan.new_config_files.clear();
             plan.dead_sources.clear();
         }
+        if !Feature::FailedScripts.is_in(feature_level) {
+            plan.failed_scripts.clear();
+        }
         parse_plan(plan).map(Arc::new)
     };
     let progress = match event.ok_or_else(|| missing("event"))? {

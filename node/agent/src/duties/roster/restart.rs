@@ -12,7 +12,7 @@ use super::Service;
 use crate::context::service::new_token;
 use crate::duties::step::{NOT_YET, hook_backoff};
 use crate::host::process::Exit;
-use crate::host::systemd::Bus;
+use crate::host::systemd::{Bus, LEFT_TO_PACEMAKER};
 use crate::service::driver::{
     BeforeKill, SWITCHED_OFF, StopCaller, StopFailed, Stopped, is_switched_off, prepare_unit, stop_service,
 };
@@ -48,7 +48,11 @@ impl Service {
         } else if state.is_left_down {
             return Some("a cancelled step has left it down".to_owned());
         }
-        let unit = Bus::default().peek(self.context().unit.as_ref()?.as_str()).await.ok()?;
+        let mut bus = Bus::default();
+        let unit = bus.peek(self.context().unit.as_ref()?.as_str()).await.ok()?;
+        if bus.is_left_to_pacemaker(&unit).await {
+            return Some(format!("{} {LEFT_TO_PACEMAKER}", unit.id));
+        }
         is_switched_off(self.context(), &unit, true).await.then(|| format!("{} {SWITCHED_OFF}", unit.id))
     }
 

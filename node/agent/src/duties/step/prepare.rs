@@ -9,7 +9,7 @@ use super::hooks::Polled;
 use super::install::installs;
 use crate::host::disk::JournalError;
 use crate::service::prefetch::fetch;
-use crate::tools::reboot::StillUp;
+use crate::tools::reboot::{StillUp, obstacle_to_boot};
 
 impl Engine {
     /// Fetches the target if needed, checks the unit, polls `preflight`, and then polls the running release's `ready-to-update` hook.
@@ -37,6 +37,11 @@ impl Engine {
             Ok(release) => release,
             Err(failure) => return self.fail(Phase::Preparing, failure).await,
         };
+        if reason == Reason::Reboot
+            && let Some(obstacle) = obstacle_to_boot().await
+        {
+            return self.fail(Phase::Preparing, failure(FailureReason::RebootFailed, obstacle)).await;
+        }
         if reason == Reason::Reboot || (release.manifest.reboots && installs(&self.step())) {
             match Arc::clone(&self.context.node).rebooter.await_inhibitors(self).await? {
                 None => {}

@@ -226,9 +226,11 @@ impl Planner {
                     && !by_unit.contains_key(&warning.subject)
                     && !self.started_units().contains(&warning.subject)
             }
-            Matter::SparedAndUpdated | Matter::SparedByNeedrestart | Matter::NewerRelease | Matter::UnknownRelease => {
-                true
-            }
+            Matter::SparedAndUpdated
+            | Matter::SparedByNeedrestart
+            | Matter::NewerRelease
+            | Matter::UnknownRelease
+            | Matter::KeptKernel => true,
         };
         let reboots = may_reboot && (patch.reboot.is_some() || rules.reboot == RebootRule::Always);
         let mut warnings = self.warnings_about_databases(&patch.restarted_units, reboots).await;

@@ -13,7 +13,7 @@ use crate::host::systemd::{
     is_shutdown_pending_since, shutdown_inhibitor, shutdown_schedule, until_shutdown_is_cancelled,
 };
 use crate::host::task::spawn_blocking;
-use crate::tools::reboot::{RebootCaller, StillUp};
+use crate::tools::reboot::{RebootCaller, StillUp, obstacle_to_boot};
 
 /// The task journal has this reboot already, so it records nothing.
 struct PatchReboot<'a> {
@@ -51,6 +51,12 @@ pub(super) fn keeps_going(job: &Job) -> bool {
 impl TaskRunner {
     fn patch_reboot(&self, id: TaskId) -> PatchReboot<'_> {
         PatchReboot { runner: self, id, earlier: shutdown_schedule() }
+    }
+
+    /// Fails if the machine would not come back from a reboot.
+    pub(super) async fn check_next_boot(&self) -> Result<(), TaskFailure> {
+        let failure = |obstacle: StillUp| TaskFailure::new(TaskFault::RebootFailed, obstacle.to_string());
+        obstacle_to_boot().await.map(failure).map_or(Ok(()), Err)
     }
 
     /// Waits until no lock of `systemd-inhibit` blocks the patch's reboot.

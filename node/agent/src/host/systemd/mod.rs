@@ -4,6 +4,7 @@ mod bus;
 mod companions;
 mod inhibitors;
 mod journal;
+mod pacemaker;
 mod planned_stop;
 mod shutdown;
 mod state;
@@ -12,6 +13,7 @@ pub use bus::{Bus, BusError};
 pub use companions::{Companions, check_with_companions, is_trigger};
 pub use inhibitors::shutdown_inhibitor;
 pub use journal::{last_output, sync_journal};
+pub use pacemaker::LEFT_TO_PACEMAKER;
 pub use planned_stop::PlannedStop;
 pub use rollcall_ident::UnitName;
 pub use shutdown::{

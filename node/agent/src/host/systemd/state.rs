@@ -242,7 +242,11 @@ impl UnitState {
         self.file_state == "disabled" || self.has_disabled_parents
     }
 
-    /// The unit that a person must enable to undo that.
+    pub(super) fn is_enabled(&self) -> bool {
+        self.file_state == "enabled"
+    }
+
+    /// The unit that a person must enable if this one is disabled.
     #[must_use]
     pub fn unit_to_enable(&self) -> &str {
         self.part_of.first().filter(|_| self.has_disabled_parents).unwrap_or(&self.id)

@@ -110,7 +110,18 @@ impl Inspector {
 }
 
 fn to_wire(found: Discovered) -> DiscoveredService {
-    let Discovered { unit, group, package, pack, detection, problem, ports, is_only_listed } = found;
+    let Discovered {
+        unit,
+        group,
+        package,
+        pack,
+        detection,
+        problem,
+        missing_settings,
+        ports,
+        is_only_listed,
+        is_left_to_pacemaker,
+    } = found;
     DiscoveredService {
         unit,
         group,
@@ -120,8 +131,10 @@ fn to_wire(found: Discovered) -> DiscoveredService {
         links: detection.links,
         needed_units: detection.needed_units,
         started_units: detection.started_units,
-        only_listed: is_only_listed,
+        only_listed: is_only_listed || is_left_to_pacemaker,
+        left_to_pacemaker: is_left_to_pacemaker,
         problem,
+        missing_settings,
         ports: ports.into_iter().map(u32::from).collect(),
     }
 }

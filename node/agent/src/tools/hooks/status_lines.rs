@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub const STATUS_LINE_BYTES: usize = 512 << 10;
 
 /// The keys that the agent reads. BOUND: it keeps no others.
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 21] = [
     "primary",
     "version",
     "drift",
@@ -20,6 +20,7 @@ const KEYS: [&str; 20] = [
     "progress",
     "outage",
     "cannot_serve",
+    "settings",
     "forgets",
     "degraded",
     "sites",

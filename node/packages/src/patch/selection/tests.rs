@@ -82,7 +82,7 @@ impl Machine {
 
     /// The changes in one line, and then a line for each update that is left out.
     fn describe(&self, wish: &PatchWish) -> Vec<String> {
-        let Selection { changes, left_out } = self.select(wish).unwrap();
+        let Selection { changes, left_out, .. } = self.select(wish).unwrap();
         let left_out = left_out.iter().map(|it| format!("{}={}: {}", it.name, it.to, it.reason));
         [listed(changes)].into_iter().chain(left_out).collect()
     }

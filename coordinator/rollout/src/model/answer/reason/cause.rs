@@ -298,6 +298,14 @@ causes! {
     169 MovesOtherGroup { group: GroupName } => "its plan also upgrades {group}, which has opted out, follows another group or is not covered";
     170 UpgradedMemberUnwell { node: NodeName } => "{node} runs these versions, and is not healthy";
     171 FailedInOtherGroup { group: GroupName } => "the upgrade of {group} to the same version has failed or was aborted";
+    172 SetterLacksRights => "whoever has set the schedule may no longer upgrade it";
+
+    // The hops of a moved group
+    173 HopWithoutRule { name: String, from: String, to: String } => "its pack does not let {name} {to} follow {from}";
+    174 HopBeforeFinalization { name: String, from: String, to: String } => "{name} {to} can follow once {from} is finalized";
+    175 HopWithoutWayBack { name: String, from: String, to: String } => "{name} {to} has no way back to {from}";
+    176 HopBackwards { name: String, from: String, to: String } => "{name} {to} can't run after {from}";
+    177 HopNotListed { name: String } => "the plan has too many changes to show the version of {name}";
 }
 
 fn except(skipped: u64) -> String {

@@ -414,6 +414,15 @@ pub enum WaitingOn {
         /// The other members.
         nodes: NameList,
     },
+    /// The step's packages would take another group over a hop that it may not take. Since feature level 10.
+    MovedHop {
+        /// The node.
+        node: NodeName,
+        /// That group.
+        group: GroupName,
+        /// The hop.
+        why: Reason,
+    },
 }
 
 /// The failures of a prefetch that last until an operator changes the release or the machine.
@@ -445,6 +454,7 @@ impl WaitingOn {
                 Self::ContentsDiffer { .. }
                     | Self::RightsMissing { .. }
                     | Self::AdminMissing { .. }
+                    | Self::MovedHop { .. }
                     | Self::Alerts(AlertWait::AlertmanagerMissing)
                     | Self::HostsPeerUnconfirmed { .. }
             ),

@@ -45,6 +45,7 @@ impl WaitingOn {
             | Self::NodeOut { node }
             | Self::EarlierWaiter { node, .. }
             | Self::MemberKept { node }
+            | Self::MovedHop { node, .. }
             | Self::MemberNotBack { node }
             | Self::MemberRestarted { node, .. }
             | Self::HookSwap { node }

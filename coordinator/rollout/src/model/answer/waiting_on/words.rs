@@ -142,6 +142,7 @@ impl fmt::Display for WaitingOn {
             }
             Self::EarlierWaiter { node, rollout: None } => write!(f, "the lock of {node}, which is ahead in the queue"),
             Self::MemberKept { node } => write!(f, "{node}, which must keep its release"),
+            Self::MovedHop { node, group, why } => write!(f, "{group} on {node}, whose package it would change: {why}"),
             Self::CannotDrain { node, group, why } => write!(f, "{group} on {node}, which can't be drained: {why}"),
             Self::MemberNotBack { node } => write!(f, "{node}, which has had its turn and is now down in other work"),
             Self::UnitChecks { nodes } => write!(f, "a check of the units that ran before the patch on {nodes}"),

@@ -8,6 +8,7 @@ mod needless_groups;
 mod plans;
 mod properties;
 mod reminder;
+mod same_package;
 mod schedule_year;
 mod scheduled_upgrades;
 pub mod schedules;

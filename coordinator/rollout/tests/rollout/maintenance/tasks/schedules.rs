@@ -22,6 +22,8 @@ use crate::support::{MIDNIGHT, World};
 
 const NIGHTLY: &str = "schedule set daily 03:00 3h";
 
+const OPTIONS: [&str; 4] = ["name=", "nodes=", "exclude=", "unasked="];
+
 pub const TIMES: &[&str] = &[
     "clock 1h",
     "clock 3h",
@@ -47,7 +49,8 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let occurrence = running.map(|running| running.revision).unwrap_or_default();
     let asked = world.state.nodes().values().filter(|node| Some(node.name.as_str()) != option("unasked="));
     let planned_nodes = asked.map(|node| node.id).collect();
-    let plain: Vec<&str> = words.iter().copied().filter(|word| !word.contains('=') && *word != "exclusive").collect();
+    let is_option = |word: &str| word == "exclusive" || OPTIONS.iter().any(|option| word.starts_with(option));
+    let plain: Vec<&str> = words.iter().copied().filter(|word| !is_option(word)).collect();
     match plain[..] {
         ["set", ref window @ ..] => {
             let names = option("nodes=").map(|pattern| pattern.parse().unwrap()).into_iter().collect();

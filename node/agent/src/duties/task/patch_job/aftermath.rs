@@ -41,6 +41,7 @@ impl TaskRunner {
         let planner = self.planner();
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
+        check_boot_loader(&check)?;
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
         let may_reboot = !plan.reboot.is_empty() && turn.is_whole_machine;
         let is_postponed = may_reboot && postpones_reboot(&order.job).await;
@@ -74,7 +75,7 @@ impl TaskRunner {
             let rest = PatchPlan { groups, restarted_units: Vec::new(), ..plan };
             return self.ask_for_further_turn(order, rest).await;
         }
-        let plan = plan.with_kernels(check.expected_kernel.as_deref(), &check.running_kernel);
+        let plan = plan.with_kernels(check.wanted_kernel.as_deref(), &check.running_kernel);
         if !listed_units.is_empty() {
             self.say(
                 order.id,
@@ -85,17 +86,26 @@ impl TaskRunner {
         Ok(self.success(order, PatchPlan { listed_units, ..plan }, &check))
     }
 
-    /// Adds the new configuration files to what the patch has done.
+    /// Adds the new configuration files and the failed scripts to what the patch has done.
     fn success(&self, order: &TaskOrder, plan: PatchPlan, check: &PatchCheck) -> TaskEvent {
         let files = check.new_config_files.clone();
         if !files.is_empty() {
             self.say(order.id, &format!("kept changed configuration files; the new ones are {}", files.join(" ")));
         }
-        TaskEvent::Ended(TaskOutcome::Done(Some(PatchPlan { new_config_files: Warnings(files), ..plan })))
+        let scripts = check.failed_scripts.clone();
+        if !scripts.is_empty() {
+            self.say(
+                order.id,
+                &format!("the packages are installed, but these scripts failed: {}", scripts.join(", ")),
+            );
+        }
+        let done = PatchPlan { new_config_files: Warnings(files), failed_scripts: Warnings(scripts), ..plan };
+        TaskEvent::Ended(TaskOutcome::Done(Some(done)))
     }
 
     /// A reboot restarts every service, so each must pass the checks of a restart.
     async fn check_before_reboot(&self) -> Result<(), TaskFailure> {
+        self.check_next_boot().await?;
         let services = self.services.borrow().clone();
         for (group, service) in services.managed.iter().filter(|(_, service)| service.state().current.is_some()) {
             let refusal = |problem| format!("the machine stays up, because {group} would not start: {problem}");
@@ -212,6 +222,18 @@ fn check_restarted<'a>(check: &PatchCheck, groups: impl Iterator<Item = &'a Grou
         return Ok(());
     }
     Err(TaskFailure::new(TaskFault::StaleFiles, format!("replaced files are still used by {}", stale.join(" "))))
+}
+
+/// Fails if a reboot would not start the kernel that the patch has installed for it.
+pub(super) fn check_boot_loader(check: &PatchCheck) -> Result<(), TaskFailure> {
+    let Some((planned, expected)) = check.passed_over_kernel.as_ref().zip(check.expected_kernel.as_ref()) else {
+        return Ok(());
+    };
+    let detail = format!(
+        "the boot loader would start kernel {expected}, not {planned}, so the machine stays up. Make that kernel the \
+         default, and retry"
+    );
+    Err(TaskFailure::new(TaskFault::WrongKernel, detail))
 }
 
 pub(super) fn check_kernel(expected: Option<&str>, check: &PatchCheck) -> Result<(), TaskFailure> {

@@ -58,6 +58,7 @@ impl TaskRunner {
         };
         if plan.reboot.is_empty() && earlier.iter().any(has_wrong_kernel) {
             let check = planner.check(&job.rules).await.map_err(not_prepared)?;
+            aftermath::check_boot_loader(&check)?;
             aftermath::check_kernel(check.expected_kernel.as_deref(), &check)?;
         }
         Ok(plan.cut())
@@ -71,6 +72,10 @@ impl TaskRunner {
                 && postpones_reboot(&order.job).await
             {
                 return Ok(first_part);
+            }
+            // An installation may build what the next kernel lacks.
+            if plan.changes.is_empty() {
+                self.check_next_boot().await?;
             }
             self.await_inhibitors(order.id).await?;
         }

@@ -26,7 +26,7 @@ use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
 use crate::host::disk::DiskError;
 use crate::host::process::{Exit, Process};
-use crate::host::systemd::{Bus, BusError, PlannedStop, UnitName, UnitState, last_output};
+use crate::host::systemd::{Bus, BusError, LEFT_TO_PACEMAKER, PlannedStop, UnitName, UnitState, last_output};
 use crate::service::driver::actor::Request;
 use crate::service::driver::{StartFailed, StopFailed, Stopped};
 use crate::tools::hooks::HookReason;
@@ -133,7 +133,13 @@ impl UnitActor {
                 self.release = release.ident.clone();
                 // A unit that an operator stopped in this boot stays down, also when the agent restarts.
                 let was_started = UnitRecord::load(&self.context.layout).started_in_boot == Some(self.boot());
-                if self.block.is_set() || !(was_started || is_switched_off(&self.context, &self.state, true).await) {
+                if self.bus.is_left_to_pacemaker(&self.state).await {
+                    if let Err(error) = self.block.lift() {
+                        tracing::error!(unit = %self.name, %error, "can't let Pacemaker start the unit");
+                    }
+                } else if self.block.is_set()
+                    || !(was_started || is_switched_off(&self.context, &self.state, true).await)
+                {
                     self.due = Some(DueStart { release, reason, at: Instant::now(), backoff: Backoff::standard() });
                     self.view.send_modify(|view| (view.is_starting, view.stays_down) = (true, false));
                 }
@@ -283,6 +289,9 @@ impl UnitActor {
             self.bus.call("Reload", &()).await?;
         }
         self.block.lift()?;
+        if self.bus.is_left_to_pacemaker(&self.state).await {
+            return Err(UnitError::Failed(format!("{} {LEFT_TO_PACEMAKER}", self.name)));
+        }
         if self.main.is_none() {
             self.invocation = None;
             // Resets the start limit. The call fails for a unit that is not in memory, which has nothing to reset.
@@ -379,7 +388,9 @@ impl UnitActor {
         let output = last_output(&self.state.id, DETAIL_LINES).await;
         let lines: Vec<String> = output.lines().map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
         let mut detail = self.describe();
-        if is_switched_off(&self.context, &self.state, !self.release.is_placeholder()).await {
+        if self.view.borrow().is_left_to_pacemaker {
+            detail = format!("{detail}: it {LEFT_TO_PACEMAKER}");
+        } else if is_switched_off(&self.context, &self.state, !self.release.is_placeholder()).await {
             detail = format!("{detail}: it {SWITCHED_OFF}");
         } else if !lines.is_empty() {
             detail = format!("{detail}; last journal lines: {}", lines.join(" | "));
@@ -421,13 +432,14 @@ impl UnitActor {
         if !self.block.is_set() {
             note_intent(&self.context, &mut self.bus, previous, &self.state).await;
         }
+        let is_left_to_pacemaker = self.bus.is_left_to_pacemaker(&self.state).await;
         let state = &self.state;
         // An exit since this reading causes another one, which shows whether it was planned.
         let is_same = self
             .main
             .as_ref()
             .is_some_and(|main| main.pid() == state.main_pid && (state.is_active() || main.is_alive()));
-        let mut view = self.view.borrow().clone();
+        let mut view = ProcessView { is_left_to_pacemaker, ..self.view.borrow().clone() };
         if !is_same {
             self.main = Process::watch(state.main_pid).filter(|main| state.is_active() && main.is_alive());
             let boot_id = self.context.node.boot_id;

@@ -14,7 +14,7 @@ pub use package_scripts::ServiceStartPolicy;
 pub use start_block::StartBlock;
 pub use switched_off::{SWITCHED_OFF, is_switched_off};
 
-use crate::host::systemd::{Bus, UnitName, UnitState, check_with_companions};
+use crate::host::systemd::{Bus, LEFT_TO_PACEMAKER, UnitName, UnitState, check_with_companions};
 
 /// Checks that the unit can be rolled, and installs the drop-in that steps need. The service is not disturbed.
 ///
@@ -23,6 +23,9 @@ use crate::host::systemd::{Bus, UnitName, UnitState, check_with_companions};
 pub async fn prepare_unit(name: &UnitName) -> Result<UnitState, String> {
     let mut bus = Bus::default();
     let (mut state, _) = check_with_companions(&mut bus, name).await?;
+    if bus.is_left_to_pacemaker(&state).await {
+        return Err(format!("{} {LEFT_TO_PACEMAKER}", state.id));
+    }
     let block = StartBlock::of(name);
     block.install().map_err(|error| format!("{name}: {error}"))?;
     if state.needs_reload || !block.is_known_to(&state) {

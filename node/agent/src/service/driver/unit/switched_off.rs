@@ -33,7 +33,7 @@ pub(super) async fn note_intent(context: &ServiceContext, bus: &mut Bus, before:
         }
     };
     let runs_while_disabled = if now.is_active() {
-        now.is_disabled()
+        now.is_disabled() && !bus.is_left_to_pacemaker(now).await
     } else if was_stopped && now.is_at_rest() && !bus.is_shutting_down().await {
         false
     } else {

@@ -1,0 +1,1 @@
+../redis-cluster/users.sh
