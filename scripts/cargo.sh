@@ -115,11 +115,8 @@ build_programs() {
     cargo_with_progress build --profile "$profile" "${packages[@]}" "${@/#/--bin=}"
 }
 
-# In the profile of the tests, clippy reuses their macros, build scripts and C libraries. The system tests run it beside
-# their build, which holds the lock of its profile.
+# In the profile of the tests, clippy reuses their macros, build scripts and C libraries.
 lint_rust() {
-    local profile=${ROLLCALL_PROFILE:-dev}
-    [ "$profile" != light ] || profile=dev
     cargo fmt --all --check
-    "${COMPILER_ENVIRONMENT[@]}" cargo clippy --profile "$profile" --workspace --all-targets --all-features --locked --quiet -- -D warnings
+    "${COMPILER_ENVIRONMENT[@]}" cargo clippy --profile "${ROLLCALL_PROFILE:-dev}" --workspace --all-targets --all-features --locked --quiet -- -D warnings
 }

@@ -45,6 +45,7 @@ print_test_programs() {
 build_tests() {
     local artifact='.*"manifest_path":"\([^"]*\)/Cargo.toml","target":{"kind":\["\([a-z]*\)"\][^}]*"name":"\([^"]*\)"'
     artifact+='.*"profile":{[^}]*"test":true}.*"executable":"\([^"]*\)".*'
+    [ "$PROFILE" != light ] || local -x RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/scripts/test.d/rustc-for-tests}
     cargo_with_progress "$@" --profile "$PROFILE" "${WORKSPACE[@]}" --message-format=json-render-diagnostics |
         sed -n "s|$artifact|\2\t\3\t\1\t\4|p" | sed -E 's/^test\t([^\t]*)/\1\t\1/; t; s/^[a-z]*/units/' >>"$LOGS/programs"
 }

@@ -8,7 +8,7 @@ SLOW_TESTS=scripts/test.d/slow-tests.txt
 CI_TESTS=scripts/test.d/ci-tests.txt
 TRAILER=Slow-Test
 # One push can bring many commits after a fix.
-RECENT_COMMIT_COUNT=50
+RECENT_COMMIT_COUNT=25
 
 slow_tests=()
 # A test's seconds, or why CI does not run it: `qemu`, `series`, `long` or `old-programs`.
