@@ -25,7 +25,7 @@ add_app() {
     done
     # shellcheck disable=SC2154 # make_release sets $ident.
     add_service app 'driver = "systemd"' 'unit = "app"' "adopt = '$ident'"
-    shows 'feature level [5-9]' cluster status
+    shows 'feature level @([5-9]|[1-9][0-9]))' cluster status
     restart_agent app
 }
 

@@ -100,7 +100,8 @@ adopt_store() {
     answers 0 healthy adopt "$1" --nodes m1 --pack "./$1" --yes
     daemon "$1-shop" 1 : "$1"
     install_shipped m1 "$1-shop"
-    adopt_unit "$1-shop" m1 "$1-shop" "$1-shop"
+    adopt_unit "$1-shop" m1 "$1-shop" "$1-shop" "test \$(cat /run/$1-shop.version) != 2"
+    printf '%s\n' '[group]' "name = \"$1-shop.default\"" '[policy]' 'healthy_deadline = "5s"' 'failure_action = "rollback"' | rollcall group apply -f -
 }
 
 hops_of_a_moved_group_count() {
@@ -115,6 +116,8 @@ hops_of_a_moved_group_count() {
     daemon moved-shop 2 : moved
     answers 1 "moved 2 has no way back to 1" upgrade moved-shop --yes --timeout 1m
     expect_package m1 moved 1
+    answers 1 "paused" upgrade moved-shop --to 2 --yes --timeout 2m
+    expect_running m1 moved 2
 }
 
 NEIGHBOUR_CASES="instances_of_a_template_get_no_groups_of_one service_at_the_floating_address_is_needed

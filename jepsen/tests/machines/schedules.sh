@@ -48,8 +48,8 @@ schedule_stops_with_its_key_and_the_printed_command_takes_it_over() {
     on m1 env ROLLCALL_KEY="$key" rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 20s \
         --nodes 'm[2-3]' --exclude 'linux-*' --timeout 1h --keep-old-kernels --yes
     options=$(rollcall schedule list -o json | jq '.items[0] | del(.set_by, .modified_revision)')
-    rollcall key revoke nightly
-    eventually answers 1 "key:nightly has set it, and may no longer patch" status
+    answers 0 "the schedule nightly has halted*To take it over, run: rollcall schedule set nightly" key revoke nightly
+    eventually answers 1 "key:nightly has set it with a key that was revoked since" status
     answers 1 schedule_halted schedule start nightly
     on m1 sh -c "$(rollcall schedule list nightly | grep '^  rollcall schedule set') --yes"
     [ "$options" = "$(rollcall schedule list -o json | jq '.items[0] | del(.set_by, .modified_revision)')" ]

@@ -182,8 +182,13 @@ fn groups_that_go_back_together_outlast_a_refused_prefetch() {
     let script = adopted.fake.script();
     let plans =
         script.queries.iter().filter_map(|query| Some((query.group.as_str(), query.plan.clone()?.groups_going_back)));
-    let expected =
-        [("redis.default", vec!["twin.default".to_owned()]), ("twin.default", vec!["redis.default".to_owned()])];
+    // Each group first asks for the plans that show the hops of other groups.
+    let expected = [
+        ("redis.default", vec![]),
+        ("redis.default", vec!["twin.default".to_owned()]),
+        ("twin.default", vec![]),
+        ("twin.default", vec!["redis.default".to_owned()]),
+    ];
     assert_eq!(plans.collect::<Vec<_>>(), expected);
     assert_eq!((script.writes.len(), script.watches.len()), (2, 0));
 

@@ -121,6 +121,8 @@ impl Planning {
         let may_start = !self.is_up_to_date() && (self.is_version_named || !self.group.is_rolling);
         let Some(query) = self.plan_query(Vec::new()).filter(|_| may_start) else { return Ok(()) };
         let answers = cluster.inspect(query).await?;
+        // Only a new release can get that mark.
+        let has_consent = has_consent && (self.edition.is_some() || self.plan.one_way);
         if moved_groups::check_hops(&self.base.subject.name, &answers, has_consent, cluster).await? {
             self.plan.one_way = true;
             self.excess.get_or_insert(Excess::OneWay);

@@ -74,6 +74,21 @@ fn unknown_cluster_and_two_members_on_a_machine_get_no_command() {
 }
 
 #[test]
+fn instance_of_a_template_gets_a_group_only_with_a_partner_or_a_pack() {
+    let found = sightings(&["a mon@a", "b mon@b", "a web@main", "b web@main", "a etcd@a etcd x"]);
+    let left = "it is an instance of a template without a pack, so its partners are unknown";
+    let pair = "web --nodes a,b --package web --set listen_port=80 --unit web@main";
+    assert_eq!(commands(&found), ["etcd --nodes a --pack etcd", left, left, pair]);
+}
+
+#[test]
+fn cluster_with_a_member_beside_pacemaker_gets_no_group() {
+    let mut found = sightings(&["a redis redis x", "b redis redis x"]);
+    found[1].is_left_to_pacemaker = true;
+    assert_eq!(commands(&found), ["it is disabled on a machine with Pacemaker, which may start and stop it"]);
+}
+
+#[test]
 fn pack_is_the_one_that_every_node_has_or_that_the_group_names() {
     let found = sightings(&["a nginx nginx", "b nginx nginx", "a mariadb galera x"]);
     assert_eq!(pack_for("web.default", &["a", "b"], &found).unwrap(), "nginx");

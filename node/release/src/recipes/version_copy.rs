@@ -140,6 +140,20 @@ mod tests {
     }
 
     #[test]
+    fn one_way_move_of_another_group_marks_only_that_release_and_an_authors_mark_stays() {
+        let pack = Pack::generic();
+        let next = |base: &PackDraft, version, is_one_way| copied(base, &pins(&pack, version, None), is_one_way);
+        let is_one_way = |draft: &PackDraft| Recipe::read(&draft.folder, "draft").unwrap().manifest.is_one_way();
+        let base = written(&Recipe::of(&pack), &pins(&pack, "1", None));
+        let moving = next(&base, "2", true);
+        assert!(is_one_way(&moving) && !is_one_way(&next(&moving, "3", false)));
+
+        let manifest = base.folder.join(MANIFEST);
+        fs::write(&manifest, format!("rollback = false\n{}", fs::read_to_string(&manifest).unwrap())).unwrap();
+        assert!(is_one_way(&next(&next(&base, "2", true), "3", false)));
+    }
+
+    #[test]
     fn copy_keeps_older_hooks_and_the_authors_edits() {
         let pack = Pack::generic();
         let base = written(&Recipe::of(&pack), &pins(&pack, "7.7.1", None));
