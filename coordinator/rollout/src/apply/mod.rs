@@ -4,13 +4,13 @@
 //! decision that the planner or `explain` also needs belongs in `rules`.
 //!
 //! A [`Transition`] fires the due deadlines, runs the command, and reconciles the rollouts that were touched. Each
-//! family of commands has its own file. All of them change steps through `step.rs`, and `turn` takes a node down and
+//! subject has its own folder. All of them change steps through `rollouts/step.rs`, and `turn` takes a node down and
 //! brings it back.
 //!
 //! # Invariants
 //! - A rejected command changes nothing. Its entry still advances the clock, fires deadlines and records the request's
 //!   outcome. The exceptions are the alarm for a second key (`access/migration.rs`) and the record of a node's copy
-//!   (`identity.rs`).
+//!   (`nodes/identity.rs`).
 //! - The state, events and outcomes hold a [`Reason`], never text that `apply` has rendered.
 //! - After every entry the state passes the linter ([`crate::check()`]); debug builds assert it.
 //!
@@ -19,67 +19,20 @@
 
 mod access;
 mod alerts;
-mod announce;
-mod approval;
-mod assignment;
-mod batch;
-mod channel;
 mod cluster;
 mod concerns;
 mod deadline;
-mod digests;
-mod finalization;
-mod group;
-mod identity;
-mod index;
-mod installations;
-mod kept_placement;
-mod let_go;
-mod lock;
-mod member;
-mod message_delay;
-mod missed_work;
+mod groups;
+mod nodes;
 mod offers;
-mod operator;
-mod out;
-mod pause_origin;
-mod peers;
-mod placement;
-mod prefetch;
-mod preview;
-mod primaries;
-mod problems;
-mod profile;
-mod progress;
-mod quarantine;
-mod receivers;
-mod reconcile;
-mod recovery;
 mod releases;
-mod replace;
-mod request;
-mod restart;
-mod rollback;
-mod rollout;
-mod rollout_commands;
+mod rollouts;
 mod schedule;
-mod session;
-mod shared_machines;
-mod standstills;
-mod step;
-mod step_report;
-mod store;
-mod swap;
-mod take_back;
 mod task;
 mod turn;
-mod upgrade;
-mod upgrade_suspects;
-mod upgrade_terms;
-mod window;
 
 pub use access::{NewCa, RecoveredAccess};
-pub use recovery::{Recovered, Recovery, recovered_revision};
+pub use cluster::recovery::{Recovered, Recovery, recovered_revision};
 
 use std::collections::BTreeSet;
 
@@ -168,7 +121,7 @@ impl State {
             // Deadlines may fire in this entry. Their record must not carry a refused caller's name or text.
             Err(_) => (&Actor::coordinator(), None, None),
         };
-        let (watched, surroundings) = (announce::Watched::of(self), task::Surroundings::of(self));
+        let (watched, surroundings) = (concerns::announce::Watched::of(self), task::Surroundings::of(self));
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
         transition.fire_deadlines();

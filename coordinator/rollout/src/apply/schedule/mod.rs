@@ -2,6 +2,8 @@
 
 mod groups;
 mod occurrences;
+mod upgrade_suspects;
+mod upgrade_terms;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

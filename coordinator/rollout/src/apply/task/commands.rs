@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use crate::apply::Transition;
-use crate::apply::step::REVOKED;
+use crate::apply::rollouts::step::REVOKED;
 use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::log::RolloutVerb;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, PausedBy, Phase, RolloutStatus, SkipCause, Step};

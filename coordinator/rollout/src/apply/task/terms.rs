@@ -10,7 +10,7 @@
 use rollcall_ident::{NodeId, RolloutId, StableSort as _};
 
 use crate::apply::Transition;
-use crate::apply::step::REVOKED;
+use crate::apply::rollouts::step::REVOKED;
 use crate::model::answer::{Cause, NameList, Reason, WaitingOn};
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause};
 use crate::model::task::{PatchTime, PatchWait, Setback, StepChange};

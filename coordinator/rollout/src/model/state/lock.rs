@@ -5,7 +5,7 @@
 //!                     └────────────┴→ turning_back → released            any phase → revoked
 //! ```
 //!
-//! The agent reports a [`LockClaim`] for as long as it wants or uses the lock. `apply/lock.rs` has the transitions. From
+//! The agent reports a [`LockClaim`] for as long as it wants or uses the lock. `apply/nodes/lock.rs` has the transitions. From
 //! the grant on, a [`crate::Disruption`] holds the budgets and verifies the services.
 
 use std::collections::BTreeMap;
