@@ -122,11 +122,11 @@ pub use model::testing::planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
 pub use model::testing::planted::{disable_linter, plant};
 pub use rules::access::{Identity, PendingCaller};
+pub use rules::cluster::level::{TooOld, check_level, first_of_level, known_level, next_level};
 pub use rules::concerns::concerns;
-pub use rules::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::invariants::{Violation, check};
-pub use rules::level::{TooOld, check_level, first_of_level, known_level, next_level};
-pub use rules::routine_upgrade::RoutineUpgrade;
+pub use rules::releases::follow::{PromotionEffect, StayReason, promotion_effects};
+pub use rules::releases::routine_upgrade::RoutineUpgrade;
 pub use rules::schedule::ScheduleHalt;
-pub use rules::suspects::BarredVersions;
-pub use rules::turn_rules::TurnRule;
+pub use rules::work::suspects::BarredVersions;
+pub use rules::work::turn_rules::TurnRule;

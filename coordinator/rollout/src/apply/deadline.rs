@@ -7,7 +7,7 @@ use super::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, Presence};
-use crate::rules::notices;
+use crate::rules::concerns::notices;
 
 impl Transition<'_> {
     pub(super) fn fire_deadlines(&mut self) {

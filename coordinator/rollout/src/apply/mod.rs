@@ -45,8 +45,8 @@ use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
 use crate::model::notify::NotifyCommand;
 use crate::model::state::{RolloutKind, State};
-use crate::rules::downgrade::Choice;
-use crate::rules::level::feature_of_command;
+use crate::rules::cluster::level::feature_of_command;
+use crate::rules::releases::downgrade::Choice;
 use crate::{legacy, released};
 
 /// The result of applying an entry.

@@ -5,8 +5,8 @@ use rollcall_ident::{Feature, GroupName, ReleaseIdent, Revision};
 use super::Transition;
 use crate::model::log::{Command, Proposal, RolloutVerb};
 use crate::model::state::{OfGroup, RolloutKind, RolloutStatus, State};
-use crate::rules::downgrade;
-use crate::rules::way_back::WayBack;
+use crate::rules::releases::downgrade;
+use crate::rules::releases::way_back::WayBack;
 
 impl State {
     /// Whether this state would accept the command from its author. [`Self::authorize`] checks the author's rights.

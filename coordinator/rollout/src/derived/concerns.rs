@@ -9,9 +9,9 @@ use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
 use crate::model::notify::{Notice, RolloutFacts};
 use crate::model::state::{PauseCause, Presence, Rollout, State};
-use crate::rules::node_gates::is_present;
-use crate::rules::notices::{group_facts, notice_of_concern};
-use crate::rules::waiting::waiting_on;
+use crate::rules::concerns::notices::{group_facts, notice_of_concern};
+use crate::rules::gates::node_gates::is_present;
+use crate::rules::gates::waiting::waiting_on;
 
 /// What a person reads about a concern.
 #[derive(Debug, Clone, PartialEq, Eq)]

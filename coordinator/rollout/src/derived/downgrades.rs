@@ -5,8 +5,8 @@ use rollcall_ident::{HopBan, NodeId, ReleaseIdent};
 use crate::derived::remarks::by_remark;
 use crate::model::answer::NameList;
 use crate::model::state::{Group, Node, Rollout, Service, SkipCause, State, Step, Way};
-use crate::rules::downgrade::{self, Kept};
-use crate::rules::hops::{ForbiddenHop, forbidden_hop};
+use crate::rules::releases::downgrade::{self, Kept};
+use crate::rules::releases::hops::{ForbiddenHop, forbidden_hop};
 
 /// Why the member keeps its release instead of moving to `to`, if it does.
 pub(crate) fn kept_text(

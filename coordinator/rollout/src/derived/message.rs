@@ -12,9 +12,9 @@ use crate::derived::status::lock_waits_for;
 use crate::model::concern::ConcernKind;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
-use crate::rules::drains::unknown_undrain;
-use crate::rules::task_turns::task_waiting_on;
-use crate::rules::waiting::waiting_on;
+use crate::rules::concerns::drains::unknown_undrain;
+use crate::rules::gates::task_turns::task_waiting_on;
+use crate::rules::gates::waiting::waiting_on;
 
 /// What a person reads.
 #[derive(Debug, Clone, PartialEq, Eq)]

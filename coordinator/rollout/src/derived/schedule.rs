@@ -10,7 +10,7 @@ use crate::model::policy::Mode;
 use crate::model::schedule::Schedule;
 use crate::model::state::{Group, Node, SkipCause, State, member_count};
 use crate::model::task::{Job, RebootRule};
-use crate::rules::quorum::nodes_of;
+use crate::rules::cluster::quorum::nodes_of;
 use crate::rules::schedule::{OpenMachines, takes_scheduled_upgrades};
 
 /// BOUND: the sentences of one list.

@@ -4,7 +4,7 @@ use rollcall_ident::{RolloutId, StableSort as _, natural_key};
 
 use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Schedule};
 use crate::model::state::{Node, State};
-use crate::rules::occurrence_groups::why_not_upgraded;
+use crate::rules::occurrence::groups::why_not_upgraded;
 
 /// What one occurrence has done to one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use crate::apply::Transition;
 use crate::model::disruption::{Cost, Scope, Soak, Stage};
 use crate::model::state::{DeadlineKey, Group, LockPhase, Node, Phase, State};
 use crate::rules::budget::is_uncovered;
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 /// Any unhealthy member is free.
 pub(crate) fn cost(group: &Group, node: &Node) -> Cost {

@@ -8,7 +8,7 @@ use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
 use crate::model::log::{CheckedStatus, Stamp};
 use crate::model::state::{DeadlineKey, Phase, Step};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Encode, Decode)]
 pub(crate) struct StepSoak {

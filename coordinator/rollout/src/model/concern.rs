@@ -1,4 +1,4 @@
-//! Concerns: the things that need a person. `rules/concerns.rs` decides which are open.
+//! Concerns: the things that need a person. `rules/concerns/mod.rs` decides which are open.
 
 use std::collections::BTreeSet;
 

@@ -8,8 +8,8 @@ use rollcall_ident::{Digest, Feature, NodeId, PackageName, ReleaseIdent};
 
 use crate::model::state::{Group, State};
 use crate::model::store::Need;
-use crate::rules::members::has_say;
-use crate::rules::way_back::WayBack;
+use crate::rules::budget::members::has_say;
+use crate::rules::releases::way_back::WayBack;
 
 impl State {
     /// The releases of `package` that something needs, stored or not. It reads all members of the package's groups.

@@ -30,8 +30,8 @@ use crate::model::policy::{Amount, FailureAction, Mode, OfflinePolicy, OnDemote,
 use crate::model::state::{
     GroupPatch, Health, Instance, PeerFacts, Rollout, RolloutKind, RolloutStatus, ServiceFacts, State, StepTimings,
 };
+use crate::rules::cluster::level::known_level;
 use crate::rules::invariants::check;
-use crate::rules::level::known_level;
 use meter::{Meter, Work};
 
 fn group() -> GroupName {

@@ -5,7 +5,18 @@ use super::Building;
 /// `coordinator/rollout/src`, which ARCHITECTURE.md describes.
 pub const STATE_MACHINE: Building = Building {
     floors: &["model", "rules", "apply", "derived"],
-    acyclic: &["rules", "derived"],
+    acyclic: &[
+        "rules",
+        "rules/cluster",
+        "rules/concerns",
+        "rules/gates",
+        "rules/occurrence",
+        "rules/releases",
+        "rules/schedule",
+        "rules/unattended",
+        "rules/work",
+        "derived",
+    ],
     exporting: &["apply"],
     top_files: &[
         "lib.rs",

@@ -21,7 +21,7 @@ pub type Sources = BTreeMap<String, String>;
 pub struct Building {
     /// Their folders, from the lowest up.
     floors: &'static [&'static str],
-    /// The floors whose modules have no import cycle.
+    /// The floors, and the folders in them, whose modules have no import cycle.
     acyclic: &'static [&'static str],
     /// The floors that own their names, and export them from their private files.
     exporting: &'static [&'static str],
@@ -271,10 +271,10 @@ impl<'a> Tree<'a> {
     /// Finds the import cycles among the modules directly under a floor.
     fn cycles(&self, folder: &str) -> Vec<String> {
         let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let parts: Vec<&str> = folder.split('/').collect();
         for (item, path) in self.paths().filter(|(item, _)| is_in(item, folder)) {
-            let importer = item.file.trim_end_matches(".rs").split('/').nth(1).unwrap_or_default();
-            if let [floor, imported, ..] = path.segments[..]
-                && floor == folder
+            let importer = item.file.trim_end_matches(".rs").split('/').nth(parts.len()).unwrap_or_default();
+            if let Some(&[imported, ..]) = path.segments.strip_prefix(&parts[..])
                 && imported != importer
             {
                 imports.entry(importer).or_default().insert(imported);

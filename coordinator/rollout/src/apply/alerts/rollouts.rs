@@ -7,7 +7,7 @@ use crate::model::alerts::{Alert, AlertEvent, AlertRejection, Exposure, MAX_PASS
 use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::policy::FailureAction;
 use crate::model::state::{DeadlineKey, PauseCause, Rollout, RolloutKind, RolloutOf, State, Way};
-use crate::rules::alerts::{
+use crate::rules::gates::alerts::{
     answer_of, culprits, end_of_watch, extension_of_watch, failing_alert, silence_of_other_work, watch_time,
 };
 

@@ -13,7 +13,7 @@ use crate::model::alerts::{AlertEvent, SILENCE_WAIT, Silence, SilenceStage};
 use crate::model::disruption::{Disruption, Scope, Stage, Work};
 use crate::model::state::{DeadlineKey, Node, State, Way};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::aftermath::Aftermath;
+use crate::rules::work::aftermath::Aftermath;
 
 /// A node, and the grant of its turn.
 type Turn = (NodeId, Fence);

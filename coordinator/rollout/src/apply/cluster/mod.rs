@@ -12,7 +12,7 @@ use crate::legacy;
 use crate::model::answer::{Cause, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{Channel, Peer};
-use crate::rules::level::first_peer_below;
+use crate::rules::cluster::level::first_peer_below;
 
 /// The channel that every new cluster has.
 const FIRST_CHANNEL: &str = "stable";

@@ -9,7 +9,7 @@ use crate::model::access::SecurityMode;
 use crate::model::answer::{Cause, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{Group, Node, PeerFacts, PeerStanding, State};
-use crate::rules::quorum::{awaits_confirmation, has_unmatched_peer, hosts, may_host_a_peer, nodes_of};
+use crate::rules::cluster::quorum::{awaits_confirmation, has_unmatched_peer, hosts, may_host_a_peer, nodes_of};
 
 impl State {
     /// Marks the nodes on the machine of a peer that is about to leave.

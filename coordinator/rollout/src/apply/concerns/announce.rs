@@ -15,7 +15,9 @@ use crate::model::notify::{Notice, NoticeKind, RolloutFacts, Told, Topic};
 use crate::model::state::{
     DeadlineKey, LONG_LOCK, Lock, LockChange, PauseCause, Rollout, RolloutKind, RolloutStatus, State,
 };
-use crate::rules::notices::{approval_facts, coded, pause_facts, rollout_facts, rollout_notice, stuck_lock_notice};
+use crate::rules::concerns::notices::{
+    approval_facts, coded, pause_facts, rollout_facts, rollout_notice, stuck_lock_notice,
+};
 
 /// The parts of the state that are compared.
 pub(in crate::apply) struct Watched {

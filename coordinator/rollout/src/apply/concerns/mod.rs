@@ -1,7 +1,7 @@
 //! Records the open concerns, and tells the receivers of their start and their end.
 //!
 //! # Invariants
-//! - INVARIANT I-54: the records match `rules/concerns.rs` after every entry, and the end of a concern goes to exactly the
+//! - INVARIANT I-54: the records match `rules/concerns/mod.rs` after every entry, and the end of a concern goes to exactly the
 //!   receivers that were told of it.
 //! - Only the subjects that an entry has changed are assessed, so the size of a group does not matter.
 
@@ -23,8 +23,8 @@ use crate::model::notify::{EndedConcern, Ending, Notice, NoticeKind, Topic};
 use crate::model::problem::{Problem, ProblemKey};
 use crate::model::state::{Agenda, DeadlineKey, Group, Lock, Node, Rollout, State};
 use crate::model::task::Task;
+use crate::rules::concerns::notices::{notice_of_concern, rollout_facts, task_facts};
 use crate::rules::concerns::{Assessment, is_checked_again};
-use crate::rules::notices::{notice_of_concern, rollout_facts, task_facts};
 
 /// The tables that concerns depend on, before an entry.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use crate::apply::Transition;
 use crate::model::concern::Standstill;
 use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, Rollout, RolloutOf, State};
-use crate::rules::pace::Pace;
+use crate::rules::work::pace::Pace;
 
 impl Transition<'_> {
     /// Runs for each rollout and task whose concerns may have changed, also if it has ended or is gone.

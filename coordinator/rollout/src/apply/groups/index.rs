@@ -6,8 +6,8 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::map::Map;
 use crate::model::state::{Phase, Rank, Rollout, StepSet};
-use crate::rules::candidate::Candidate;
-use crate::rules::members::MemberSets;
+use crate::rules::budget::members::MemberSets;
+use crate::rules::work::candidate::Candidate;
 
 impl Transition<'_> {
     /// Updates a member's indexes and marks it for reconciliation.

@@ -8,7 +8,7 @@ use crate::model::answer::{Cause, Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::log::ServiceStatus;
 use crate::model::state::{Health, Service, ServiceFacts};
-use crate::rules::hooks::release_with_hooks;
+use crate::rules::gates::hooks::release_with_hooks;
 
 impl Transition<'_> {
     /// Makes the node a member of the group, whether or not the group is declared yet.

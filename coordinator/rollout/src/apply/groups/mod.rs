@@ -20,7 +20,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::policy::{Policy, UpdateCondition};
 use crate::model::state::{Deletable, Group, GroupPatch, RolloutKind, Source};
-use crate::rules::downgrade::Choice;
+use crate::rules::releases::downgrade::Choice;
 
 /// BOUND: configurations kept for each group. A node that rolls back to an older one has it on disk.
 const MAX_CONFIGS: usize = 32;

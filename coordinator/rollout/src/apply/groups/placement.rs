@@ -5,8 +5,8 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::placement::{Lane, Lanes, Placed};
 use crate::model::state::{Absent, Group};
-use crate::rules::candidate::Candidate;
-use crate::rules::lanes::{has_lanes, obstacle};
+use crate::rules::gates::lanes::{has_lanes, obstacle};
+use crate::rules::work::candidate::Candidate;
 
 impl Transition<'_> {
     /// [`Self::place_member`] for the node of a step.

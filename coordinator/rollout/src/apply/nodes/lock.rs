@@ -10,7 +10,7 @@ use crate::model::history::Event;
 use crate::model::state::{AlarmKey, DeadlineKey, Lock, LockChange, LockClaim, LockPhase, LockProgress, QueuePlace};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
-use crate::rules::lock_queue::first_in_queues;
+use crate::rules::gates::lock_queue::first_in_queues;
 
 impl Transition<'_> {
     /// Applies a node's current claim. A duplicate has no effect.

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! INVARIANT I-64: a returning node stays out, and only the step of that work undrains a service. A catch-up does a
-//! rollback, and a rollout with one step repeats a restart. `rules/drains.rs` says what is owed.
+//! rollback, and a rollout with one step repeats a restart. `rules/concerns/drains.rs` says what is owed.
 
 use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
 

@@ -6,7 +6,7 @@ use crate::apply::Transition;
 use crate::model::answer::{Cause, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{AlarmKey, Out, PauseCause, RolloutStatus, SkipCause};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 impl Transition<'_> {
     pub(in crate::apply) fn take_node_out(

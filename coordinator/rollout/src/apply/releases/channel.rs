@@ -7,8 +7,8 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::policy::OnDemote;
 use crate::model::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
-use crate::rules::downgrade::Choice;
-use crate::rules::follow::{followers, release_to_follow};
+use crate::rules::releases::downgrade::Choice;
+use crate::rules::releases::follow::{followers, release_to_follow};
 
 impl Transition<'_> {
     pub(in crate::apply) fn create_channel(&mut self, channel: &ChannelName) -> Result<Reply, Rejection> {

@@ -1,4 +1,4 @@
-//! Records what `rules/downgrade.rs` decides with, and skips the steps of the members that it keeps.
+//! Records what `rules/releases/downgrade.rs` decides with, and skips the steps of the members that it keeps.
 
 mod channel;
 mod digests;
@@ -16,8 +16,8 @@ use crate::model::state::{
     Group, KnownRelease, PackageManager, PackageVersion, Phase, Restored, Rollout, RolloutStatus, SkipCause, Source,
     State, Step, Way,
 };
-use crate::rules::candidate::Candidate;
-use crate::rules::downgrade::{self, Choice};
+use crate::rules::releases::downgrade::{self, Choice};
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: the releases that a group remembers, unless more are in use. A member that returns with a forgotten one is kept.
 const MAX_KNOWN_RELEASES: usize = 128;

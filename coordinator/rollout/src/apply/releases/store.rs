@@ -14,7 +14,7 @@ use crate::model::store::{
     Archive, MAX_RELEASES, Need, Size, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
 };
 use crate::rules::access::is_same_person;
-use crate::rules::hops::hops_of;
+use crate::rules::releases::hops::hops_of;
 
 impl State {
     /// Who uploaded the release that the rollout brings. A restart or a new configuration brings none.

@@ -8,7 +8,7 @@ use crate::apply::Transition;
 use crate::model::answer::{Reason, Rejection};
 use crate::model::history::Event;
 use crate::model::state::{Rollout, RolloutKind, RolloutStatus};
-use crate::rules::package_plans::awaited_groups;
+use crate::rules::gates::package_plans::awaited_groups;
 
 impl Transition<'_> {
     pub(in crate::apply) fn check_approver(&self, id: RolloutId) -> Result<(), Rejection> {

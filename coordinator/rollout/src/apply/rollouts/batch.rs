@@ -7,7 +7,7 @@ use crate::model::history::Event;
 use crate::model::placement::domain_of;
 use crate::model::policy::{Mode, Policy};
 use crate::model::state::{Batch, DeadlineKey, RolloutStatus, member_count};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 impl Batch {
     /// The first batch of a rollout over `members` members.

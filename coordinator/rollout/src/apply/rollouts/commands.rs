@@ -15,8 +15,8 @@ use crate::model::state::{
     AfterTurnBack, AlarmKey, DeadlineKey, EndRequest, Node, OfGroup, PauseCause, PausedBy, Phase, Rollout, RolloutOf,
     RolloutStatus, SkipCause, Step,
 };
-use crate::rules::candidate::Candidate;
-use crate::rules::waiting::bad_members;
+use crate::rules::gates::waiting::bad_members;
+use crate::rules::work::candidate::Candidate;
 
 /// Describes the rollout's state if the command would not change it.
 fn already_done<Of: RolloutOf>(verb: &RolloutVerb, rollout: &Rollout<Of>) -> Option<Cause> {

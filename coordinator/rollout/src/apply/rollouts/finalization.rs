@@ -5,7 +5,7 @@ use rollcall_ident::{Feature, GroupName, Millis, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::{MaintenanceRejection, Rejection, Reply};
 use crate::model::state::{DeadlineKey, Group, Phase, Rollout, RolloutKind, Source, Step};
-use crate::rules::finalization;
+use crate::rules::gates::finalization;
 
 impl Transition<'_> {
     /// `is_due`: the planner has proposed it.

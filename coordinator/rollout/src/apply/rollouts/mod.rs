@@ -28,8 +28,8 @@ use crate::model::state::{
     AfterTurnBack, AlarmKey, Batch, DeadlineKey, EndedBy, Group, Node, Phase, Rollout, RolloutKind, RolloutStatus,
     Service, SkipCause, Source, State, Step, StepIndex, member_count,
 };
-use crate::rules::downgrade::{self, Choice};
-use crate::rules::follow::channel_head;
+use crate::rules::releases::downgrade::{self, Choice};
+use crate::rules::releases::follow::channel_head;
 
 impl Transition<'_> {
     pub(super) fn start_rollout_by_request(

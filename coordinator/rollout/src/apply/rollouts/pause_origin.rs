@@ -7,7 +7,7 @@ use crate::model::answer::Reason;
 use crate::model::history::Event;
 use crate::model::state::{PauseCause, PauseOrigin, RolloutOf};
 use crate::model::task::StepChange;
-use crate::rules::waiting::away_members;
+use crate::rules::gates::waiting::away_members;
 
 impl Transition<'_> {
     /// ORDER: after the event that tells of the trouble, and before the pause gives any turn back.

@@ -7,8 +7,8 @@ use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::history::Event;
 use crate::model::log::{DownloadReport, PrefetchReport};
 use crate::model::state::{FetchFacts, PauseCause, Prefetch, Service};
-use crate::rules::fetched::copy_of;
-use crate::rules::package_plans::indexed_plan;
+use crate::rules::gates::fetched::copy_of;
+use crate::rules::gates::package_plans::indexed_plan;
 
 impl Transition<'_> {
     fn member_service(&self, node: NodeId, group: &GroupName) -> Result<&Service, Rejection> {

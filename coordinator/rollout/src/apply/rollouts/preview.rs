@@ -13,8 +13,8 @@ use crate::model::state::{
     DeadlineKey, FetchFacts, Group, Health, PauseCause, PeerStanding, Phase, Prefetch, Presence, Rollout, Session,
     State,
 };
-use crate::rules::quorum;
-use crate::rules::waiting::bad_members;
+use crate::rules::cluster::quorum;
+use crate::rules::gates::waiting::bad_members;
 
 impl State {
     /// Makes an assumed change to this copy of the state, then reconciles it.

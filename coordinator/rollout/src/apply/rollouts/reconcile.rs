@@ -11,9 +11,10 @@ use crate::model::policy::OfflinePolicy;
 use crate::model::state::{
     DeadlineKey, OfGroup, PauseCause, Phase, Rollout, RolloutKind, RolloutStatus, SkipCause, Step, Way,
 };
-use crate::rules::aftermath::{member_not_back, no_member_soaks_again};
-use crate::rules::waiting::waiting_on;
-use crate::rules::{alerts, downgrade};
+use crate::rules::gates::alerts;
+use crate::rules::gates::waiting::waiting_on;
+use crate::rules::releases::downgrade;
+use crate::rules::work::aftermath::{member_not_back, no_member_soaks_again};
 
 impl Transition<'_> {
     pub(in crate::apply) fn reconcile(&mut self) {

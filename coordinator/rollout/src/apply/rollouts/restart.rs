@@ -10,7 +10,7 @@ use crate::model::history::Event;
 use crate::model::state::{
     Group, Instance, Phase, Replaced, Rollout, RolloutKind, SkipCause, Source, Step, StepFailure,
 };
-use crate::rules::level::knows_kind;
+use crate::rules::cluster::level::knows_kind;
 
 impl Transition<'_> {
     pub(in crate::apply) fn is_restart(&self, id: RolloutId) -> bool {

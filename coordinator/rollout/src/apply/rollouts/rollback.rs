@@ -11,7 +11,7 @@ use crate::model::state::{
     AfterTurnBack, DeadlineKey, GoingBack, NEIGHBOUR_WAS_UNHEALTHY, PauseCause, Phase, Rollout, RolloutStatus,
     SkipCause, Step, StepFailure, StepSet, Way,
 };
-use crate::rules::waiting::bad_members;
+use crate::rules::gates::waiting::bad_members;
 
 impl Transition<'_> {
     /// Starts the rollback of a rollout. It never moves forward again.

@@ -5,7 +5,7 @@ use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::WaitingOn;
 use crate::model::state::AlarmKey;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
     /// Touches the node in all its groups. Called when its step begins, ends or turns out to reboot.

@@ -13,8 +13,8 @@ use crate::model::policy::{FailureAction, Policy};
 use crate::model::state::{
     AfterTurnBack, DeadlineKey, Instance, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, Rollout, Step, StepFailure, Way,
 };
-use crate::rules::candidate::Candidate;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 /// The failure reason of a step whose token was revoked.
 pub(in crate::apply) const REVOKED: &str = "revoked";

@@ -11,7 +11,7 @@ use crate::model::answer::{Rejection, Reply};
 use crate::model::log::{NodeReport, Report, StepEvent, StepReport};
 use crate::model::state::{AfterTurnBack, FetchFacts, Phase, ServiceFacts, SkipCause, StepFailure};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::level::feature_of_report;
+use crate::rules::cluster::level::feature_of_report;
 
 impl Transition<'_> {
     /// Applies a batch of reports. Each is accepted or rejected on its own.

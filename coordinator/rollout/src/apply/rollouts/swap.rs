@@ -5,7 +5,7 @@ use rollcall_ident::{NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::history::Event;
 use crate::model::state::Phase;
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 impl Transition<'_> {
     /// Ends the node's queued step if its agent has swapped to the step's release. Returns whether it has.

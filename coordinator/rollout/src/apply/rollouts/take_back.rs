@@ -6,9 +6,9 @@ use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::log::RolloutVerb;
 use crate::model::state::{Phase, Rollout, RolloutKind, RolloutStatus, Source, Step};
-use crate::rules::downgrade::{self, Choice};
-use crate::rules::follow::channel_head;
-use crate::rules::way_back::WayBack;
+use crate::rules::releases::downgrade::{self, Choice};
+use crate::rules::releases::follow::channel_head;
+use crate::rules::releases::way_back::WayBack;
 
 impl Transition<'_> {
     /// Replies with the rollout that goes back.

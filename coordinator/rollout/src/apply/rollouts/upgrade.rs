@@ -6,8 +6,8 @@ use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
 use crate::model::state::{RolloutKind, Source, Upgrade, VersionCopy};
 use crate::model::store::{StoreRejection, StoredRelease};
-use crate::rules::downgrade::Choice;
-use crate::rules::hops::has_mixed_platforms;
+use crate::rules::releases::downgrade::Choice;
+use crate::rules::releases::hops::has_mixed_platforms;
 
 impl Transition<'_> {
     pub(in crate::apply) fn start_upgrade(&mut self, upgrade: &Upgrade) -> Result<Reply, Rejection> {

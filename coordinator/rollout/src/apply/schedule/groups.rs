@@ -10,10 +10,10 @@ use crate::model::schedule::{
 };
 use crate::model::state::{AlarmKey, DeadlineKey, RolloutStatus};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::downgrade::is_target;
-use crate::rules::occurrence_groups::{halted_by, members_behind, outcome_of_upgrade};
-use crate::rules::patch_terms::patience_after;
-use crate::rules::shared_versions::changed_standings;
+use crate::rules::occurrence::groups::{halted_by, members_behind, outcome_of_upgrade};
+use crate::rules::occurrence::shared_versions::changed_standings;
+use crate::rules::releases::downgrade::is_target;
+use crate::rules::work::patch_terms::patience_after;
 
 impl Transition<'_> {
     /// Makes the groups that the schedule upgrades due for a plan, unless the occurrence has started their upgrades.

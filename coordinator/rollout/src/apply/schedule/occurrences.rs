@@ -10,8 +10,8 @@ use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, Topic};
 use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule, ScheduleChange};
 use crate::model::state::{AlarmKey, RolloutStatus};
-use crate::rules::occurrence_groups::{group_left_counts, with_groups};
-use crate::rules::occurrence_result::{Stock, is_news};
+use crate::rules::occurrence::groups::{group_left_counts, with_groups};
+use crate::rules::occurrence::result::{Stock, is_news};
 use crate::rules::schedule::DAY;
 
 impl Transition<'_> {

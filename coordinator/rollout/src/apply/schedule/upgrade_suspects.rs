@@ -9,9 +9,9 @@ use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::state::{Phase, Rollout, RolloutStatus};
 use crate::model::task::PatchedVersion;
-use crate::rules::candidate::Candidate;
-use crate::rules::hops::system_package_of;
-use crate::rules::waiting::bad_members;
+use crate::rules::gates::waiting::bad_members;
+use crate::rules::releases::hops::system_package_of;
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: the versions that one upgrade remembers. Its members' plans are mostly equal.
 const MAX_DEPENDENCIES: usize = 1_000;

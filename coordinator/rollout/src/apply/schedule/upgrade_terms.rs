@@ -13,12 +13,14 @@ use crate::model::answer::{Cause, NameList, Reason, WaitingOn};
 use crate::model::schedule::UpgradeTerms;
 use crate::model::state::{AlarmKey, DeadlineKey, Phase, RolloutKind, RolloutStatus, SkipCause, StepFailure};
 use crate::model::task::{PatchWait, Setback};
-use crate::rules::candidate::Candidate;
-use crate::rules::leaving::mark_of_turn;
-use crate::rules::members::awaits_occurrence;
-use crate::rules::notices::coded;
-use crate::rules::passing_over::{delay_of_turn, has_waiting_work, last_setback, members_to_leave, own_obstacle};
-use crate::rules::patch_terms::{delay_after, patience_after};
+use crate::rules::budget::members::awaits_occurrence;
+use crate::rules::concerns::notices::coded;
+use crate::rules::unattended::leaving::mark_of_turn;
+use crate::rules::unattended::passing_over::{
+    delay_of_turn, has_waiting_work, last_setback, members_to_leave, own_obstacle,
+};
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::patch_terms::{delay_after, patience_after};
 
 impl Transition<'_> {
     /// Runs for each member that has changed, in any rollout.

@@ -9,8 +9,8 @@ use crate::model::log::RolloutVerb;
 use crate::model::state::{AlarmKey, DeadlineKey, PauseCause, PausedBy, Phase, RolloutStatus, SkipCause, Step};
 use crate::model::task::{OfMachines, StepChange, Task, TaskChange, TaskRejection};
 use crate::rules::access::is_same_person;
-use crate::rules::aftermath::machine_gone_bad;
-use crate::rules::task_step::TaskStep;
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::work::aftermath::machine_gone_bad;
 
 /// Whether only `resume` ends a pause with this cause.
 fn needs_resume(cause: &PauseCause) -> bool {

@@ -26,11 +26,11 @@ use crate::model::task::{
     TaskRejection,
 };
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::aftermath::no_member_soaks_again;
-use crate::rules::alerts::last_watch;
-use crate::rules::notices::{task_facts, task_notice};
-use crate::rules::task_step::{TaskStep, unapproved_of};
-use crate::rules::task_turns::task_waiting_on;
+use crate::rules::concerns::notices::{task_facts, task_notice};
+use crate::rules::gates::alerts::last_watch;
+use crate::rules::gates::task_step::{TaskStep, unapproved_of};
+use crate::rules::gates::task_turns::task_waiting_on;
+use crate::rules::work::aftermath::no_member_soaks_again;
 
 /// BOUND: every entry looks at each active task. A caller that is no admin gets only a share, so it can't lock others out.
 const MAX_ACTIVE: u32 = 64;

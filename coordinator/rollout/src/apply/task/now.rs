@@ -12,8 +12,8 @@ use rollcall_ident::{Fence, NodeId, RolloutId};
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Rejection};
 use crate::model::state::{Phase, RolloutStatus};
-use crate::rules::gate::Point;
-use crate::rules::task_step::TaskStep;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::task_step::TaskStep;
 
 impl Transition<'_> {
     /// Asks the gates for a grant, whose fence identifies only this step's reports.

@@ -10,7 +10,7 @@ use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Group, Phase};
 use crate::model::task::{JobKind, PatchPlan, TaskFailure, TaskProgress, TaskReport};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::task_step::TaskStep;
+use crate::rules::gates::task_step::TaskStep;
 
 /// BOUND: the turns of one try that may end with more to do. A machine that keeps changing needs a person.
 const MAX_UNFINISHED_TURNS: u32 = 3;

@@ -9,8 +9,8 @@ use crate::model::disruption::{Stage, Work};
 use crate::model::notify::NoticeKind;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
 use crate::model::task::{Job, StepChange, TaskChange, TaskPlace};
-use crate::rules::notices::{coded, task_failure_facts, task_notice};
-use crate::rules::task_step::TaskStep;
+use crate::rules::concerns::notices::{coded, task_failure_facts, task_notice};
+use crate::rules::gates::task_step::TaskStep;
 
 impl Transition<'_> {
     pub(in crate::apply) fn grant_task_turn(&mut self, id: RolloutId, node: NodeId) -> Result<Reply, Rejection> {

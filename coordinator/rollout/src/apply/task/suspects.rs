@@ -17,8 +17,8 @@ use crate::model::task::{
     Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskEvent, TaskRejection, summary_of,
 };
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::package_order::is_surely_newer;
-use crate::rules::suspects::{has_ended_turn_well, versions_received};
+use crate::rules::releases::package_order::is_surely_newer;
+use crate::rules::work::suspects::{has_ended_turn_well, versions_received};
 
 /// BOUND: the patches with suspect versions. A further one frees those of the oldest.
 const MAX_RECORDS: usize = 32;

@@ -15,11 +15,11 @@ use crate::model::answer::{Cause, NameList, Reason, WaitingOn};
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause};
 use crate::model::task::{PatchTime, PatchWait, Setback, StepChange};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::leaving::{
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::unattended::leaving::{
     awaits_round, delay_of_turn, fewest_slow_turns_among_waiting, progress_mark, steps_to_leave,
 };
-use crate::rules::suspects::suspected_plan;
-use crate::rules::task_step::TaskStep;
+use crate::rules::work::suspects::suspected_plan;
 
 /// The failure reason of a job that has changed nothing.
 pub(super) const NOT_PREPARED: &str = "not_prepared";

@@ -1,7 +1,7 @@
 //! A node that leaves in its turn.
 //!
 //! INVARIANT I-07: it keeps the turn. `reboot_timeout`, or its departure before commit point B, only pauses the rollout or
-//! the task. A lock has neither, and `rules/concerns.rs` reports it. A patch with terms gives a turn before B back.
+//! the task. A lock has neither, and `rules/concerns/mod.rs` reports it. A patch with terms gives a turn before B back.
 
 use rollcall_ident::{ClusterTime, NodeId, RolloutId};
 

@@ -1,4 +1,4 @@
-//! A member that breaks after its turn, while its rollout or task is still active. `rules/aftermath.rs` judges it.
+//! A member that breaks after its turn, while its rollout or task is still active. `rules/work/aftermath.rs` judges it.
 //!
 //! INVARIANT I-61: such a member stops the rest of the work, and nothing succeeds while other work has it down.
 
@@ -13,9 +13,9 @@ use crate::model::history::Event;
 use crate::model::policy::FailureAction;
 use crate::model::state::{PauseCause, Phase, RolloutStatus};
 use crate::model::task::StepChange;
-use crate::rules::aftermath::{Aftermath, machine_gone_bad, worst_service};
-use crate::rules::notices::{health_detail, service_detail};
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::concerns::notices::{health_detail, service_detail};
+use crate::rules::work::aftermath::{Aftermath, machine_gone_bad, worst_service};
+use crate::rules::work::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Records the services that a task's turn has found well. A rollout watches only the service of its own group.

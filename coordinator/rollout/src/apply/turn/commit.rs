@@ -6,9 +6,9 @@ use super::{Outcome, Owner};
 use crate::apply::Transition;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, LockPhase, Phase};
-use crate::rules::gate::{may_commit, may_commit_to_widening};
-use crate::rules::task_step::TaskStep;
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::gate::{may_commit, may_commit_to_widening};
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::gates::waiter::Waiter;
 
 /// Where a turn needs the cluster's permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::{Soak, Stage};
 use crate::model::history::Event;
 use crate::model::state::{LockPhase, NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, PackageChange};
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::work::turn_rules::TurnRule;
 
 /// The failure reason of a turn whose service is not verified and undrained in time.
 const HEALTHY_DEADLINE: &str = "healthy_deadline";

@@ -9,9 +9,9 @@ use crate::model::disruption::{ServiceProgress, Stage, UndrainProof};
 use crate::model::log::SequenceReport;
 use crate::model::state::{DeadlineKey, LockChange, LockPhase, LockProgress};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::candidate::Candidate;
-use crate::rules::node_gates::is_undrainable;
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::gates::node_gates::is_undrainable;
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::turn_rules::TurnRule;
 
 /// BOUND: a lock that yields asks again after a quarter of its wait so far, within these limits.
 const SHORTEST_YIELD: Millis = Millis::from_secs(1);

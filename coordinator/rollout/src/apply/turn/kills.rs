@@ -9,7 +9,7 @@ use crate::model::history::Event;
 use crate::model::policy::KillAction;
 use crate::model::state::{PauseCause, Phase};
 use crate::model::task::StepChange;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
     /// Records that the service was killed, which may have lost data.

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A rollout, a task or a lock is the turn's [`Owner`]. It chooses who is next, calls `begin_turn`, mirrors the stage in
-//! its own phases, and hears the [`Outcome`]. `rules/turn_rules.rs` lists where the kinds of work differ.
+//! its own phases, and hears the [`Outcome`]. `rules/work/turn_rules.rs` lists where the kinds of work differ.
 //!
 //! | File | Its part |
 //! | --- | --- |
@@ -46,9 +46,9 @@ use crate::model::disruption::{Stage, Work};
 use crate::model::state::{AfterTurnBack, LockPhase, OfGroup, Phase, RolloutOf, StepFailure};
 use crate::model::task::OfMachines;
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::gate::Point;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 /// Whose turn it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,9 +14,9 @@ use crate::model::disruption::{Affected, Soak};
 use crate::model::policy::Policy;
 use crate::model::state::{Node, PackageChange};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::candidate::Candidate;
-use crate::rules::soak::Observation;
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::soak::Observation;
+use crate::rules::work::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Records the step's plan and its healthy neighbours at commit point B.

@@ -8,9 +8,9 @@ use crate::model::answer::Cause;
 use crate::model::disruption::{Scope, Stage};
 use crate::model::history::Event;
 use crate::model::state::{AfterTurnBack, Phase, RebootAnswer, Rollout};
-use crate::rules::candidate::Candidate;
-use crate::rules::gate::Point;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::gates::gate::Point;
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 /// The failure reason of an agent that restored the earlier release because its reboot was refused.
 const REBOOT_REFUSED: &str = "reboot_refused";

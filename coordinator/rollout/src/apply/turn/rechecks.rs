@@ -1,4 +1,4 @@
-//! The fresh checks of other members before each commit point. `rules/recheck.rs` chooses the members.
+//! The fresh checks of other members before each commit point. `rules/gates/recheck.rs` chooses the members.
 //!
 //! INVARIANT I-62: a turn passes a commit point only after each of them has passed a check, or counts as unavailable.
 //! One that fails or does not answer is unavailable until its next good check. Its health stays what it was.
@@ -9,9 +9,9 @@ use super::{Outcome, Owner};
 use crate::apply::Transition;
 use crate::model::history::Event;
 use crate::model::state::DeadlineKey;
-use crate::rules::recheck::{answers_rechecks, can_be_rechecked, members_to_recheck};
-use crate::rules::turn_rules::TurnRule;
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::recheck::{answers_rechecks, can_be_rechecked, members_to_recheck};
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::work::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Whether the commit point that the node's turn has reached must wait. The first call asks for the checks.

@@ -9,8 +9,8 @@ use crate::model::history::Event;
 use crate::model::state::{DeadlineKey, LockChange, Node};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::is_uncovered;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
     /// Records a grant. If the node has a record, the work takes it over with everything that is left to verify.

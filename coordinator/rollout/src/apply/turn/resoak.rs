@@ -9,9 +9,9 @@ use crate::apply::Transition;
 use crate::model::answer::Cause;
 use crate::model::disruption::{Affected, Soak};
 use crate::model::state::{DeadlineKey, Health, Resoak, Resoaks};
-use crate::rules::aftermath::awaits_planned_stop;
-use crate::rules::notices::health_detail;
-use crate::rules::soak::Observation;
+use crate::rules::concerns::notices::health_detail;
+use crate::rules::work::aftermath::awaits_planned_stop;
+use crate::rules::work::soak::Observation;
 
 impl Transition<'_> {
     /// Begins the soaks if a status shows a new planned stop. A member that was broken before the stop stays so, and

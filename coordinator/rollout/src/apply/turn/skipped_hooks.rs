@@ -7,7 +7,7 @@ use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
 use crate::model::state::Phase;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
     /// Makes a step skip `ready-to-update` and `drain`, in this and later attempts.

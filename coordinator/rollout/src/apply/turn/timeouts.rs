@@ -9,7 +9,7 @@ use crate::model::disruption::Stage;
 use crate::model::policy::{Policy, TimeoutAction};
 use crate::model::state::{DeadlineKey, LockChange, LockPhase, Phase};
 use crate::model::task::StepChange;
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 /// BOUND: the least time that an agent gets to end a hook and to check its services, however short the timeout is.
 const SHORTEST_WAIT_AFTER_SKIP: Millis = Millis::from_secs(60);

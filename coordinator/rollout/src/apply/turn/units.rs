@@ -11,8 +11,8 @@ use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, last_line_of};
 use crate::model::task::{StepChange, UnitCheck, UnitReport};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::turn_rules::TurnRule;
-use crate::rules::units::{can_check_units, machines_to_check};
+use crate::rules::work::turn_rules::TurnRule;
+use crate::rules::work::units::{can_check_units, machines_to_check};
 
 /// The failure reason of a step whose machine has a broken unit.
 const UNIT_FAILED: &str = "unit_failed";

@@ -8,9 +8,9 @@ use crate::model::disruption::{Affected, Disruption, Soak, Stage, Work};
 use crate::model::log::CheckedStatus;
 use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, Node, Phase, ServiceFacts};
-use crate::rules::candidate::Candidate;
-use crate::rules::soak::Observation;
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::soak::Observation;
+use crate::rules::work::turn_rules::TurnRule;
 
 impl Transition<'_> {
     pub(in crate::apply) fn apply_checked_status(

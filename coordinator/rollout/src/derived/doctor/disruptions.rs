@@ -10,9 +10,9 @@ use crate::model::concern::{ConcernKind, Subject};
 use crate::model::disruption::Stage;
 use crate::model::policy::Policy;
 use crate::model::state::{LONG_LOCK, LockPhase};
-use crate::rules::gate::Point;
-use crate::rules::pace::{Pace, pace_of_wait};
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::work::pace::{Pace, pace_of_wait};
 
 pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
     for (id, lock) in context.state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {

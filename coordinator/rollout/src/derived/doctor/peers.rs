@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Context, Findings, Severity, few, of_node};
 use crate::derived::explain::{confirmation_advice, hosts_peer_advice};
 use crate::model::state::{Peer, PeerFacts};
-use crate::rules::quorum::{awaits_confirmation, clones_of, is_named_by, may_host_a_peer};
+use crate::rules::cluster::quorum::{awaits_confirmation, clones_of, is_named_by, may_host_a_peer};
 
 /// Finds a `hosts_peer` that names no peer. The quorum guard then has only the node's machine id.
 pub(super) fn hosts_no_peer(context: &Context<'_>, found: &mut Findings) {

@@ -14,8 +14,8 @@ use crate::model::problem::{
     DEGRADED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK,
 };
 use crate::model::state::{Group, State};
+use crate::rules::cluster::quorum::{nodes_of, possible_loss};
 use crate::rules::concerns::{concerns, groups_with_errors};
-use crate::rules::quorum::{nodes_of, possible_loss};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
 const SHORTEST_PROBLEM: Millis = Millis::from_secs(20);

@@ -7,7 +7,7 @@ use crate::derived::advice::Advice;
 use crate::derived::explain::drift_advice;
 use crate::derived::plan::notes_of_kind;
 use crate::model::state::{Group, Service, State};
-use crate::rules::finalization::members_behind;
+use crate::rules::gates::finalization::members_behind;
 
 pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {

@@ -11,7 +11,7 @@ use crate::model::policy::Policy;
 use crate::model::state::{
     AlarmKey, Group, Node, PauseCause, Phase, Presence, Quarantine, RolloutStatus, State, Token,
 };
-use crate::rules::waiting::waiting_on;
+use crate::rules::gates::waiting::waiting_on;
 
 /// How long a rollout may wait for an operator before that is a finding.
 const MAX_OPERATOR_WAIT: Millis = Millis::from_secs(3600);

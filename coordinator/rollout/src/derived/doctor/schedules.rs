@@ -7,8 +7,8 @@ use crate::derived::advice::Advice;
 use crate::derived::schedule::schedule_obstacles;
 use crate::model::schedule::{GroupOutcome, OccurrenceOutcome, Schedule};
 use crate::model::state::Node;
-use crate::rules::occurrence_groups::times_group_left;
-use crate::rules::occurrence_result::times_left;
+use crate::rules::occurrence::groups::times_group_left;
+use crate::rules::occurrence::result::times_left;
 
 fn of_schedule(name: &UserName) -> String {
     format!("schedule {name}")

@@ -6,7 +6,7 @@ use super::Chain;
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::alerts::{Alert, AlertWait, Suspect};
 use crate::model::state::{PauseCause, Rollout, RolloutOf, State};
-use crate::rules::alerts::culprits;
+use crate::rules::gates::alerts::culprits;
 
 /// What ends the wait. `rollout` is `None` for a lock.
 pub(crate) fn alert_advice(wait: &AlertWait, rollout: Option<RolloutId>) -> AdviceList {

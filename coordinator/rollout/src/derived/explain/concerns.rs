@@ -13,8 +13,8 @@ use crate::model::log::Stamp;
 use crate::model::problem::Problem;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::concerns::Assessment;
-use crate::rules::notices::{group_facts, outage_facts};
-use crate::rules::outage::fails_undrain;
+use crate::rules::concerns::notices::{group_facts, outage_facts};
+use crate::rules::concerns::outage::fails_undrain;
 
 /// An update is the likely cause if a member fails within this time after it.
 const SOON_AFTER_UPDATE: Millis = Millis::from_secs(24 * 3600);

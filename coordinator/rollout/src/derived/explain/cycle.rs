@@ -8,10 +8,10 @@ use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{LockPhase, Node, Phase, RolloutStatus, State};
 use crate::model::task::Task;
-use crate::rules::candidate::Candidate;
-use crate::rules::gate::Point;
-use crate::rules::task_step::TaskStep;
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::work::candidate::Candidate;
 
 /// Nodes, each with the group that blocks it because the next node is down. The lowest name comes first.
 pub(crate) struct RepairCycle<'a>(Vec<(&'a Node, GroupName)>);

@@ -11,11 +11,11 @@ use crate::derived::status::lock_waits_for;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Disruption;
 use crate::model::state::{Group, LockPhase, Node, State};
-use crate::rules::drains::unknown_undrain;
-use crate::rules::gate::Point;
-use crate::rules::quorum::awaits_confirmation;
-use crate::rules::task_step::TaskStep;
-use crate::rules::waiter::Waiter;
+use crate::rules::cluster::quorum::awaits_confirmation;
+use crate::rules::concerns::drains::unknown_undrain;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::gates::waiter::Waiter;
 
 /// The ways to end an open disruption.
 pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> AdviceList {

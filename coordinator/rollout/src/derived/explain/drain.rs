@@ -7,7 +7,7 @@ use super::advice::freeze_advice;
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::state::{DrainProblem, Node, Obstacle, State};
-use crate::rules::drains::{blocked_return, drain_mismatch, runs_again, unknown_undrain};
+use crate::rules::concerns::drains::{blocked_return, drain_mismatch, runs_again, unknown_undrain};
 
 /// What to do about the problem.
 pub(crate) fn drain_advice(state: &State, node: &Node, problem: &DrainProblem) -> AdviceList {

@@ -9,7 +9,7 @@ use crate::model::access::SecurityMode;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::{Cost, Scope, Stage};
 use crate::model::state::{Group, Health, Node, Phase, Rollout, State};
-use crate::rules::quorum::{may_host_a_peer, nodes_of, unmatched_at_risk};
+use crate::rules::cluster::quorum::{may_host_a_peer, nodes_of, unmatched_at_risk};
 
 const IF_LOST: &str = "if it is permanently lost,";
 

@@ -50,9 +50,9 @@ use crate::model::concern::Subject;
 use crate::model::log::Stamp;
 use crate::model::policy::{WarningPolicy, in_words};
 use crate::model::state::{Group, Health, Node, Phase, Presence, Rollout, State, Step, last_line_of};
-use crate::rules::candidate::Candidate;
-use crate::rules::waiting::{step_waiting_on, waiting_on};
-use crate::rules::{fetched, package_plans};
+use crate::rules::gates::waiting::{step_waiting_on, waiting_on};
+use crate::rules::gates::{fetched, package_plans};
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: steps or members listed for each kind of cause.
 const MAX_STEPS: usize = 8;

@@ -11,7 +11,7 @@ use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::policy::in_words;
 use crate::model::state::{AlarmKey, PauseCause, PauseOrigin, Rollout, RolloutOf, RolloutStatus, State};
-use crate::rules::waiting::{away_members, bad_members, waiting_on};
+use crate::rules::gates::waiting::{away_members, bad_members, waiting_on};
 
 /// The members that keep the rollout paused for `cause`, other than those whose step has failed.
 fn members_behind(state: &State, rollout: &Rollout, cause: PauseCause) -> Vec<NodeId> {

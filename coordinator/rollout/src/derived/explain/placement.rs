@@ -11,8 +11,8 @@ use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{NameList, WaitingOn};
 use crate::model::policy::in_words;
 use crate::model::state::{Group, Node, PauseCause, Rollout, State};
-use crate::rules::candidate::Candidate;
-use crate::rules::lanes::obstacle;
+use crate::rules::gates::lanes::obstacle;
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: blocked lanes that are searched for sets with a problem.
 const MAX_LANES: usize = 1_000;

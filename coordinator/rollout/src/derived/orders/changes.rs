@@ -6,9 +6,9 @@ use std::sync::Arc;
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
 use crate::model::state::{Group, Node, Rollout, State};
-use crate::rules::exclusive::blocks_changed;
-use crate::rules::gate::is_not_frozen;
-use crate::rules::lock_queue::first_in_queues;
+use crate::rules::gates::gate::is_not_frozen;
+use crate::rules::gates::lock_queue::first_in_queues;
+use crate::rules::schedule::exclusive::blocks_changed;
 
 /// The nodes whose orders may differ between `before` and `after`. The cost is proportional to the change.
 #[must_use]

@@ -15,11 +15,11 @@ use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
 use crate::model::policy::WarningPolicy;
 use crate::model::state::{AfterTurnBack, Phase, RebootAnswer, Rollout, RolloutKind, State, Step, Way};
-use crate::rules::candidate::Candidate;
-use crate::rules::exclusive::blocks_updaters;
-use crate::rules::gate::admit_swap;
-use crate::rules::hooks::{lacks_hooks, release_with_hooks};
-use crate::rules::turn_rules::{TurnRule, WorkKind};
+use crate::rules::gates::gate::admit_swap;
+use crate::rules::gates::hooks::{lacks_hooks, release_with_hooks};
+use crate::rules::schedule::exclusive::blocks_updaters;
+use crate::rules::work::candidate::Candidate;
+use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
 pub use task::{KeepGoingOrder, TaskOrder, TaskTurn};
 

@@ -7,10 +7,10 @@ use rollcall_ident::{Feature, Fence, Revision, RolloutId};
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
 use crate::model::task::Job;
-use crate::rules::suspects::{BarredVersions, barred_versions};
-use crate::rules::task_step::TaskStep;
-use crate::rules::turn_rules::TurnRule;
-use crate::rules::units::open_unit_request;
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::work::suspects::{BarredVersions, barred_versions};
+use crate::rules::work::turn_rules::TurnRule;
+use crate::rules::work::units::open_unit_request;
 
 /// A node's step in one task, until the step has succeeded or was skipped, and again while its units are checked.
 #[derive(Debug, Clone, PartialEq, Eq)]

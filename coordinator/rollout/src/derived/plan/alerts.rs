@@ -6,7 +6,7 @@ use rollcall_ident::{GroupName, RolloutId};
 
 use crate::model::alerts::Alert;
 use crate::model::state::{Group, Rollout, RolloutKind, RolloutOf, State};
-use crate::rules::alerts::answer_of;
+use crate::rules::gates::alerts::answer_of;
 
 /// The alerts of the groups whose lists apply to one rollout or task.
 #[derive(Debug, Default)]

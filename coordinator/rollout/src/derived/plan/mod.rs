@@ -37,16 +37,16 @@ pub use waves::waves_ahead;
 use crate::model::answer::WaitingOn;
 use crate::model::log::Command;
 use crate::model::state::{Group, RolloutKind, State};
-use crate::rules::candidate::Candidate;
-use crate::rules::drains::catch_up_target;
-use crate::rules::finalization::is_due;
-use crate::rules::gate::Point;
-use crate::rules::lock_queue::first_in_queues;
-use crate::rules::quorum;
-use crate::rules::same_package::generic_package_of;
-use crate::rules::shared_versions::may_try_for_others;
-use crate::rules::task_turns::next_turn;
-use crate::rules::waiter::Waiter;
+use crate::rules::cluster::quorum;
+use crate::rules::concerns::drains::catch_up_target;
+use crate::rules::gates::finalization::is_due;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::lock_queue::first_in_queues;
+use crate::rules::gates::same_package::generic_package_of;
+use crate::rules::gates::task_turns::next_turn;
+use crate::rules::gates::waiter::Waiter;
+use crate::rules::occurrence::shared_versions::may_try_for_others;
+use crate::rules::work::candidate::Candidate;
 
 /// The commands to propose now: at most one for each group, and one grant for each node.
 #[must_use]

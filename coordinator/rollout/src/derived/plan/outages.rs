@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, is_database};
 
 use crate::model::state::{Group, Node, Service, State};
-use crate::rules::needed_units::assigned_unit;
+use crate::rules::work::needed_units::assigned_unit;
 
 /// How a turn takes a member down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use rollcall_ident::{GroupName, NodeName, ReleaseIdent};
 use super::notes::PlanNote;
 use crate::derived::remarks::by_commonest_remark;
 use crate::model::state::{Group, PackageChange, PackagePlan, Phase, Rollout, State, Step, Way};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 /// The notes on the steps of an active rollout that have not ended.
 #[must_use]

@@ -11,8 +11,8 @@ use crate::model::answer::{NameList, WaitingOn};
 use crate::model::state::{Node, State};
 use crate::model::task::{Job, PatchPlan};
 use crate::rules::budget::{Member, check_member, is_uncovered, uncovered_nodes_take_turns};
-use crate::rules::quorum::{hosted, may_host_a_peer, survives_without};
-use crate::rules::task_step::uses_every_budget;
+use crate::rules::cluster::quorum::{hosted, may_host_a_peer, survives_without};
+use crate::rules::gates::task_step::uses_every_budget;
 
 /// BOUND: the budgets that a plan names.
 const MAX_NAMED: usize = 8;

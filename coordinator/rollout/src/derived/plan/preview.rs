@@ -12,9 +12,9 @@ use crate::model::answer::{NameList, Rejection, WaitingOn};
 use crate::model::log::{Command, RolloutVerb};
 use crate::model::policy::{Closed, covering, openness};
 use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
-use crate::rules::alerts::{answer_of, is_quiet, watch_time};
-use crate::rules::fetched::known_blockers;
-use crate::rules::gate::rollout_moves;
+use crate::rules::gates::alerts::{answer_of, is_quiet, watch_time};
+use crate::rules::gates::fetched::known_blockers;
+use crate::rules::gates::gate::rollout_moves;
 
 /// What a rollout would do.
 #[derive(Debug, Clone, PartialEq, Eq)]

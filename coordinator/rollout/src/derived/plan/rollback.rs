@@ -9,7 +9,7 @@ use crate::model::answer::{MaintenanceRejection, NameList, Rejection};
 use crate::model::log::Command;
 use crate::model::state::{Group, Rollout, State, Step, Way};
 use crate::model::task::{JobKind, Task};
-use crate::rules::way_back::WayBack;
+use crate::rules::releases::way_back::WayBack;
 
 /// What a rollback would do.
 #[derive(Debug, Clone, PartialEq, Eq)]

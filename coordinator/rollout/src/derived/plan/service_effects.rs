@@ -6,7 +6,7 @@ use super::notes::PlanNote;
 use crate::derived::remarks::by_commonest_remark;
 use crate::model::state::{Node, Rollout, Service, State};
 use crate::model::task::{Job, PatchPlan, Task};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: work with more steps has these notes only until it begins, because they read every node at each revision.
 const MAX_MOVING_STEPS: usize = 300;

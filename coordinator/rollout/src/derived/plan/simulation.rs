@@ -11,8 +11,8 @@ use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Command, LogEntry, Proposal};
 use crate::model::placement::domain_of;
 use crate::model::state::State;
-use crate::rules::candidate::Candidate;
-use crate::rules::gate::Point;
+use crate::rules::gates::gate::Point;
+use crate::rules::work::candidate::Candidate;
 
 /// Steps that may be under way together.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,10 +6,10 @@ use crate::legacy;
 use crate::model::answer::WaitingOn;
 use crate::model::state::{Lock, LockPhase, Node, State};
 use crate::rules::budget::is_uncovered;
-use crate::rules::gate::Point;
-use crate::rules::node_gates::is_present;
-use crate::rules::recheck::awaited_rechecks;
-use crate::rules::waiter::Waiter;
+use crate::rules::gates::gate::Point;
+use crate::rules::gates::node_gates::is_present;
+use crate::rules::gates::recheck::awaited_rechecks;
+use crate::rules::gates::waiter::Waiter;
 
 const EARLIER_REQUESTS: &str = "nodes that asked for a lock earlier";
 

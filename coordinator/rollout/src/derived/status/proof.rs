@@ -4,7 +4,7 @@ use rollcall_ident::natural_key;
 
 use crate::model::state::{Group, Node, State};
 use crate::rules::concerns::Assessment;
-use crate::rules::notices::{group_facts, outage_facts};
+use crate::rules::concerns::notices::{group_facts, outage_facts};
 
 /// What keeps the group from serving now, if it has an outage.
 #[must_use]

@@ -4,7 +4,7 @@ use rollcall_ident::{GroupName, NodeId, StableSort as _};
 
 use crate::model::state::{Node, Peer, PeerStanding, State};
 use crate::rules::budget::{Member, is_in_set, provisioned_in, unfilled_votes, voter_count};
-use crate::rules::quorum;
+use crate::rules::cluster::quorum;
 
 /// BOUND: sets listed for each group.
 const MAX_SETS_LISTED: usize = 8;

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! The *work* is a step, a task's step or a lock's command, and can end in any stage. The record stays until each affected service is
-//! verified and undrained. `rules/gate.rs` guards the grant and both commit points.
+//! verified and undrained. `rules/gates/gate.rs` guards the grant and both commit points.
 
 mod cost;
 mod soak;

@@ -8,7 +8,7 @@ use super::authorize::{Rules, Verdict, refuse_unless};
 use crate::model::access::{AccessRejection, SecurityMode};
 use crate::model::log::{Actor, Command, RolloutVerb};
 use crate::model::state::{AlarmKey, Node, PauseCause, Rollout, State};
-use crate::rules::quorum::may_reach_a_peers_key;
+use crate::rules::cluster::quorum::may_reach_a_peers_key;
 
 impl State {
     /// Whether a member of the group runs on a peer's machine, or claims to.

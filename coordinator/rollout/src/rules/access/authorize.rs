@@ -12,7 +12,7 @@ use crate::model::log::{Command, Hello, Proposal, RolloutVerb, Stamp};
 use crate::model::notify::NotifyCommand;
 use crate::model::state::{GroupPatch, RolloutKind, State};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 pub(super) type Verdict = Result<(), Rejection>;
 

@@ -8,8 +8,8 @@ use rollcall_ident::{ChannelName, Feature, GroupName, ReleaseIdent};
 use super::authorize::{Rules, Verdict};
 use crate::model::access::{KeyHolder, Patterns, Role};
 use crate::model::state::{Group, Node, State};
-use crate::rules::hops::system_package_of;
-use crate::rules::members::has_say;
+use crate::rules::budget::members::has_say;
+use crate::rules::releases::hops::system_package_of;
 
 impl Rules<'_> {
     /// A release needs the rights for each group that takes it from this channel. If there is none, it needs them for its

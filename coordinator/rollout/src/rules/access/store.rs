@@ -7,7 +7,7 @@ use super::authorize::{Rules, Verdict, refuse_unless};
 use crate::model::access::{AccessRejection, Proof, Role, SecurityMode};
 use crate::model::state::State;
 use crate::model::store::{Need, StoreCommand};
-use crate::rules::members::has_say;
+use crate::rules::budget::members::has_say;
 
 impl State {
     /// Checks that a person or a program may download the release, which may hold secrets. [`State::may_fetch`] has the

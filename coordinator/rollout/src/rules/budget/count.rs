@@ -9,7 +9,7 @@ use crate::model::map::Map;
 use crate::model::placement::Waiters;
 use crate::model::state::{Group, Node, State};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::members::Condition;
+use crate::rules::budget::members::Condition;
 
 /// A member that asks to go down.
 #[derive(Clone, Copy)]

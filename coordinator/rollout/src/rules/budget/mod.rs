@@ -6,6 +6,7 @@
 //! FORMAT: `apply` stores the first refusal, so the order of the rules is fixed within a feature level.
 
 mod count;
+pub(crate) mod members;
 mod votes;
 
 use rollcall_ident::{Feature, NodeId};

@@ -33,10 +33,10 @@ use crate::model::state::{
     AfterTurnBack, AlarmKey, DeadlineKey, Group, Health, Phase, QueuePlace, Rank, Rollout, RolloutStatus, State,
     StepSet, Tally,
 };
-use crate::rules::candidate::Candidate;
-use crate::rules::fetched::copy_of;
-use crate::rules::members::MemberSets;
-use crate::rules::quorum::hosts;
+use crate::rules::budget::members::MemberSets;
+use crate::rules::cluster::quorum::hosts;
+use crate::rules::gates::fetched::copy_of;
+use crate::rules::work::candidate::Candidate;
 
 /// An invariant that doesn't hold, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]

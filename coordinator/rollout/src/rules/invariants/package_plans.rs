@@ -2,8 +2,8 @@
 
 use super::Findings;
 use crate::model::state::{Phase, Rollout, RolloutStatus, State};
-use crate::rules::candidate::Candidate;
-use crate::rules::package_plans::{awaited_groups, indexed_plan};
+use crate::rules::gates::package_plans::{awaited_groups, indexed_plan};
+use crate::rules::work::candidate::Candidate;
 
 pub(super) fn check_plans(state: &State, rollout: &Rollout, found: &mut Findings) {
     let id = rollout.id;

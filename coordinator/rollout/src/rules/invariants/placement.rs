@@ -7,8 +7,8 @@ use rollcall_ident::{Feature, GroupName, NodeId};
 use super::Findings;
 use crate::model::placement::{Lanes, Layout, Placed};
 use crate::model::state::{Absences, Absent, Group, Rollout, State};
-use crate::rules::candidate::Candidate;
-use crate::rules::lanes::{has_lanes, obstacle};
+use crate::rules::gates::lanes::{has_lanes, obstacle};
+use crate::rules::work::candidate::Candidate;
 
 /// Compares the layout with one that is built anew.
 pub(super) fn check_layout(state: &State, group: &Group, found: &mut Findings) {

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::model::state::{DeadlineKey, State};
-use crate::rules::aftermath::awaits_planned_stop;
+use crate::rules::work::aftermath::awaits_planned_stop;
 
 pub(super) fn check_resoaks(state: &State, found: &mut Findings) {
     for (&(id, node), services) in state.resoaks.iter() {

@@ -6,7 +6,7 @@ use super::Findings;
 use crate::model::schedule::MAX_RESULTS;
 use crate::model::state::{Phase, State};
 use crate::model::task::PatchTerms;
-use crate::rules::candidate::Candidate;
+use crate::rules::work::candidate::Candidate;
 
 pub(super) fn check_schedules(state: &State, found: &mut Findings) {
     for rollout in state.rollouts.values().filter(|rollout| rollout.is_active() && rollout.upgrade_terms.is_some()) {

@@ -4,9 +4,9 @@ use super::Findings;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, State, Tally};
 use crate::model::task::{JobKind, Task, TaskQueue};
-use crate::rules::aftermath::{Aftermath, worst_service};
-use crate::rules::suspects::suspected_plan;
-use crate::rules::task_step::TaskStep;
+use crate::rules::gates::task_step::TaskStep;
+use crate::rules::work::aftermath::{Aftermath, worst_service};
+use crate::rules::work::suspects::suspected_plan;
 
 pub(super) fn check_tasks(state: &State, found: &mut Findings) {
     for task in state.tasks.values() {
