@@ -39,7 +39,7 @@ start_machines() {
     install -D -t "$SITE/shared/trial" "$REPOSITORY"/scripts/trial.d/{client,definition}.sh
     mkdir "$SITE/shared/packs" && cp -RL "$PACK_FOLDER" "$SITE/shared/packs"
     # The image offers two versions of Redis, and its sentinel fits only one.
-    rm "$SITE"/apt/*.deb
+    rm "$SITE"/apt/redis*.deb
     publish_downloads "$DOWNLOADS"
     publish_update 1
     ! declare -F before_boot >/dev/null || before_boot

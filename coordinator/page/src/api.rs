@@ -114,7 +114,7 @@ impl Problem {
 
 impl From<Status> for Problem {
     fn from(status: Status) -> Self {
-        let text = status.message().to_owned();
+        let text = status.get_details_localized_message().map_or_else(|| status.message().to_owned(), |it| it.message);
         match status.get_details_error_info() {
             Some(info) if status.code() != Code::Unavailable => Self::refusal(&info.reason, text),
             _ => Self::new(ProblemKind::Unavailable, text),

@@ -108,7 +108,11 @@ impl Route {
             let invalid = || Problem::new(ProblemKind::Invalid, format!("label: {text:?} is not KEY=VALUE"));
             text.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned())).ok_or_else(invalid)
         };
-        let query = Some(v1::UpdatesQuery { packages: words(&self.package), security: !self.kind.is_empty() });
+        let query = Some(v1::UpdatesQuery {
+            packages: words(&self.package),
+            security: !self.kind.is_empty(),
+            is_current: false,
+        });
         let labels = words(&self.label).into_iter().map(label).collect::<Result<_, _>>()?;
         Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only })
     }

@@ -54,6 +54,7 @@ pub use derived::plan::{
 };
 pub use derived::schedule::{schedule_effects, schedule_obstacles};
 pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};
+pub use derived::schedule_warnings::schedule_warnings;
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
     trouble_of_member,
@@ -86,14 +87,15 @@ pub use model::notify::{
 };
 pub use model::placement::SetReport;
 pub use model::policy::{
-    Amount, Closed, Day, FailureAction, Freeze, KeyTooNew, KillAction, Mode, OfflinePolicy, OnDemote, Openness, Order,
-    Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, openness,
+    Amount, Closed, FailureAction, Freeze, KeyTooNew, KillAction, Mode, OfflinePolicy, OnDemote, Openness, Order,
+    Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, day_of, openness,
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::schedule::{
-    GroupOutcome, GroupPart, GroupVerdict, LeftMachine, LeftReason, MachineOutcome, Occurrence, OccurrenceOutcome,
-    OccurrenceResult, PlannedUpgrade, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
-    ScheduleSpec, ScheduleVerb,
+    GroupOutcome, GroupPart, GroupVerdict, LackedUpdate, LeftMachine, LeftReason, MachineOutcome, MachineScan,
+    Occurrence, OccurrenceOutcome, OccurrenceResult, Ping, PlannedUpgrade, Remainder, RemainderKind, Remainders,
+    ScannedUpdate, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleSpec,
+    ScheduleVerb, SealedUrl, SharedRemainder, UpdateObstacle,
 };
 pub use model::state::{
     AfterTurnBack, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack,

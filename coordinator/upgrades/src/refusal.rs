@@ -36,9 +36,16 @@ pub enum Refusal {
         "{version} is the newest version, but its rollout {rollout}{} {fate}\n  \
          wait for a newer one, try again with `rollcall upgrade {group} --to {version}`, or {}",
         other_group.as_ref().map(|other| format!(" in {other}")).unwrap_or_default(),
-        Self::KEEP_VERSION_ADVICE
+        if *is_scheduled { "exclude the package from the schedule" } else { "name the installed version with --to" }
     )]
-    VersionFailed { group: String, version: String, rollout: String, other_group: Option<String>, fate: Fate },
+    VersionFailed {
+        group: String,
+        version: String,
+        rollout: String,
+        other_group: Option<Box<str>>,
+        fate: Fate,
+        is_scheduled: bool,
+    },
     #[error(
         "the rollout {rollout} of {group} ended as stopped, and some members lack its release\n  \
          finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollback {group}`"
@@ -86,9 +93,6 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// How a command does its other work without a version that has failed.
-    pub const KEEP_VERSION_ADVICE: &str = "name the installed version with --to";
-
     /// Its reason in the API.
     #[must_use]
     pub fn name(&self) -> &'static str {

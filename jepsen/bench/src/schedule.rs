@@ -149,6 +149,6 @@ async fn set_schedule(rollcall: &Rollcall) -> Result<()> {
     let length_ms = WINDOW.as_secs() * 1_000;
     let window = Some(v1::Window { start_time: format!("{hour:02}:00"), length_ms, ..Default::default() });
     let spec = Some(v1::ScheduleSpec { window, parallel: PARALLEL, ..Default::default() });
-    rollcall.schedules()?.set(v1::SetScheduleRequest { name: NAME.to_owned(), spec, options: None }).await?;
+    rollcall.schedules()?.set(v1::SetScheduleRequest { name: NAME.to_owned(), spec, ..Default::default() }).await?;
     Ok(())
 }

@@ -119,6 +119,15 @@ running_installation_goes_on() {
     expect_updater_to_skip
 }
 
+# apt-daily.service still downloads, and the blocked job would remove what it has installed.
+patch_cleans_the_cache_in_place_of_the_blocked_updater() {
+    local cache=$SITE/m2/var/cache/apt/archives
+    cp "$SITE/apt/tool_${offered}_all.deb" "$SITE/apt/tool_1_all.deb" "$cache"
+    answers 0 succeeded patch --yes
+    installed=$offered
+    expect '' find "$cache" -name 'tool_*'
+}
+
 installation_at_shutdown_is_still_reported() {
     expect_reported ''
     echo 'Unattended-Upgrade::InstallOnShutdown "true";' >"$SITE/m2/etc/apt/apt.conf.d/99shutdown"
@@ -173,6 +182,7 @@ block_ends_when_the_agent_learns_of_its_removal() {
     expect_updater_to_install
 }
 
-EXCLUSIVE_CASES="updater_is_blocked_until_the_schedule_is_removed running_installation_goes_on installation_at_shutdown_is_still_reported
+EXCLUSIVE_CASES="updater_is_blocked_until_the_schedule_is_removed running_installation_goes_on
+    patch_cleans_the_cache_in_place_of_the_blocked_updater installation_at_shutdown_is_still_reported
     block_lasts_three_days_without_the_cluster_and_through_a_reboot block_ends_with_the_program_of_an_agent_installed_by_hand
     block_ends_with_the_package block_ends_when_the_agent_learns_of_its_removal"

@@ -128,6 +128,7 @@ record_night() {
     for machine in $(<"$SITE/fleet"); do cp "$SITE/$machine/var/log/dpkg.log" "$record/$machine.dpkg.log"; done
     eventually are_messages_delivered
     cp "$SITE/messages" "$record"
+    sed -n 's/^Package: //p' "$SECURITY_LIST" >"$record/security"
     view schedule list nightly >"$record/schedule.json"
     view cluster status >"$record/cluster.json"
     jq -n '$ARGS.named' --arg updates "$updates" --arg noise $noise --arg target $target --arg twin $TWIN --arg members "$MEMBERS" >"$record/night.json"

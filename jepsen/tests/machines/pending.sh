@@ -140,11 +140,16 @@ start_night() {
     rollcall schedule start nightly >/dev/null
 }
 
-# Prints where the night's result has security updates pending, and where they are unknown.
-security_after_night() {
-    eventually expect complete eval 'rollcall schedule list nightly -o json | jq -r ".items[0].occurrences[0].status"' || return
-    rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0] | .summary, .details[]' |
-        sed -n 's/.*security updates are pending on //p; s/.*unknown whether security updates remain/unknown/p'
+night_status() {
+    rollcall schedule list nightly -o json | jq -r '.items[0].occurrences[0].status'
+}
+
+# expect_night STATUS PATTERN: the pattern is for the night's remainders, each as its kind and its updates.
+expect_night() {
+    local query='.items[0].occurrences[0].remainders[]? | select(.kind != "remark") | [.kind, (.updates[]? | .name, .version)] | join(" ")'
+    eventually expect_not running night_status
+    expect "$1" night_status
+    expect "$2" jq -r "$query" <<<"$(rollcall schedule list nightly -o json)"
 }
 
 # The machine has no service, so no soak gives its agent time for a look. Each plan leaves out the blocked update.
@@ -154,12 +159,12 @@ night_names_exactly_the_security_updates_that_remain() {
     refresh_lists
     expect_counts "1 1 0"
     start_night
-    expect '' security_after_night
+    expect_night complete "unmarked_updates tools *"
     publish_security_update slow 6
     start_night --exclude slow
-    expect m1 security_after_night
+    expect_night complete "deferred_updates slow 6*"
     start_night
-    expect '' security_after_night
+    expect_night complete "unmarked_updates tools *"
     # A refresh that fails holds the lock, so the machine finds the update only inside the patch.
     publish_security_update slow 6.1
     on m1 apt-get -qq update -o 'APT::Update::Pre-Invoke::=touch /mnt/locked; while [ -e /mnt/locked ]; do sleep 0.1; done; false' &
@@ -168,12 +173,12 @@ night_names_exactly_the_security_updates_that_remain() {
     eventually answers 0 "patch r* running 0/1" status
     rm "$SITE/shared/locked"
     wait $! || true
-    expect m1 security_after_night
+    expect_night complete "deferred_updates slow 6.1*"
     rollcall schedule remove nightly
 }
 
 # Only a scan calls dpkg-query at the lowest priority.
-night_says_unknown_after_a_slow_or_a_failed_scan() {
+night_waits_for_a_slow_scan_and_says_unknown_after_a_failed_one() {
     [ "$MANAGER" = apt ] || return 0
     on m1 cp /usr/bin/dpkg-query /opt
     install /dev/stdin "$SITE/m1/usr/bin/dpkg-query" <<'END'
@@ -190,18 +195,19 @@ END
     on m1 sh -c 'touch /etc/apt/apt.conf.d/90empty; systemctl restart rollcall-coordinator'
     eventually expect "*still looks*" eval 'rollcall updates 2>&1 || true'
     start_night
-    expect "unknown on m1" security_after_night
     # `doctor` still needs the earlier scan's facts.
-    expect "1 *has not ended yet" pending '"\(.blocked) \(.problem)"'
+    eventually expect "1 *has not ended yet" pending '"\(.blocked) \(.problem)"'
+    expect running night_status
     rm "$SITE/shared/slow-scan"
+    expect_night complete "unmarked_updates tools *"
     expect_counts "0 0 0"
     touch "$SITE/shared/failing-scan"
     publish_security_update slow 6.2
     start_night --exclude slow
-    expect "unknown on m1" security_after_night
+    expect_night incomplete unknown
     on m1 mv /opt/dpkg-query /usr/bin
     start_night
-    expect '' security_after_night
+    expect_night complete "unmarked_updates tools *"
     rollcall schedule remove nightly
 }
 
@@ -271,6 +277,6 @@ idle_agent_does_not_look() {
 PENDING_CASES="refresh_shows_the_updates_and_their_class updates_are_named_and_a_held_one_counts_apart
     installation_by_hand_shows_the_units_on_replaced_files restart_shows_while_another_program_has_the_lock
     patch_leaves_evidence_and_a_blocked_update query_is_answered_while_a_patch_installs
-    night_names_exactly_the_security_updates_that_remain night_says_unknown_after_a_slow_or_a_failed_scan
+    night_names_exactly_the_security_updates_that_remain night_waits_for_a_slow_scan_and_says_unknown_after_a_failed_one
     unfinished_installation_stays_pending agent_that_starts_with_broken_settings_says_so_and_scans_after_the_repair
     due_reboot_and_other_updaters_show idle_agent_does_not_look"

@@ -4,11 +4,6 @@
 # shellcheck source=/dev/null
 . schedules.sh
 
-# set_schedule OPTION…: its window does not open during the test.
-set_schedule() {
-    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --yes "$@" >/dev/null
-}
-
 # set_policy GROUP LINE…
 set_policy() {
     printf '%s\n' '[group]' "name = \"$1.default\"" '[policy]' "${@:2}" | rollcall group apply -f - >/dev/null
@@ -48,12 +43,14 @@ group_is_left_for_a_hold_an_exclusion_or_a_lack_of_security_updates() {
     set_schedule --exclude 'sho*'
     run_occurrence complete
     expect_groups 'shop.default withheld: *shop, which the schedule excludes'
+    mark_as_security base-files any
     set_schedule --security
     run_occurrence complete
     expect_groups 'shop.default withheld: *none of its packages has a security update'
     mark_as_security shop 3
     set_policy shop 'scheduled_upgrades = false'
-    run_occurrence complete
+    run_occurrence incomplete
+    answers 0 "m1, m2: security updates are pending (shop 3), because they wait for*rollcall upgrade shop.default" schedule list nightly
     expect_installed shop 2 2
     set_policy shop 'scheduled_upgrades = true'
     run_occurrence complete

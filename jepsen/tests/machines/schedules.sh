@@ -9,6 +9,11 @@ occurrences() {
     rollcall schedule list nightly -o json | jq -r "[.items[0].occurrences[].$1] | join(\" \")"
 }
 
+# set_schedule OPTION…: its window does not open during the test.
+set_schedule() {
+    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --yes "$@" >/dev/null
+}
+
 # run_occurrence STATUS
 run_occurrence() {
     rollcall schedule start nightly

@@ -44,7 +44,7 @@ ship_for_apt() {
 
 # rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
 ship_for_dnf() {
-    printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "AutoReqProv: no" \
+    printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: ${architecture/all/noarch}" "AutoReqProv: no" \
         "Provides: /bin/sh $provides" "$further_fields" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
         %description %install "cp -a $files/. %{buildroot}" %pre "${before_install:-:} || exit 1" \
         "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" "$further_scripts" \

@@ -341,7 +341,8 @@ fn no_file_names_the_machine_it_was_written_on() {
     for file in source_files(&[]) {
         let text = text_of(&file);
         for mark in &marks {
-            assert!(!text.contains(mark.as_str()), "{} names {mark}", file.display());
+            let begins_path = |(at, _): (usize, &str)| !text[..at].ends_with(char::is_alphanumeric);
+            assert!(!text.match_indices(mark.as_str()).any(begins_path), "{} names {mark}", file.display());
         }
     }
 }

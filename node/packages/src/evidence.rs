@@ -11,10 +11,13 @@ use crate::error::{Error, Result};
 use crate::history::Entry;
 use crate::manager::Installed;
 use crate::plan::Change;
-use crate::store::{append_lines, entries_of, load_json, remove_file, store_json};
+use crate::store::{append_lines, entries_of, load_json, remove_file, store_json, store_text, text_of};
 use crate::transaction::Folders;
 
 const BASELINE_FILE: &str = "baseline.json";
+
+/// Has the id of the machine's last installation, also after the cluster has heard of it.
+const LAST_ID_FILE: &str = "last";
 
 /// BOUND: the records that wait for the cluster. The oldest give way.
 const MAX_RECORDS: usize = 1_000;
@@ -65,6 +68,7 @@ impl Baseline {
             let group = Some(folders.group.clone()).filter(|_| !folders.is_of_patches());
             let rollout = entry.occasion.rollout.clone();
             store_json(&file_of(folder, id), &Installation { id, rollout, group, has_failed, changes })?;
+            store_text(&folder.join(LAST_ID_FILE), &id.to_string())?;
             records_in(folder)?.iter().rev().skip(MAX_RECORDS).try_for_each(|file| remove_file(file))?;
         }
         // CRASH: before this, the next run records the same changes again. None is lost.
@@ -73,6 +77,10 @@ impl Baseline {
 }
 
 impl Installation {
+    pub(crate) fn last_id(folders: &Folders) -> Option<u64> {
+        text_of(folders.installations.as_ref()?.join(LAST_ID_FILE)).ok()?.parse().ok()
+    }
+
     /// The oldest record in the folder.
     ///
     /// # Errors

@@ -103,6 +103,12 @@ pub trait Manager {
     /// The newer versions of all installed packages, in the present lists.
     fn updates(&self, installed: &Installed, asker: Asker) -> Result<Updates>;
 
+    /// Whether any of the present lists says which of its updates are security updates.
+    fn marks_security_updates(&self) -> Result<bool>;
+
+    /// Whether any of the present lists has a version of the package.
+    fn has_source_for(&self, name: &str) -> Result<bool>;
+
     /// Records which sources the installed packages follow, unless the manager does that itself.
     fn remember_sources(&self) -> Result<()>;
 

@@ -6,8 +6,22 @@ const UNKNOWN_ID: &str = "linux";
 /// The distribution, its release and the architecture, such as `debian-12/amd64`. It changes with a release upgrade.
 #[must_use]
 pub fn platform() -> String {
-    let read = std::fs::read_to_string;
-    platform_in(&read("/etc/os-release").or_else(|_| read("/usr/lib/os-release")).unwrap_or_default())
+    platform_in(&os_release())
+}
+
+/// The real path of `os-release`.
+pub(crate) fn os_release_file() -> String {
+    std::fs::canonicalize("/etc/os-release").map_or("/usr/lib/os-release".to_owned(), |path| path.display().to_string())
+}
+
+pub(crate) fn os_release() -> String {
+    std::fs::read_to_string(os_release_file()).unwrap_or_default()
+}
+
+/// A value of `os-release`, with only the characters of a name.
+pub(crate) fn value_in(os_release: &str, key: &str) -> Option<String> {
+    let value = os_release.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='))?;
+    Some(value.chars().filter(|it| it.is_ascii_alphanumeric() || "._-".contains(*it)).collect())
 }
 
 /// The platform for which this machine's packages are built. Oracle Linux has a platform for each minor release, but their
@@ -34,10 +48,7 @@ pub(crate) fn is_other_release(other: &str) -> bool {
 }
 
 fn name(os_release: &str, architecture: &str) -> String {
-    let value = |key: &str| {
-        let value = os_release.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='))?;
-        Some(value.chars().filter(|it| it.is_ascii_alphanumeric() || "._-".contains(*it)).collect::<String>())
-    };
+    let value = |key: &str| value_in(os_release, key);
     let id = value("ID").unwrap_or_else(|| UNKNOWN_ID.to_owned());
     let mut release = value("VERSION_ID").or_else(|| value("VERSION_CODENAME")).unwrap_or_default();
     // The minor releases of these distributions share their repositories.

@@ -2,11 +2,16 @@
 
 use std::ffi::OsStr;
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom};
+use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
 
 use rustix::fs::{MemfdFlags, memfd_create};
+use rustix::io::retry_on_intr;
+use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
 
 use crate::error::{Error, Result};
 
@@ -42,15 +47,49 @@ pub(crate) fn tool<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<
 ///
 /// The output goes to a file, because a pipe would stay open while a background process has it.
 pub(crate) fn run(command: &mut Command) -> Result<Ended> {
-    let mut attempt = || -> std::io::Result<Ended> {
-        let mut file = File::from(memfd_create("output", MemfdFlags::CLOEXEC)?);
-        let code = command.stdout(file.try_clone()?).stderr(file.try_clone()?).status()?.code();
-        let mut bytes = Vec::new();
-        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(MAX_OUTPUT_BYTES)))?;
-        file.take(MAX_OUTPUT_BYTES).read_to_end(&mut bytes)?;
-        Ok(Ended { code, text: String::from_utf8_lossy(&bytes).into_owned() })
+    run_until(command, |mut child, _| child.wait())
+}
+
+/// Like [`run`]. After each `interval`, `may_go_on` gets the output. The command is killed if it returns false.
+pub(crate) fn run_watched(
+    command: &mut Command,
+    interval: Duration,
+    mut may_go_on: impl FnMut(&str) -> bool,
+) -> Result<Ended> {
+    run_until(command, |mut child, output| {
+        let pid = Pid::from_child(&child);
+        let (exit_signal, exit) = mpsc::channel::<()>();
+        // The child stays a zombie until `wait`, so the kill can't reach another process.
+        std::thread::spawn(move || {
+            let _closed_at_exit = exit_signal;
+            retry_on_intr(|| waitid(WaitId::Pid(pid), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT))
+        });
+        while exit.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+            if !may_go_on(&end_of(output)?) {
+                child.kill()?;
+            }
+        }
+        child.wait()
+    })
+}
+
+fn run_until(command: &mut Command, wait: impl FnOnce(Child, &File) -> io::Result<ExitStatus>) -> Result<Ended> {
+    let attempt = || -> io::Result<Ended> {
+        let file = File::from(memfd_create("output", MemfdFlags::CLOEXEC)?);
+        let child = command.stdout(file.try_clone()?).stderr(file.try_clone()?).spawn()?;
+        let code = wait(child, &file)?.code();
+        Ok(Ended { code, text: end_of(&file)? })
     };
     attempt().map_err(|error| cannot_run(command, &error))
+}
+
+/// It leaves the file's position to the command.
+fn end_of(output: &File) -> io::Result<String> {
+    let size = output.metadata()?.len();
+    let start = size.saturating_sub(MAX_OUTPUT_BYTES);
+    let mut bytes = vec![0; usize::try_from(size - start).unwrap_or_default()];
+    output.read_exact_at(&mut bytes, start)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The output of a query whose exit code 1 means that nothing matches.
@@ -73,7 +112,7 @@ pub(crate) fn read(command: &mut Command) -> Result<String> {
     Err(Error::Failed(format!("{} failed: {}", command.get_program().display(), last_line(&errors))))
 }
 
-pub(crate) fn cannot_run(command: &Command, error: &std::io::Error) -> Error {
+pub(crate) fn cannot_run(command: &Command, error: &io::Error) -> Error {
     Error::Failed(format!("can't run {}: {error}", command.get_program().display()))
 }
 

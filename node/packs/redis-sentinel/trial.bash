@@ -9,6 +9,7 @@ max_gap=3
 drain_hands_over=true
 config_file=/etc/$flavor/$flavor.conf
 traps="unwritable_file replaced_file denied_replicaof renamed_config failed_promotion silent_sentinel dead_sentinel every_replica_needed ${TRIAL_SECURE:+missing_masterauth}"
+[ -n "${TRIAL_SECURE:-}${TRIAL_NAMED:-}" ] || traps+=' busy_primary'
 traps+=' unsaved_user no_replica'
 
 set_up() {
@@ -179,6 +180,25 @@ unsaved_user() {
     on_servers acl setuser shop on '>word'
     expect_no_handover unsaved-user
     on_servers acl deluser shop
+}
+
+# Between the two questions of a replica's check, the primary takes more than max_lag_bytes, and the replica copies that.
+busy_primary() {
+    local address primary replica
+    for address in $ADDRESSES; do
+        if is_primary "$address"; then primary=$address; else replica=m${address##*.}; fi
+    done
+    install -D /dev/stdin "$SITE/$replica/usr/local/bin/$flavor-cli" <<SCRIPT
+#!/bin/sh
+case "\$*" in *$primary*6379*)
+    head -c 8M /dev/zero | /usr/bin/$flavor-cli -h $primary -x set large
+    printf 'del large\nwait 2 3000\n' | /usr/bin/$flavor-cli -h $primary
+    touch /var/lib/$flavor/was-busy
+esac >/dev/null </dev/null
+exec /usr/bin/$flavor-cli "\$@"
+SCRIPT
+    rollcall run --group "$GROUP" --nodes "$replica" --restart --yes --timeout 1m -- true
+    on "$replica" rm "/usr/local/bin/$flavor-cli" "/var/lib/$flavor/was-busy"
 }
 
 # The release that accepts the risk gets its turn on the primary that refuses all others.

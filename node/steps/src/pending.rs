@@ -41,6 +41,12 @@ pub struct PendingUpdates {
     pub groups_with_updates: Vec<String>,
     /// The last patch could not refresh a source.
     pub has_dead_source: bool,
+    /// No source marks its security updates.
+    pub lacks_security_source: bool,
+    /// The package that owns `os-release`, if no source offers it.
+    pub unoffered_system_package: String,
+    /// The last day of the release's support, as `YYYY-MM-DD`. Empty if the machine records none.
+    pub support_ends_on: String,
 }
 
 /// A part of what one run of the package manager has changed.

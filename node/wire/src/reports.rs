@@ -145,6 +145,9 @@ pub fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
         package_groups: pending.package_groups,
         groups_with_updates: pending.groups_with_updates,
         has_dead_source: pending.has_dead_source,
+        lacks_security_source: pending.lacks_security_source,
+        unoffered_system_package: pending.unoffered_system_package,
+        support_ends_on: pending.support_ends_on,
     }
 }
 

@@ -269,6 +269,14 @@ features! {
         PacemakerFacts,
         /// A patch's result names the packages' scripts that have failed without failing it.
         FailedScripts,
+        /// A schedule's upgrade has the patience of a patch with a slow turn.
+        OnePatience,
+        /// An occurrence ends with a scan of each machine, and records what that still lacks.
+        Remainders,
+        /// A receiver can be mail, and a schedule can have a ping.
+        MailAndPings,
+        /// A window can open on the nth or the last such weekday of a month.
+        MonthlyCalendars,
     }
 }
 

@@ -9,6 +9,7 @@
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
 mod access;
+mod calendar;
 mod databases;
 mod endpoint;
 mod escape;
@@ -40,6 +41,7 @@ mod version;
 mod written;
 
 pub use access::{KeyId, Pattern, SecretHash, UserName};
+pub use calendar::{Day, Days, Length, StartTime, Week};
 pub use databases::is_database;
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;

@@ -1,9 +1,12 @@
 //! `rollcall schedule`: the times at which the cluster patches its machines by itself.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
-use rollcall_ident::{Millis, UserName};
+use rollcall_ident::{Length, UserName};
 use rollcall_proto::v1;
 
+use crate::commands::notify::settings::read_if_named;
 use crate::commands::task::{MachineArgs, RuleArgs, job_timeout_arg};
 use crate::commands::window::WindowArgs;
 use crate::display::output::View as _;
@@ -22,7 +25,8 @@ pub enum ScheduleCommand {
     #[command(after_help = "\
 Examples:
   rollcall schedule set nightly --start 03:00 --length 3h --time-zone Europe/Berlin
-  rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3")]
+  rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3
+  rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt")]
     Set(Box<SetArgs>),
     /// Show the schedules, or the recent occurrences of one
     #[command(after_help = "Example:\n  rollcall schedule list nightly")]
@@ -63,12 +67,18 @@ pub struct SetArgs {
     /// The default, for a command line that was written for `rollcall patch`
     #[arg(long, hide = true, conflicts_with = "keep_old_kernels")]
     remove_old_kernels: bool,
-    /// How long a machine may have a security update pending, or old package lists, before that is a concern
+    /// How long a machine may have a security update pending, or be unknown, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
-    overdue_after: Millis,
+    overdue_after: Length,
     /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights
     #[arg(long)]
     exclusive: bool,
+    /// Call the secret URL in this file (mode 0600) after each occurrence that needs nobody; needs an admin [default: keep it]
+    #[arg(long, value_name = "FILE")]
+    ping_url_file: Option<PathBuf>,
+    /// Remove the ping
+    #[arg(long, conflicts_with = "ping_url_file")]
+    no_ping: bool,
     #[command(flatten)]
     machines: MachineArgs,
     #[command(flatten)]
@@ -99,7 +109,7 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     if let Some(warning) = window.time_zone.as_deref().and_then(time_zone_warning) {
         app.output.note(&warning);
     }
-    if args.overdue_after.0 == 0 {
+    if args.overdue_after.0.0 == 0 {
         return Err(Failure::Usage("--overdue-after 0s: expected a duration above zero, like 14d".to_owned()));
     }
     let (nodes, labels) = args.machines.selector.to_wire();
@@ -109,13 +119,23 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         labels,
         patch: Some(args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app)),
         parallel: args.machines.parallel.unwrap_or(1),
-        overdue_after_ms: args.overdue_after.0,
+        overdue_after_ms: args.overdue_after.0.0,
         exclusive: args.exclusive,
     });
     let name = args.name.to_string();
-    let mut request = v1::SetScheduleRequest { name, spec, options: Some(args.write.for_follow_up().into_wire()) };
+    let mut request = v1::SetScheduleRequest {
+        name,
+        spec,
+        options: Some(args.write.for_follow_up().into_wire()),
+        ping_url: read_if_named("ping URL", args.ping_url_file.as_deref())?,
+        remove_ping: args.no_ping,
+    };
     let preview = app.client.call(request.clone(), async |channel, it| schedules(channel).preview(it).await).await?;
     let mut view = SchedulePreviewView::from(preview);
+    // An older peer would set the schedule without the ping.
+    if !request.ping_url.is_empty() && !view.schedule.has_ping {
+        return Err(Failure::peer_too_old("--ping-url-file"));
+    }
     args.consent.show(&view.to_table(app.output.page()), app)?;
     if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {
         return app.output.show_change(&view, "this was a dry run; nothing was changed");

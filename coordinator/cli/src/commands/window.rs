@@ -1,13 +1,13 @@
 //! `rollcall window`: manages maintenance windows.
 
 use clap::{Args, Subcommand};
-use rollcall_ident::{GroupName, Millis, WindowId};
+use rollcall_ident::{Days, GroupName, Length, StartTime, WindowId};
 use rollcall_proto::v1;
 
 use crate::display::view::{At, Changed, GroupWindowsView, List, WindowAddedView};
 use crate::input::args::{ListArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
-use crate::input::maintenance::{Day, StartTime, Window, time_zone_warning};
+use crate::input::maintenance::{Window, time_zone_warning};
 use crate::remote::app::App;
 use crate::remote::client::{read_options, windows};
 
@@ -54,17 +54,17 @@ Examples:
 /// One window.
 #[derive(Debug, Args)]
 pub struct WindowArgs {
-    /// Days on which it opens: mon, tue, wed, thu, fri, sat, sun [default: every day]
-    #[arg(long, value_name = "DAY,…", value_delimiter = ',')]
-    pub days: Vec<Day>,
+    /// Days on which it opens, like sat,sun or mon-fri, or once a month, like 2nd-tue or last-sun [default: every day]
+    #[arg(long, value_name = "DAY,…")]
+    pub days: Vec<Days>,
 
-    /// Start time in the window's time zone
+    /// Start time in the window's time zone, like 03:00 or 3am
     #[arg(long, value_name = "HH:MM")]
     pub start: StartTime,
 
-    /// Length, like 2h
+    /// Length, like 2h or 90min
     #[arg(long, value_name = "DURATION")]
-    pub length: Millis,
+    pub length: Length,
 
     /// Time zone of the days and start time, like Europe/Berlin [default: UTC]
     #[arg(long, value_name = "ZONE")]
@@ -74,7 +74,8 @@ pub struct WindowArgs {
 impl WindowArgs {
     pub fn into_window(self) -> Result<Window, Failure> {
         let Self { days, start, length, time_zone } = self;
-        let window = Window { days, start_time: start, length, time_zone };
+        let days = days.into_iter().flat_map(|days| days.0).collect();
+        let window = Window { days, start_time: start, length: length.0, time_zone };
         window.check().map_err(|(key, problem)| {
             Failure::Usage(format!("--{}: {problem}", key.trim_end_matches("_time").replace('_', "-")))
         })?;

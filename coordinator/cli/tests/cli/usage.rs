@@ -22,7 +22,7 @@ fn usage_errors_exit_with_2_and_name_the_cause() {
         ("node set-health redis-1 sick", "healthy, unhealthy, auto"),
         ("package promote acme/redis/7.2.1/20261130101500", "CHANNEL"),
         ("package promote a/b/1/20261130101500 a/c stable", "origin/name/version/release"),
-        ("window add redis.default --start 2am --length 2h", "HH:MM"),
+        ("window add redis.default --start 2 --length 2h", "like 03:00"),
         ("window add redis.default --start 02:00 --length 25h", "--length: 1d1h is too long"),
         ("window add redis.default --start 02:00 --length 2h --days monday", "expected mon, tue"),
         ("window add redis.default --start 02:00 --length 2h --days mon,mon", "--days: names mon twice"),

@@ -103,7 +103,7 @@ pub fn tone_of(word: &str) -> (&'static str, &'static str) {
         "failed" | "unhealthy" | "critical" | "error" | "blocked" | "blocking" | "departed" | "unreachable"
         | "not_drained" => ("bad", "✕"),
         "paused" | "held" | "warning" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
-        "left" | "left_for_later" | "incomplete" => ("warn", "!"),
+        "left" | "left_for_later" | "incomplete" | "lacking" => ("warn", "!"),
         "awaiting_approval" | "awaiting_promotion" | "decision" | "unknown" => ("warn", "?"),
         "missed" | "halted" => ("bad", "⊘"),
         "frozen" => ("idle", "∗"),

@@ -93,7 +93,7 @@ impl MachineUpdates {
 impl UpdateReport {
     /// Adds an answer. `now` is in seconds since 1970.
     pub fn add(&mut self, mut answer: v1::NodeUpdates, now: i64) {
-        let v1::UpdateList { counts, packages, more_packages, matched_patterns } =
+        let v1::UpdateList { counts, packages, more_packages, matched_patterns, .. } =
             answer.list.take().unwrap_or_default();
         self.matched_patterns.extend(matched_patterns);
         let places = packages.into_iter().map(|update| self.place_of(update)).collect();
@@ -182,7 +182,7 @@ impl UpdateReport {
             return csv_line([node, "", "", "", "", "", status, "", &note]);
         }
         let line =
-            |v1::PackageUpdate { name, source, installed, offered, class, status, units, barred }: &v1::PackageUpdate| {
+            |v1::PackageUpdate { name, source, installed, offered, class, status, units, barred, .. }: &v1::PackageUpdate| {
                 let notes: Vec<&str> = gap.as_deref().into_iter().chain([barred.as_str()]).filter(|note| !note.is_empty()).collect();
                 csv_line([node, name, source, installed, offered, class, status, &units.join(" "), &notes.join("; ")])
             };

@@ -85,7 +85,7 @@ impl Planning {
             let (history, _) =
                 history::fetch(&[other.name], &other.stored, &self.choice.pins.own.package, cluster).await?;
             let check = if groups.contains(name) { History::check_moved } else { History::check_related };
-            check(&history, &self.group.name, &moves, self.choice.manager)?;
+            check(&history, &self.group.name, &moves, self.choice.manager, self.group.is_scheduled)?;
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ impl Transition<'_> {
             AlarmKey::WaitingLocks | AlarmKey::TaskOpenness(_) => {}
             // Its absence makes the schedule read its calendar.
             AlarmKey::Schedule(_) => {}
-            AlarmKey::UpgradeTime(rollout) => self.leave_waiting_members(rollout),
+            AlarmKey::UpgradeTime(rollout) => self.leave_waiting_machines(rollout),
             AlarmKey::ReleaseNode(node) => self.end_hold(node),
             AlarmKey::BringNodeIn(node) => self.end_repair(node),
         }
@@ -71,8 +71,7 @@ impl Transition<'_> {
             DeadlineKey::RebootTimeout(rollout, node) => self.give_up_waiting_for(rollout, node),
             DeadlineKey::ProgressDeadline(rollout) => self.time_out_progress(rollout),
             DeadlineKey::IdlePatch(rollout) => self.leave_waiting_machines(rollout),
-            DeadlineKey::Patience(task, node) if self.state.tasks.contains_key(&task) => self.end_delay(task, node),
-            DeadlineKey::Patience(rollout, node) => self.end_delay_of_member(rollout, node),
+            DeadlineKey::Patience(rollout, node) => self.end_delay(rollout, node),
             DeadlineKey::Delay(rollout) => {
                 let now = self.now;
                 let Some(rollout) = self.state.rollouts.get_mut(&rollout) else { return };

@@ -44,6 +44,7 @@ use crate::model::answer::{MaintenanceRejection, Reason, Rejection, Reply};
 use crate::model::history::{Event, HistoryRecord};
 use crate::model::log::{Actor, Command, LogEntry, Stamp};
 use crate::model::notify::NotifyCommand;
+use crate::model::schedule::ScheduleVerb;
 use crate::model::state::{RolloutKind, State};
 use crate::rules::cluster::level::feature_of_command;
 use crate::rules::releases::downgrade::Choice;
@@ -326,6 +327,9 @@ fn may_emit_no_event(command: &Command) -> bool {
             **command,
             NotifyCommand::Add { .. } | NotifyCommand::Change { .. } | NotifyCommand::Remove { .. }
         );
+    }
+    if let Command::Schedule(command) = command {
+        return matches!(command.verb, ScheduleVerb::NoteScans { .. } | ScheduleVerb::NotePing { .. });
     }
     if let Command::Alerts(command) = command {
         return !command.is_from_admin();

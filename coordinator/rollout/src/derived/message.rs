@@ -8,6 +8,7 @@ use crate::derived::explain::{
     remains_in_words, shown_status, suspects_advice, task_advice,
 };
 use crate::derived::plan::{changes, task_notes};
+use crate::derived::remedies::remedies_of_result;
 use crate::derived::status::lock_waits_for;
 use crate::model::concern::ConcernKind;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
@@ -68,8 +69,8 @@ impl Notice {
                 )
             }
             Topic::Occurrence { schedule, result } => {
-                let advice = Advice::see(format!("rollcall schedule list {schedule}"));
-                (result.details().join("; "), advice.into(), String::new())
+                let list = Advice::see(format!("rollcall schedule list {schedule}"));
+                (result.news().join("; "), remedies_of_result(state, schedule, result).or(list), String::new())
             }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);

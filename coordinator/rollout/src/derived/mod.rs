@@ -13,6 +13,8 @@ pub(crate) mod message;
 pub(crate) mod orders;
 pub(crate) mod plan;
 pub(crate) mod remarks;
+pub(crate) mod remedies;
 pub(crate) mod schedule;
 pub(crate) mod schedule_history;
+pub(crate) mod schedule_warnings;
 pub(crate) mod status;

@@ -84,7 +84,7 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
 /// What no occurrence can do without a person.
 #[must_use]
 pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> Vec<String> {
-    let mut open = OpenMachines::during(state, schedule.spec.window.openings(now), Vec::new());
+    let mut open = OpenMachines::during(state, schedule.openings_for_groups(state, now), Vec::new());
     let mut remarks = Remarks::default();
     for node in schedule.machines_in(state) {
         if !open.include(node) {

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{RolloutId, StableSort as _, natural_key};
 
-use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Schedule};
+use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Remainder, Schedule};
 use crate::model::state::{Node, State};
 use crate::rules::occurrence::groups::why_not_upgraded;
 
@@ -23,8 +23,9 @@ pub fn machines_worst_first<'a>(state: &'a State, schedule: &'a Schedule) -> Vec
     let mut machines: Vec<&Node> = schedule.machines_in(state).collect();
     machines.stable_sort_by_key(|node| {
         let marks = schedule.marks.get(&node.id).into_iter().flatten();
-        let mut outcomes: Vec<MachineOutcome> = marks.map(|mark| mark.outcome.min(MachineOutcome::Changed)).collect();
-        outcomes.resize(schedule.results.len(), MachineOutcome::Changed);
+        let well = MachineOutcome::Changed.rank();
+        let mut outcomes: Vec<u8> = marks.map(|mark| mark.outcome.rank().min(well)).collect();
+        outcomes.resize(schedule.results.len(), well);
         (outcomes, natural_key(node.name.as_str()))
     });
     machines
@@ -49,12 +50,31 @@ pub fn machine_results(state: &State, schedule: &Schedule, node: &Node) -> Vec<M
             Some(mark) => MachineResult {
                 status: mark.outcome.to_string(),
                 rollout: mark.rollout.filter(has_step),
-                detail: detail_of(state, result, node, *mark),
+                detail: remainders_in_words(schedule, result, node, *mark)
+                    .unwrap_or_else(|| detail_of(state, result, node, *mark)),
             },
             None => without_step("not_covered".to_owned(), "the schedule has no record of it".to_owned()),
         }
     });
     running.chain(ended).collect()
+}
+
+/// Only the last result has the remainders of all machines.
+fn remainders_in_words(
+    schedule: &Schedule,
+    result: &OccurrenceResult,
+    node: &Node,
+    mark: MachineMark,
+) -> Option<String> {
+    let remainders: Vec<&Remainder> = if schedule.last_run().is_some_and(|last| std::ptr::eq(last, result)) {
+        schedule.remainders_of(node.id).iter().filter(|remainder| !remainder.is_unconfirmed).collect()
+    } else {
+        let listed = result.remainders.listed.iter().filter(|shared| shared.nodes.contains(&node.name));
+        listed.map(|shared| &shared.remainder).collect()
+    };
+    let troubles = remainders.iter().filter(|remainder| remainder.kind.is_trouble()).map(ToString::to_string);
+    Some(Vec::from_iter(troubles).join("; "))
+        .filter(|words| !words.is_empty() && mark.outcome != MachineOutcome::Failed)
 }
 
 fn detail_of(state: &State, result: &OccurrenceResult, node: &Node, mark: MachineMark) -> String {
@@ -76,7 +96,8 @@ fn detail_of(state: &State, result: &OccurrenceResult, node: &Node, mark: Machin
             None => "it was left, and the result does not have the reason",
         },
         MachineOutcome::Failed => "its step has failed, or it was not well afterwards",
-        MachineOutcome::Unknown => "it could not read a source, so some updates are unknown",
+        MachineOutcome::Unknown => "some of its updates are unknown",
+        MachineOutcome::Lacking => "it lacks security updates",
         MachineOutcome::Out => "it was out",
         MachineOutcome::Changed if mark.rollout == result.occurrence.patch => "it was patched",
         MachineOutcome::Changed => "it was upgraded",

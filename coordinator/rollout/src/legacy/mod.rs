@@ -1,11 +1,13 @@
-//! What exists only to apply feature levels 1 to 5 as the released versions do.
+//! What exists only to apply earlier feature levels as the released versions do.
 //!
 //! In a cluster that began at today's level, a call into this module has no effect or is never reached.
 
 mod digests;
 mod disruptions;
 mod lock_soak;
+mod occurrences;
 mod requests;
+mod slow_members;
 mod step_soak;
 mod steps;
 mod wording;
@@ -16,6 +18,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 pub(crate) use digests::reached_digest;
 pub(crate) use disruptions::{cost, reboots, stored_scope};
 pub(crate) use lock_soak::{LockSoak, lock_waits_for};
+pub(crate) use occurrences::{has_trouble, names_no_obstacle};
 pub(crate) use requests::Requests;
 pub(crate) use step_soak::StepSoak;
 pub(crate) use steps::{forget_removed_steps, keep_removed_step, restore_step, scan_steps, sorts_by_bytes};

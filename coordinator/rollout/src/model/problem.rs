@@ -1,6 +1,6 @@
 //! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
-//! peer's full disk, so it logs the start and the end of each. Three warnings are problems too: the reminder, a degraded group, and
-//! hooks that lack a guard for data.
+//! peer's full disk, so it logs the start and the end of each. Some warnings are problems too: the reminder, a degraded group,
+//! hooks that lack a guard for data, and overdue updates that a person has withheld.
 
 use std::fmt;
 
@@ -20,6 +20,9 @@ pub(crate) const DEGRADED_CHECK: &str = "degraded";
 
 /// The check for hooks from an older pack. It is a problem only if they lack a guard for data. Since feature level 10.
 pub(crate) const OUTDATED_PACK_CHECK: &str = "pack_outdated";
+
+/// The checks for overdue machines that a person holds or has taken out. They find some since feature level 10.
+pub(crate) const WITHHELD_CHECKS: [&str; 2] = ["updates_held", "machines_out"];
 
 /// Names a problem from its start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
@@ -57,7 +60,8 @@ pub struct ProblemChanges {
 impl ProblemKey {
     /// Whether it is only a warning of `doctor`.
     pub(crate) fn is_decision(&self) -> bool {
-        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK].contains(&self.check.as_str())
+        let check = self.check.as_str();
+        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK].contains(&check) || WITHHELD_CHECKS.contains(&check)
     }
 
     pub(crate) fn of_degraded(group: &GroupName) -> Self {

@@ -1,7 +1,7 @@
 //! Parses the script commands that become log entries: operator commands and machine events.
 
 use rollcall_ident::{GroupName, Millis, PeerId, WallTime};
-use rollcall_rollout::{Applied, Command, Day, GroupPatch, PeerFacts, PeerStanding, PolicyPatch, RolloutVerb, Window};
+use rollcall_rollout::{Applied, Command, GroupPatch, PeerFacts, PeerStanding, PolicyPatch, RolloutVerb, Window};
 
 use crate::support::{MIDNIGHT, World, release};
 
@@ -173,7 +173,7 @@ pub fn window(spec: &[&str]) -> Window {
     let days: Vec<&str> = if days == "daily" { Vec::new() } else { days.split(',').collect() };
     let (hour, minute) = start.split_once(':').unwrap();
     Window {
-        days: days.into_iter().map(|day| day.parse::<Day>().unwrap()).collect(),
+        days: days.into_iter().map(|day| day.parse::<rollcall_ident::Day>().unwrap()).collect(),
         start_minute: hour.parse::<u32>().unwrap() * 60 + minute.parse::<u32>().unwrap(),
         length: length.parse().unwrap(),
         time_zone: zone.first().unwrap_or(&"UTC").to_string(),

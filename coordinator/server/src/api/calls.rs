@@ -300,6 +300,14 @@ impl Api {
         if feature.is_in(level) { Ok(()) } else { Err(level_too_low(field, feature, level)) }
     }
 
+    /// Refuses a monthly window while an older peer could not read it.
+    ///
+    /// # Errors
+    /// As for [`Self::expect_feature`].
+    pub fn expect_calendar(&self, window: &rollcall_rollout::Window) -> Result<(), Status> {
+        if window.is_monthly() { self.expect_feature(Feature::MonthlyCalendars, "window.days") } else { Ok(()) }
+    }
+
     /// Estimates the current cluster time, for displaying durations.
     pub fn now(&self, consensus: &Consensus, view: &View) -> Stamp {
         self.clock.now(consensus, view)

@@ -249,7 +249,7 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
     Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
 }
 
-fn of_schedules(state: &State) -> [Family; 4] {
+fn of_schedules(state: &State) -> [Family; 5] {
     let seconds = |at: WallTime| (at.0 / 1_000).try_into().unwrap_or_default();
     let last = state.schedules().iter().filter_map(|(name, schedule)| {
         let last = schedule.results.last()?;
@@ -269,7 +269,18 @@ fn of_schedules(state: &State) -> [Family; 4] {
     let next = working.filter_map(|(name, schedule)| {
         Some((vec![("schedule", name.to_string())], seconds(schedule.next_opening(state.now().wall_time)?)))
     });
+    let of_last_run =
+        state.schedules().iter().filter_map(|(name, schedule)| Some((name, &schedule.last_run()?.remainders)));
+    let machines = of_last_run.flat_map(|(name, left)| {
+        [("lacking", left.lacking_count), ("unknown", left.unknown_count), ("needs_person", left.needing_person_count)]
+            .map(|(kind, count)| (vec![("schedule", name.to_string()), ("kind", kind.to_owned())], count.into()))
+    });
     [
+        Family {
+            name: "rollcall_schedule_machines",
+            help: "The machines that lacked security updates, were unknown or needed a person after the last occurrence that has run",
+            values: machines.collect(),
+        },
         Family {
             name: "rollcall_schedule_last_timestamp_seconds",
             help: "When the schedule's last ended occurrence was due",
@@ -303,7 +314,10 @@ fn of_left_machines(state: &State) -> Family {
 fn of_unknown_updates(state: &State) -> Family {
     let values = state.nodes().values().filter_map(|node| {
         let pending = node.pending.as_deref()?;
-        let is_unknown = !pending.problem.is_empty() || pending.has_dead_source || node.session().is_none();
+        let is_unknown = !pending.problem.is_empty()
+            || pending.has_dead_source
+            || pending.unoffered_system_package.is_some()
+            || node.session().is_none();
         Some((vec![("node", node.name.to_string())], i64::from(is_unknown)))
     });
     let help = "1 if the agent could not look for updates or refresh a source, or is away";

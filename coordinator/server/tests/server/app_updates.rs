@@ -39,7 +39,7 @@ async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
     let unmanaged = Session::open(&host.address, Identity::new(4, "web.default").hello()).await.unwrap();
     unmanaged.beat();
 
-    let query = Some(v1::UpdatesQuery { packages: vec!["openssl".to_owned()], security: true });
+    let query = Some(v1::UpdatesQuery { packages: vec!["openssl".to_owned()], security: true, is_current: false });
     let request = v1::UpdatesRequest { query: query.clone(), ..Default::default() };
     let mut stream = ViewServiceClient::new(asked.channel().await).updates(request).await.unwrap().into_inner();
     let packages = vec![v1::PackageUpdate { name: "libssl3".to_owned(), ..Default::default() }];

@@ -194,7 +194,8 @@ async fn windows_and_freezes_report_their_end() {
     let add = |window| v1::AddWindowRequest { group: GROUP.to_owned(), window: Some(window), options: None };
     assert_eq!(windows.add(add(window("02:00"))).await.unwrap().into_inner().window_id, "w1");
     refused(windows.add(add(window("02:00"))).await, Code::AlreadyExists, "already_so");
-    refused(windows.add(add(window("2:00"))).await, Code::InvalidArgument, "invalid_argument");
+    refused(windows.add(add(window("2am"))).await, Code::AlreadyExists, "already_so");
+    refused(windows.add(add(window("2:0"))).await, Code::InvalidArgument, "invalid_argument");
     let always = v1::Window { days: Vec::new(), start_time: "00:00".into(), length_ms: 86_400_000, ..window("") };
     windows.add(add(always)).await.unwrap();
     let seen = |group: &'static str| async move {

@@ -33,7 +33,23 @@ impl Agent {
         });
         let packages = Vec::from_iter(self.installed_package(query));
         let platform = PLATFORM.to_owned();
-        v1::Inventory { number: query.number, managed: true, patch, packages, platform, ..Default::default() }
+        let updates = query.updates.as_ref().filter(|asked| asked.is_current).map(|_| self.scan());
+        v1::Inventory { number: query.number, managed: true, patch, packages, platform, updates, ..Default::default() }
+    }
+
+    /// Each package below its offered version lacks a security update.
+    fn scan(&self) -> v1::UpdateList {
+        let offered = self.judge.offered_versions();
+        let machine = self.machine.borrow();
+        let lacked = machine.system.iter().flat_map(|system| system.installed.below(offered));
+        let row = |package: Package| v1::PackageUpdate {
+            name: package.to_string(),
+            offered: offered[package].to_string(),
+            class: "security".to_owned(),
+            status: "pending".to_owned(),
+            ..Default::default()
+        };
+        v1::UpdateList { packages: lacked.map(row).collect(), ..Default::default() }
     }
 
     /// Plans and downloads a patch without a turn.

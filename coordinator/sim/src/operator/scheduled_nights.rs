@@ -29,8 +29,12 @@ impl Operator {
         let window = Some(v1::Window { start_time, length_ms, ..Default::default() });
         let spec = &v1::ScheduleSpec { window, parallel: night.parallel, ..Default::default() };
         let set = |channel, options| async move {
-            let request =
-                v1::SetScheduleRequest { name: NAME.to_owned(), spec: Some(spec.clone()), options: Some(options) };
+            let request = v1::SetScheduleRequest {
+                name: NAME.to_owned(),
+                spec: Some(spec.clone()),
+                options: Some(options),
+                ..Default::default()
+            };
             Ok(ScheduleServiceClient::new(channel).set(request).await?.into_inner().revision)
         };
         let options = self.caller.options();

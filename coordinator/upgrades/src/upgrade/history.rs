@@ -137,9 +137,10 @@ impl History {
         // A schedule would otherwise try the group's own version again each night.
         for moved in choice.moves.iter().filter(|moved| group.is_scheduled || is_new(moved)) {
             if let Some((record, fate)) = self.failure_of(moved, &group.name, own_package) {
-                let other_group = Some(record.group.clone()).filter(|other| *other != name);
+                let other_group = (record.group != name).then(|| record.group.as_str().into());
                 let rollout = record.id.clone();
                 return Err(Refusal::VersionFailed {
+                    is_scheduled: group.is_scheduled,
                     group: name,
                     version: moved.version.clone(),
                     rollout,
@@ -160,19 +161,38 @@ impl History {
     ///
     /// # Errors
     /// The refusal names the rollout.
-    pub fn check_moved(&self, group: &str, moves: &[Move], manager: Manager) -> Result<(), Refusal> {
-        self.check_other(group, moves, manager, true)
+    pub fn check_moved(
+        &self,
+        group: &str,
+        moves: &[Move],
+        manager: Manager,
+        is_scheduled: bool,
+    ) -> Result<(), Refusal> {
+        self.check_other(group, moves, manager, true, is_scheduled)
     }
 
     /// The same for a group that only has the same system package. There, only a failure or a rollback counts.
     ///
     /// # Errors
     /// The refusal names the rollout.
-    pub fn check_related(&self, group: &str, moves: &[Move], manager: Manager) -> Result<(), Refusal> {
-        self.check_other(group, moves, manager, false)
+    pub fn check_related(
+        &self,
+        group: &str,
+        moves: &[Move],
+        manager: Manager,
+        is_scheduled: bool,
+    ) -> Result<(), Refusal> {
+        self.check_other(group, moves, manager, false, is_scheduled)
     }
 
-    fn check_other(&self, group: &str, moves: &[Move], manager: Manager, is_moved: bool) -> Result<(), Refusal> {
+    fn check_other(
+        &self,
+        group: &str,
+        moves: &[Move],
+        manager: Manager,
+        is_moved: bool,
+        is_scheduled: bool,
+    ) -> Result<(), Refusal> {
         let Some((latest, pins)) = self.records.first().zip(self.pins.values().next()) else { return Ok(()) };
         let own = Own { package: &pins.own.package, manager };
         let own_group = if is_moved { &latest.group } else { group };
@@ -182,8 +202,15 @@ impl History {
             let Record { id, group, .. } = record.clone();
             return Err(Refusal::RolloutActive { group, rollout: id, status: status.clone(), version });
         }
-        let other_group = Some(record.group.clone());
-        Err(Refusal::VersionFailed { group: group.to_owned(), version, rollout: record.id.clone(), other_group, fate })
+        let other_group = Some(record.group.as_str().into());
+        Err(Refusal::VersionFailed {
+            group: group.to_owned(),
+            version,
+            rollout: record.id.clone(),
+            other_group,
+            fate,
+            is_scheduled,
+        })
     }
 
     /// The latest attempt counts in each group.

@@ -48,7 +48,10 @@ impl Patching {
         match self.trouble {
             Some(Trouble::SlowRefresh) => None,
             Some(Trouble::FullDisk) => Some(v1::Inventory { problem: FULL_DISK.to_owned(), ..Default::default() }),
-            _ => Some(v1::Inventory { patch: Some(self.plan.clone()), ..Default::default() }),
+            _ => {
+                let updates = Some(v1::UpdateList::default());
+                Some(v1::Inventory { patch: Some(self.plan.clone()), updates, ..Default::default() })
+            }
         }
     }
 

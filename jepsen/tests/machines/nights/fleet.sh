@@ -11,6 +11,8 @@ TWIN=m9
 MACHINES="$MEMBERS $NEWCOMER $TWIN"
 MANAGER=apt
 ZONE=Europe/Berlin
+# The packages of the source that has the security updates.
+SECURITY_LIST=$SITE/apt/test-security/Packages
 FAKED_CLOCK="LD_PRELOAD=/mnt/libfaketimeMT.so.1 FAKETIME_TIMESTAMP_FILE=/mnt/clock FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_CACHE_DURATION=1 NO_FAKE_STAT=1"
 
 # A person's command.
@@ -64,16 +66,19 @@ publish_update() {
             ;;
         *) echo "there is no update $1" >&2 && return 1 ;;
     esac
+    mkdir -p "${SECURITY_LIST%/*}"
+    sed -nE '/^Package: (libstore|kernel|redis-.*)$/,/^$/p' "$SITE/apt/Packages" >"$SECURITY_LIST"
 }
 
 install_machines() {
     local update machine
     # The image offers two versions of Redis, and the sentinel fits only the downloaded one.
-    (cd "$SITE/image/apt" && for file in *.deb; do rm "$SITE/apt/$file"; done)
+    (cd "$SITE/image/apt" && for file in redis*.deb; do rm "$SITE/apt/$file"; done)
     boot_with_packages $MACHINES
     mkdir "$SITE/shared/vendor"
     for update in libstore libworker libvendor kernel; do publish_update $update 0; done
     on_each "$MACHINES" sh -ec 'ln -s /mnt/vendor /srv/vendor; echo "deb [trusted=yes] copy:/srv/vendor ./" >/etc/apt/sources.list.d/vendor.list'
+    on_each "$MACHINES" sh -ec 'echo "deb [trusted=yes] file:/srv/apt test-security/" >>/etc/apt/sources.list'
     install_from_debian "$MACHINES" redis-server redis-sentinel libstore libworker libvendor kernel
     on_each "$NEWCOMER $TWIN" systemctl --quiet disable --now redis-server redis-sentinel
     install_from_debian $TWIN unattended-upgrades libfaketime

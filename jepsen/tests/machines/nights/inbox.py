@@ -1,4 +1,4 @@
-"""inbox.py ADDRESS PORT: prints each message as one line of JSON. It drops a repeated delivery."""
+"""inbox.py ADDRESS PORT: prints each message as one line of JSON. It drops a repeated delivery, and logs each GET on stderr."""
 
 from __future__ import annotations
 
@@ -11,6 +11,10 @@ seen_ids: set[str] = set()
 
 
 class Receiver(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.end_headers()
+
     def do_POST(self) -> None:
         message = json.loads(self.rfile.read(int(self.headers["content-length"])))
         if self.headers["webhook-id"] not in seen_ids:

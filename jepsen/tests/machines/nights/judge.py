@@ -18,10 +18,15 @@ SYMPTOMS = {
     "stopped_redis": "not healthy|unhealthy|critical",
     "dead_leader": "can't be counted on",
     "inhibitor": "backup",
-    "dead_source": "a source could not be read",
+    "dead_source": "a source could not be read.*/srv/vendor",
+    "lost_sources": "no source offers base-files",
+    "forgotten_hold": "a hold",
+    "taken_out": "it was out",
 }
 
 Machine = dict[str, str]
+# A package and its version.
+Update = tuple[str, str]
 
 
 def read_machines(folder: Path) -> dict[str, Machine]:
@@ -50,10 +55,15 @@ class Night:
         self.occurrences = json.loads((folder / "schedule.json").read_text())["items"][0]["occurrences"]
         self.result = self.occurrences[0]
         self.all_messages = [json.loads(line) for line in (folder / "messages").read_text().splitlines()]
+        self.security_packages = set((folder / "security").read_text().split())
         self.bad_update = next((update for update in self.updates if update.startswith("bad_")), None)
 
     def differences(self, machine: str) -> set[str]:
         return {name for name, value in self.morning[machine].items() if self.twin.get(name) != value}
+
+    def lacked_security_updates(self, machine: str) -> set[Update]:
+        names = self.differences(machine) & self.security_packages if machine in self.morning else set()
+        return {(name, self.twin[name].split()[0]) for name in names}
 
     def peer_on(self, machine: str) -> str:
         peers = json.loads((self.folder / "cluster.json").read_text())["peers"]
@@ -61,6 +71,7 @@ class Night:
 
     def reason_for(self, machine: str) -> str:
         reasons = [left["detail"] for left in self.result["left"] if left["node"] == machine]
+        reasons += [found["detail"] for found in self.result.get("remainders", []) if machine in found["nodes"]]
         if machine in self.members and all(name.startswith("redis") for name in self.differences(machine)):
             reasons += [group["detail"] for group in self.result.get("groups", [])]
         return "; ".join(reasons)
@@ -69,9 +80,8 @@ class Night:
         """The reason has the symptom, or leads to the noisy machine through members of the same service."""
         if self.noise not in SYMPTOMS:
             return False
-        if self.noise == "dead_source":
-            is_named = f"{SYMPTOMS[self.noise]} on {machine}" in self.result["details"]
-            return machine == self.target and is_named and self.differences(machine) == {"libvendor"}
+        if self.noise == "dead_source" and self.differences(machine) != {"libvendor"}:
+            return False
         reason = self.reason_for(machine)
         if self.noise == "dead_leader":
             if f"peer {self.peer_on(self.target)} {SYMPTOMS[self.noise]}" in reason:
@@ -128,7 +138,9 @@ def judge_machines(nights: list[Night]) -> Iterator[str]:
     is_behind = any(map(night.differences, night.morning))
     if night.noise in SYMPTOMS and is_behind and night.result["status"] == "complete":
         yield "the result is complete although a machine is behind"
-    if night.noise not in SYMPTOMS and not is_behind and night.result["status"] != "complete":
+    if night.noise == "crawling_source" and "a source could not be read" not in night.reason_for(night.target):
+        yield "the result does not name the source that crawls"
+    if night.noise not in [*SYMPTOMS, "crawling_source"] and not is_behind and night.result["status"] != "complete":
         yield "the result is not complete although all machines are patched"
 
 
@@ -161,7 +173,11 @@ def judge_messages(nights: list[Night]) -> Iterator[str]:
     by_night = [message for message in messages if message["timestamp"][:19] >= night.result["opens_at"][:19]]
     counted = by_night if previous and previous.bad_update else messages
     results = [message for message in counted if message["type"] == "rollcall.finished"]
-    has_news = night.evening != night.morning or any(map(night.differences, night.morning))
+    is_newly_behind = any(
+        night.differences(machine) - (previous.differences(machine) if previous and machine in previous.morning else set())
+        for machine in night.morning
+    )
+    has_news = night.evening != night.morning or is_newly_behind
     if len(results) > 1:
         yield f"the receiver has got {len(results)} results"
     if has_news and not any(night.result["summary"] in result["data"]["summary"] for result in results):
@@ -172,13 +188,38 @@ def judge_messages(nights: list[Night]) -> Iterator[str]:
         yield "work has paused or failed without a bad update"
 
 
+def remainders_told(nights: list[Night], since: int) -> Iterator[tuple[str, str, set[Update]]]:
+    """Each machine, kind and list of updates in the messages from the night with that index on."""
+    earlier_count = len(nights[since - 1].all_messages) if since > 0 else 0
+    for message in nights[-1].all_messages[earlier_count:]:
+        for remainder in (message["data"].get("occurrence") or {}).get("new_remainders", []):
+            updates = {(update["name"], update["version"]) for update in remainder["updates"]}
+            yield from ((machine, remainder["kind"], updates) for machine in remainder["nodes"])
+
+
+def judge_security_updates(nights: list[Night]) -> Iterator[str]:
+    """Reads only the machines and the receiver. A machine that could not see an update must have been called unknown."""
+    night = nights[-1]
+    for machine in night.morning:
+        for update in sorted(night.lacked_security_updates(machine)):
+            since = next(index for index, it in enumerate(nights) if update in it.lacked_security_updates(machine))
+            if not any(
+                named == machine and (kind == "unknown" or (kind == "security_updates" and update in updates))
+                for named, kind, updates in remainders_told(nights, since)
+            ):
+                yield f"{machine} lacks the security update {update}, and no message has said so"
+    for machine, kind, updates in remainders_told(nights, len(nights) - 1):
+        if kind == "security_updates" and (surplus := updates - night.lacked_security_updates(machine)):
+            yield f"a message names {sorted(surplus)} for {machine}, which lacks no such security update"
+
+
 def main() -> None:
     nights = [Night(Path(sys.argv[1], str(number))) for number in range(1, int(sys.argv[2]) + 1)]
     night = nights[-1]
     if night.noise in SYMPTOMS:
         print(f"{night.noise} on {night.target}")
     print(f"{night.result['status']}: {night.result['summary']}", *night.result["details"], sep="\n  ")
-    judges = [judge_calendar, judge_twin, judge_machines, judge_bad_update, judge_messages]
+    judges = [judge_calendar, judge_twin, judge_machines, judge_bad_update, judge_messages, judge_security_updates]
     violations = [f"VIOLATION: {violation}" for judge in judges for violation in judge(nights)]
     if violations:
         print(*violations, sep="\n")

@@ -10,7 +10,7 @@ LASTING_NOISE='@(switched_off|full_disk|stopped_redis|inhibitor|dead_leader)'
 candidates_for() {
     case $1 in
         switched_off | late_return) xargs -n 1 <"$SITE/fleet" | grep -vx "$(members_with_role master)" ;;
-        stopped_redis) members_with_role slave ;;
+        stopped_redis | taken_out) members_with_role slave ;;
         new_machine) echo $NEWCOMER ;;
         *) xargs -n 1 <"$SITE/fleet" ;;
     esac
@@ -39,8 +39,31 @@ before_inhibitor() {
 }
 after_inhibitor() { on $target systemctl stop backup; }
 
-before_dead_source() { on $target rm /srv/vendor; }
-after_dead_source() { on $target ln -s /mnt/vendor /srv/vendor; }
+# A second source lacks its Release file.
+before_dead_source() { on $target sh -ec 'rm /srv/vendor; echo "deb copy:/srv/retired old main" >/etc/apt/sources.list.d/retired.list'; }
+after_dead_source() { on $target sh -ec 'ln -s /mnt/vendor /srv/vendor; rm /etc/apt/sources.list.d/retired.list'; }
+
+# The machine's entry names a mirror that sends a byte every five seconds.
+before_crawling_source() {
+    mkdir -p "$SITE/mirror" && touch "$SITE/mirror/crawl"
+    python3 nights/source.py 10.0.0.254 $((8000 + night)) "$SITE/mirror" &>/dev/null &
+    mirror=$!
+    echo "deb [trusted=yes] http://10.0.0.254:$((8000 + night)) ./" >"$SITE/$target/etc/apt/sources.list.d/mirror.list"
+}
+after_crawling_source() {
+    kill $mirror
+    rm "$SITE/$target/etc/apt/sources.list.d/mirror.list"
+}
+
+# As after a lapsed subscription, only the vendor's source remains.
+before_lost_sources() { on $target mv /etc/apt/sources.list /opt; }
+after_lost_sources() { on $target mv /opt/sources.list /etc/apt; }
+
+before_forgotten_hold() { on $target apt-mark hold libstore; }
+after_forgotten_hold() { on $target apt-mark unhold libstore; }
+
+before_taken_out() { rollcall node out $target --reason repair; }
+after_taken_out() { rollcall node in $target; }
 
 before_locked_apt() {
     on $target systemd-run --quiet --unit other-apt \

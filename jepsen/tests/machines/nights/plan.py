@@ -19,7 +19,13 @@ def thirty_nights(seed: int) -> list[str]:
     episodes = [
         [f"{some_updates()}:switched_off", ":calm"],
         ["redis+libworker:full_disk", ":calm"],
-        [f"{some_updates()}:full_disk", f"{some_updates()}:calm"],
+        [
+            "libstore:forgotten_hold",
+            "kernel:lost_sources",
+            "libstore:crawling_source",
+            "libstore+libworker:taken_out",
+            f"{some_updates()}:calm",
+        ],
         [f"{some_updates()}:stopped_redis", ":calm"],
         ["kernel:inhibitor", ":calm"],
         ["libvendor+libworker:dead_source", ":calm"],
@@ -32,8 +38,7 @@ def thirty_nights(seed: int) -> list[str]:
         [f"{some_updates()}:locked_apt"],
         [f"{some_updates()}:late_peers"],
         ["redis+kernel:calm"],
-        [f"{some_updates()}:calm"],
-        *[[":calm"]] * 4,
+        *[[":calm"]] * 2,
     ]
     draw.shuffle(episodes)
     episodes.insert(draw.randrange(5, 15), [":new_machine"])

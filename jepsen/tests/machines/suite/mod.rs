@@ -10,6 +10,7 @@ mod patches;
 mod plans;
 mod reader;
 mod redis;
+mod remainders;
 mod repositories;
 mod sites;
 mod slow_table;

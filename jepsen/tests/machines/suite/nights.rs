@@ -22,5 +22,5 @@ fn schedule_keeps_up_with_unattended_upgrades_for_thirty_nights() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn schedule_keeps_up_with_unattended_upgrades_for_four_nights() {
-    run_nights("redis:returning_leader :calm libvendor:dead_source kernel:new_machine");
+    run_nights("redis:returning_leader :calm libvendor+libstore:dead_source kernel:new_machine");
 }

@@ -70,7 +70,7 @@ passes! {
     mariadb_keeps_a_replica_read_only_and_names_a_semi_synchronous_one:
         "scripts/trial mariadb writable_at_next_start semi_synchronous_replica",
     redis_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis unsaved_user busy_primary",
-    sentinel_keeps_its_users: "scripts/trial redis-sentinel unsaved_user",
+    sentinel_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis-sentinel unsaved_user busy_primary",
     redis_passes: "scripts/trial redis upgrade rollback restart patch drain dead silent run return twice rewrite long",
     redis_primary_that_saves_nothing_stays_up_unless_it_is_a_cache: "scripts/trial redis saves_nothing night_leaves_the_primary cache",
     redis_checks_its_next_start_and_awaits_its_replicas:

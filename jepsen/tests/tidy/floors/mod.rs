@@ -110,7 +110,7 @@ impl Building {
 }
 
 fn is_in(item: &Item<'_>, folder: &str) -> bool {
-    item.file.split('/').next() == Some(folder)
+    item.file.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// A function that one floor adds to a type of a lower floor, such as `State::authorize`.

@@ -40,6 +40,10 @@ impl Archives {
         Self(lists.iter().map(|list| (list.0.to_owned(), urgency(list.1, list.2))).collect())
     }
 
+    pub fn has_security_archive(&self) -> bool {
+        self.0.values().any(|urgency| *urgency == Urgency::Security)
+    }
+
     /// That of a version which these lists have. Any list that says it decides.
     pub fn urgency_of(&self, descriptions: &[String]) -> Urgency {
         let is_said = |urgency: &Urgency| descriptions.iter().any(|list| self.0.get(list) == Some(urgency));

@@ -1,4 +1,4 @@
-//! apt's package lists: refreshing them, and the versions in them.
+//! The versions in apt's package lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,24 +15,6 @@ use crate::tool::{read, run, tool};
 pub(super) const USUAL_PRIORITY: i32 = 500;
 
 const SOURCE_FORMAT: &str = "$(SITE)\t$(RELEASE)\t$(ORIGIN)\t$(DESCRIPTION)";
-
-pub(super) fn refresh() -> Result<Vec<String>> {
-    // Without this option, apt exits with 0 when a source refuses connections.
-    let ended = run(&mut tool("apt-get", ["-q", "-oAPT::Update::Error-Mode=any", "update"]))?;
-    if ended.is_ok() {
-        return Ok(Vec::new());
-    }
-    if ended.says("Could not get lock") {
-        return Err(Error::Busy(format!("apt is locked: {}", ended.quote(&["Could not get lock"]))));
-    }
-    let problems = parse::refresh_problems(&ended.text);
-    let mut of_sources = ended.text.lines().filter(|line| !line.contains(" Mirrorlist"));
-    let has_answer = of_sources.any(|line| line.starts_with("Hit:") || line.starts_with("Get:"));
-    if has_answer && !problems.is_empty() {
-        return Ok(problems);
-    }
-    Err(Error::Failed(problems.last().cloned().unwrap_or_else(|| ended.quote(&[]))))
-}
 
 /// The versions of these packages, with their priorities and sources.
 pub(super) fn policy_of<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<BTreeMap<String, Listed>> {

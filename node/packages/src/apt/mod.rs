@@ -1,6 +1,7 @@
 //! apt and dpkg.
 
 mod archives;
+mod cache;
 mod contents;
 mod dead_sources;
 mod kernels;
@@ -10,6 +11,7 @@ mod marks;
 mod parse;
 mod reboots;
 mod rebuild;
+mod refresh;
 mod updates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -193,7 +195,7 @@ impl Manager for Apt {
     }
 
     fn refresh(&self) -> Result<Vec<String>> {
-        let problems = lists::refresh()?;
+        let problems = self.refresh_lists()?;
         if problems.is_empty() {
             // Without the stamp, the lists only look older.
             let _ = store_text(&self.refresh_stamp(), "");
@@ -211,6 +213,15 @@ impl Manager for Apt {
 
     fn updates(&self, installed: &Installed, _: Asker) -> Result<Updates> {
         updates::updates(installed, &self.architecture)
+    }
+
+    fn marks_security_updates(&self) -> Result<bool> {
+        Ok(archives::Archives::read()?.has_security_archive())
+    }
+
+    fn has_source_for(&self, name: &str) -> Result<bool> {
+        let packages = lists::policy_of([&name.to_owned()])?;
+        Ok(packages.values().flat_map(|package| &package.versions).any(|version| !version.sources.is_empty()))
     }
 
     fn remember_sources(&self) -> Result<()> {
@@ -409,7 +420,10 @@ impl Manager for Apt {
         let installed = self.installed()?;
         let request = Request::default().with(changes.iter().filter(|change| !installed.is_done(change)));
         marks::save(self, &request, pins, &installed)?;
-        self.run_installation(&request, None, shelf, scripts)
+        self.run_installation(&request, None, shelf, scripts)?;
+        // A full cache must not fail the installation.
+        let _ = self.clean_for_blocked_updater();
+        Ok(())
     }
 
     fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()> {

@@ -111,7 +111,24 @@ fn add_policy_line(package: &mut Listed, line: &str) {
 /// The errors of `apt-get update`.
 pub(super) fn refresh_problems(output: &str) -> Vec<String> {
     let errors = output.lines().filter_map(|line| line.strip_prefix("E: "));
-    errors.filter(|error| !error.starts_with("Some index files")).map(str::to_owned).collect()
+    let mut problems: Vec<String> =
+        errors.filter(|error| !error.starts_with("Some index files")).map(str::to_owned).collect();
+    // After a source without a Release file, apt ends before it repeats the other failures as errors.
+    let mut lines = output.lines().peekable();
+    while let Some(line) = lines.next() {
+        let Some((_, item)) = line.strip_prefix("Err:").and_then(|numbered| numbered.split_once(' ')) else { continue };
+        let cause = lines.next_if(|next| next.starts_with(' ')).unwrap_or_default().trim();
+        if !problems.iter().any(|problem| Source::of_item(item).is_named_in(problem)) {
+            problems.push(format!("Failed to fetch {item}  {cause}"));
+        }
+    }
+    problems
+}
+
+/// The start of the paths of a source's files. `target` is the path of one list, and its name in the Release file.
+pub(super) fn list_prefix(target: &str) -> Option<&str> {
+    let (path, key) = target.rsplit_once(' ')?;
+    path.strip_suffix(&key.replace('/', "_"))
 }
 
 /// Reads lines of `SITE SUITE ORIGIN DESCRIPTION`, with tabs between them.
@@ -129,12 +146,33 @@ pub(super) fn sources(table: &str) -> Vec<Source> {
     table.lines().filter_map(source).collect()
 }
 
+impl std::fmt::Display for Source {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {}", self.site, self.suite)
+    }
+}
+
 impl Source {
+    /// The source of a file that apt calls `SITE SUITE FILE`, or `SITE SUITE/COMPONENT ARCHITECTURE FILE`.
+    fn of_item(item: &str) -> Self {
+        let words: Vec<&str> = item.split(' ').collect();
+        let (site, suite) = match words[..] {
+            [site, list, _, _, ..] => (site, list.rsplit_once('/').map_or(list, |(suite, _)| suite)),
+            [site, suite, ..] => (site, suite),
+            _ => (item, ""),
+        };
+        Self { site: site.to_owned(), suite: suite.to_owned(), origin: None, description: item.to_owned() }
+    }
+
+    pub fn site(&self) -> &str {
+        &self.site
+    }
+
     /// Whether a message of apt is about this source.
     pub fn is_named_in(&self, message: &str) -> bool {
         let Self { site, suite, .. } = self;
         let message = message.replace("/./", "/");
-        let mut forms = vec![format!("{site} {suite} "), format!("{site}/dists/{suite}/")];
+        let mut forms = vec![format!("{site} {suite} "), format!("{site} {suite}/"), format!("{site}/dists/{suite}/")];
         if suite.ends_with('/') || suite.is_empty() {
             let folder = suite.trim_start_matches("./").trim_start_matches('/');
             forms.extend(["InRelease", "Release", "Packages"].map(|file| format!("{site}/{folder}{file}")));
@@ -154,6 +192,20 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn source_that_only_an_err_line_names_is_a_problem_too() {
+        let output = "Err:1 http://down/apt stable InRelease\n  Could not connect to down:80\n\
+                      Err:2 http://bare/apt stable Release\n  404  Not Found\n\
+                      Err:3 http://cut/apt stable/main amd64 Packages\n  Hash Sum mismatch\n\
+                      E: The repository 'http://bare/apt stable Release' does not have a Release file.\n";
+        let problems = refresh_problems(output);
+        assert_eq!(problems.len(), 3, "{problems:?}");
+        for (site, cause) in [("bare", "Release file"), ("down", "Could not connect"), ("cut", "Hash Sum")] {
+            let source = &sources(&format!("http://{site}/apt\tstable\t\t"))[0];
+            assert!(problems.iter().any(|problem| source.is_named_in(problem) && problem.contains(cause)), "{site}");
+        }
+    }
 
     const NAME: &str = "[a-z0-9][a-z0-9+.-]{1,12}(:i386)?";
     const VERSION: &str = "([1-9]:)?[0-9][a-zA-Z0-9.+~-]{0,12}";

@@ -62,10 +62,7 @@ fn newer_versions(package: &Listed, upgrade: Option<&str>, archives: &Archives) 
 
 /// Whether a configured source has none of these files. Each target is the path of a list, and its name in the Release file.
 fn lacks_a_source(targets: &str, files: &[PathBuf]) -> bool {
-    let mut prefixes = targets.lines().filter_map(|target| {
-        let (path, key) = target.rsplit_once(' ')?;
-        path.strip_suffix(&key.replace('/', "_"))
-    });
+    let mut prefixes = targets.lines().filter_map(parse::list_prefix);
     prefixes.any(|prefix| !files.iter().any(|file| file.to_string_lossy().starts_with(prefix)))
 }
 

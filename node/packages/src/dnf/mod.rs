@@ -1,5 +1,6 @@
 //! dnf and rpm. An installed rpm can't be rebuilt, so the way back needs it in a repository or a cache.
 
+mod architecture;
 mod contents;
 mod dead_sources;
 mod generation;
@@ -11,6 +12,8 @@ mod script_failures;
 mod side_by_side;
 mod turn;
 mod updates;
+
+pub(crate) use architecture::split_name;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
@@ -38,9 +41,6 @@ const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
 
 /// The lines in which dnf says why it can't make a transaction have one of these.
 const SOLVER_PHRASES: [&str; 5] = ["Error", "Problem", " - ", "No match", "Argument "];
-
-/// The architectures that a machine can have beside its own.
-const FOREIGN_ARCHITECTURES: [&str; 4] = ["i686", "i386", "s390", "ppc"];
 
 pub(crate) struct Dnf {
     architecture: String,
@@ -71,12 +71,6 @@ fn lacks_plugin(ended: &Ended) -> bool {
     ended.says("No such command") || ended.says("Unknown argument")
 }
 
-/// The name and any foreign architecture.
-pub(crate) fn split_name(name: &str) -> (&str, Option<&str>) {
-    let foreign = name.rsplit_once('.').filter(|(_, suffix)| FOREIGN_ARCHITECTURES.contains(suffix));
-    foreign.map_or((name, None), |(name, architecture)| (name, Some(architecture)))
-}
-
 /// The pin as dnf and rpm take it.
 fn specification(pin: &Pin) -> String {
     match split_name(&pin.name) {
@@ -105,7 +99,8 @@ fn refusal(request: &Request, ended: &Ended) -> Error {
 
 impl Dnf {
     pub fn new() -> Result<Self> {
-        Ok(Self { architecture: read(&mut tool("rpm", ["--eval", "%{_arch}"]))?.trim().to_owned() })
+        let printed = read(&mut tool("rpm", ["--eval", "%{_arch}"]))?;
+        Ok(Self { architecture: architecture::without_level(printed.trim()).to_owned() })
     }
 
     /// `dnf install`, which also downgrades. The repositories stay enabled, because modular packages need their metadata.
@@ -201,6 +196,14 @@ impl Manager for Dnf {
         Ok(updates)
     }
 
+    fn marks_security_updates(&self) -> Result<bool> {
+        Ok(!updates::repositories_with_advisories()?.is_empty())
+    }
+
+    fn has_source_for(&self, name: &str) -> Result<bool> {
+        updates::has_source_for(name)
+    }
+
     fn remember_sources(&self) -> Result<()> {
         Ok(())
     }
@@ -271,7 +274,10 @@ impl Manager for Dnf {
     }
 
     fn kernel_in(&self, pin: &Pin) -> Option<String> {
-        updates::kernel_in(side_by_side::plain_name(&pin.name, &pin.version), &pin.version, &self.architecture)
+        let system = rustix::system::uname();
+        let running = system.release().to_string_lossy();
+        let name = side_by_side::plain_name(&pin.name, &pin.version);
+        updates::kernel_in(name, &pin.version, architecture::of_kernels(&running, &self.architecture))
     }
 
     fn hides_failed_scripts(&self) -> bool {
@@ -320,7 +326,8 @@ impl Manager for Dnf {
 
     fn file_names(&self, pin: &Pin) -> Vec<String> {
         let (name, foreign) = split_name(&pin.name);
-        [foreign.unwrap_or(&self.architecture), "noarch"].map(|it| format!("{name}-{}.{it}.rpm", pin.version)).into()
+        let architectures = architecture::of_files(foreign, &self.architecture);
+        architectures.iter().map(|architecture| format!("{name}-{}.{architecture}.rpm", pin.version)).collect()
     }
 
     /// rpm finishes no other package's installation.

@@ -33,7 +33,7 @@ pub(super) struct Updates {
 
 /// A package's name, with its architecture only if that is foreign.
 pub(super) fn short_name(name: &str, architecture: &str, native: &str) -> String {
-    if [native, "noarch", "(none)"].contains(&architecture) {
+    if [native, "noarch", "(none)"].contains(&super::architecture::without_level(architecture)) {
         name.to_owned()
     } else {
         format!("{name}.{architecture}")

@@ -88,6 +88,11 @@ pub(super) fn updates(native: &str, asker: Asker) -> Result<Updates> {
     Ok(updates)
 }
 
+pub(super) fn has_source_for(name: &str) -> Result<bool> {
+    let arguments = [Generation::installed().without_excludes(), "repoquery", "--qf", "found %{name}\n", name];
+    Ok(list_upgrades(&arguments, Asker::Look)?.lines().any(|line| line.starts_with("found ")))
+}
+
 fn full_version(build: &Build) -> String {
     format!("{}:{}", build.epoch, build.pin.version)
 }
@@ -138,7 +143,7 @@ pub(super) fn list_folders() -> Result<Vec<PathBuf>> {
     Ok(repositories.into_iter().map(|(_, lists)| lists).collect())
 }
 
-fn repositories_with_advisories() -> Result<BTreeSet<String>> {
+pub(super) fn repositories_with_advisories() -> Result<BTreeSet<String>> {
     let mut repositories = BTreeSet::new();
     for (repository, lists) in cached_repositories()? {
         repositories.extend(text_of(lists.join("repomd.xml"))?.contains("type=\"updateinfo\"").then_some(repository));

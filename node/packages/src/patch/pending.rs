@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use super::coverage::Coverage;
 use super::kernels::{BOOT, Kernels};
 use super::outcome::{RebootCause, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
+use super::scan_basis::ScanBasis;
 use super::updater_block::UpdaterBlock;
 use super::updaters::{self, Updater};
 use super::wish::RestartRules;
@@ -38,8 +39,10 @@ pub struct Pending {
     pub processes: Vec<u32>,
     /// Why a reboot is due.
     pub reboot: Option<RebootCause>,
-    /// When the package lists were last refreshed. `None` if there are none.
-    pub refreshed_at: Option<SystemTime>,
+    /// The installation and the refresh that this scan follows.
+    pub basis: ScanBasis,
+    /// What the sources leave unknown.
+    pub coverage: Coverage,
     /// The last patch could not refresh a source.
     pub has_dead_source: bool,
     /// The programs that install or restart without asking the cluster.
@@ -102,6 +105,8 @@ impl Pending {
 /// The package manager or systemd can't be asked.
 pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     let manager = detect()?;
+    // ORDER: before all else, so that a change during the scan makes it outdated.
+    let basis = ScanBasis::of(manager.as_ref(), folders)?;
     let installed = manager.installed()?;
     let mut updates = newer_packages(manager.as_ref(), &installed)?;
     updates.extend(unfinished_packages(&installed, &updates));
@@ -126,7 +131,8 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
         stale_units: needs.restarted.into_iter().collect(),
         listed_units: needs.listed.into_iter().collect(),
         reboot,
-        refreshed_at: manager.refreshed_at()?,
+        basis,
+        coverage: Coverage::of(manager.as_ref(), basis.refreshed_at.is_some())?,
         has_dead_source: dead_source_mark(&manager.shelves()).exists(),
         other_updaters: updaters::active()?,
     })

@@ -9,6 +9,7 @@ use super::old_kernels::OldKernels;
 use super::outcome::{LeftOut, Omission, PatchPlan, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
+use super::scan_basis::note_obstacles;
 use super::selection::{Selection, Selector};
 use super::warnings::{Matter, Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
@@ -45,7 +46,9 @@ impl Transactions {
     pub fn plan_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
         Patterns::new(&wish.exclude).and(Patterns::new(&wish.no_restart))?;
         let dead_sources = if wish.keeps_lists { None } else { Some(self.refresh_for(wish)?) };
-        retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))
+        let patch = retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))?;
+        note_obstacles(&self.folders, &patch.left_out);
+        Ok(patch)
     }
 
     /// Plans, downloads the new packages, and stores the plan for [`Self::install_patch`].
@@ -92,7 +95,7 @@ impl Transactions {
                 note_dead_source(&self.manager.shelves(), !problems.is_empty())?;
                 return Ok(problems);
             }
-            Ok(mut problems) => problems.swap_remove(0),
+            Ok(problems) => problems.join("; "),
             Err(Error::Failed(problem)) => problem,
             Err(busy) => return Err(busy),
         };

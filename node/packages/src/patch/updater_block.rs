@@ -82,7 +82,7 @@ impl UpdaterBlock {
     }
 
     /// Whether the service would skip its work now.
-    pub(super) fn holds_for(service: &str) -> Result<bool> {
+    pub(crate) fn holds_for(service: &str) -> Result<bool> {
         Ok(has_lease_younger_than(LEASE_TIME) && has_drop_in(service)?)
     }
 

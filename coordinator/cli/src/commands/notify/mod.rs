@@ -24,6 +24,7 @@ pub enum NotifyCommand {
     #[command(after_help = "\
 Examples:
   rollcall notify add chat --format slack < slack-url.txt
+  rollcall notify add mail --mail-to ops@example.org < smtp-url.txt
   rollcall notify add pager --groups 'redis.*' --kinds paused,blocked,stuck_lock \\
     --url-file pager-url.txt --out pager.key")]
     Add(Box<AddArgs>),

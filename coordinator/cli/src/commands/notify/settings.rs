@@ -27,9 +27,15 @@ pub struct AddArgs {
     /// Read the URL from this file (mode 0600) [default: standard input]
     #[arg(long, value_name = "FILE")]
     url_file: Option<PathBuf>,
-    /// Signed JSON, or Slack's format [default: slack for hooks.slack.com, otherwise json]
-    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = ["json", "slack"])]
+    /// Signed JSON, Slack's format, or mail [default: slack for hooks.slack.com, mail for smtp:// and smtps://, otherwise json]
+    #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = ["json", "slack", "mail"])]
     format: Option<String>,
+    /// The recipients of the mail; its URL is like smtps://USER:PASSWORD@HOST
+    #[arg(long, value_name = "ADDRESS,…", value_delimiter = ',')]
+    mail_to: Vec<String>,
+    /// The sender of the mail [default: the login if it is an address, otherwise the first recipient]
+    #[arg(long, value_name = "ADDRESS")]
+    mail_from: Option<String>,
     /// Groups that it hears of; * matches any text [default: all]
     #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
@@ -62,9 +68,15 @@ pub struct ChangeArgs {
     /// Read a new URL from this file (mode 0600), or with - from standard input
     #[arg(long, value_name = "FILE", group = "changes")]
     url_file: Option<PathBuf>,
-    /// Signed JSON, or Slack's format
-    #[arg(long, value_name = "FORMAT", group = "changes", ignore_case = true, value_parser = ["json", "slack"])]
+    /// Signed JSON, Slack's format, or mail
+    #[arg(long, value_name = "FORMAT", group = "changes", ignore_case = true, value_parser = ["json", "slack", "mail"])]
     format: Option<String>,
+    /// The recipients of the mail
+    #[arg(long, value_name = "ADDRESS,…", group = "changes", value_delimiter = ',')]
+    mail_to: Vec<String>,
+    /// The sender of the mail
+    #[arg(long, value_name = "ADDRESS", group = "changes")]
+    mail_from: Option<String>,
     /// Groups that it hears of; * matches any text
     #[arg(long, value_name = "GROUP,…", group = "changes", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
@@ -100,14 +112,29 @@ struct NewKey {
 
 /// Runs `notify add`.
 pub async fn add(args: AddArgs, app: &App) -> Outcome {
-    let AddArgs { name, url, url_file, format, groups, kinds, header_file, signing_key_file, out, write } = args;
+    let AddArgs {
+        name,
+        url,
+        url_file,
+        format,
+        mail_to,
+        mail_from,
+        groups,
+        kinds,
+        header_file,
+        signing_key_file,
+        out,
+        write,
+    } = args;
     refuse_url_argument(&name, url.as_deref(), "run `rollcall notify add NAME` and paste the URL, or pass --url-file")?;
     let url = read("URL", url_file.as_deref())?;
-    let is_slack = url.to_ascii_lowercase().starts_with("https://hooks.slack.com/");
-    let format =
-        format.map_or_else(|| if is_slack { "slack" } else { "json" }.to_owned(), |it| it.to_ascii_lowercase());
-    if format == "slack" && out.out.is_some() {
-        return Err(Failure::Usage("--out: Slack's format is not signed, so there is no key to write".to_owned()));
+    let format = format.map_or_else(|| format_for(&url).to_owned(), |it| it.to_ascii_lowercase());
+    if format != "json" && out.out.is_some() {
+        let which = if format == "mail" { "mail" } else { "Slack's format" };
+        return Err(Failure::Usage(format!("--out: {which} is not signed, so there is no key to write")));
+    }
+    if format == "mail" && mail_to.is_empty() {
+        return Err(Failure::Usage("mail needs its recipients: pass --mail-to ADDRESS".to_owned()));
     }
     let new_key = (format == "json" && signing_key_file.is_none()).then(|| NewKey::make(&out, app)).transpose()?;
     let signing_key = signing_key(new_key.as_ref(), signing_key_file.as_deref())?;
@@ -120,11 +147,33 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
     }
     let kinds = without_empty(kinds);
     let options = Some(write.into_wire());
-    let request =
-        v1::AddReceiverRequest { name: name.clone(), format, url, signing_key, groups, kinds, options, header };
+    let mail_from = mail_from.unwrap_or_default();
+    let request = v1::AddReceiverRequest {
+        name: name.clone(),
+        format,
+        url,
+        signing_key,
+        groups,
+        kinds,
+        options,
+        header,
+        mail_from,
+        mail_to,
+    };
     let call = app.client.call(request, async |channel, request| notifications(channel).add(request).await);
     let changed = call.await.map_err(|failure| failure.or_too_old_for("`notify`"))?;
     show(&name, "added", changed, new_key, app)
+}
+
+fn format_for(url: &str) -> &'static str {
+    let url = url.to_ascii_lowercase();
+    if url.starts_with("https://hooks.slack.com/") {
+        "slack"
+    } else if url.starts_with("smtp://") || url.starts_with("smtps://") {
+        "mail"
+    } else {
+        "json"
+    }
 }
 
 /// Runs `notify change`.
@@ -143,6 +192,8 @@ pub async fn change(args: ChangeArgs, app: &App) -> Outcome {
         kinds: without_empty(args.kinds),
         header: read_if_named("header", args.header_file.as_deref())?,
         remove_header: args.no_header,
+        mail_from: args.mail_from.unwrap_or_default(),
+        mail_to: args.mail_to,
         options: Some(args.write.into_wire()),
     };
     let call = app.client.call(request, async |channel, request| notifications(channel).change(request).await);

@@ -64,7 +64,7 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
     }
     let (nodes, labels) = args.selector.to_wire();
     let packages: Vec<String> = args.packages.iter().map(ToString::to_string).collect();
-    let query = Some(v1::UpdatesQuery { packages: packages.clone(), security: args.security });
+    let query = Some(v1::UpdatesQuery { packages: packages.clone(), security: args.security, is_current: false });
     let report = ask(v1::UpdatesRequest { nodes, labels, query, counts_only: false }, app).await?;
     if app.config.is_csv {
         app.output.stream(report.csv())?;

@@ -131,12 +131,12 @@ fn errors_in_windows_name_line_and_key() {
     for (lines, expected) in [
         ("start_time = \"02:00\"", "g.toml:3: window: missing field `length`"),
         ("length = \"2h\"", "g.toml:3: window: missing field `start_time`"),
-        ("start_time = \"2:00\"\nlength = \"2h\"", "g.toml:4: window.start_time: \"2:00\" is not a time of day"),
+        ("start_time = \"2:0\"\nlength = \"2h\"", "g.toml:4: window.start_time: \"2:0\" is not a time of day"),
         ("start_time = \"02:00\"\nlength = \"0s\"", "g.toml:5: window.length: 0s is no window"),
         ("start_time = \"02:00\"\nlength = \"25h\"", "g.toml:5: window.length: 1d1h is too long"),
         (
-            "days = [\"monday\"]\nstart_time = \"02:00\"\nlength = \"2h\"",
-            "g.toml:4: window.days: \"monday\" is not a day",
+            "days = [\"someday\"]\nstart_time = \"02:00\"\nlength = \"2h\"",
+            "g.toml:4: window.days: \"someday\" is not a day",
         ),
         ("start_time = \"02:00\"\nlength = \"2h\"\ntime_zone = \"\"", "g.toml:6: window.time_zone: expected the name"),
         ("start_time = \"02:00\"\nlength = \"2h\"\nzone = \"UTC\"", "g.toml:6: window.zone: unknown field `zone`"),
@@ -171,8 +171,9 @@ fn common_mistakes_show_the_line_and_its_correction() {
     ] {
         check(policy_error(found), found, write);
     }
-    for found in ["start_time = 22:00", "start_time = 22:00:00"] {
-        check(window_error(&format!("{found}\r\nlength = \"2h\"")), found, r#"start_time = "22:00""#);
+    for time in ["22:00", "22:00:00"] {
+        let found = format!("start_time = {time}");
+        check(window_error(&format!("{found}\r\nlength = \"2h\"")), &found, &format!("start_time = \"{time}\""));
     }
     check(policy_error("[window]\nstart_time = \"22:00\"\nlength = \"2h\""), "[window]", "[[window]]");
     assert!(!policy_error("canary = -1").contains("write:"));

@@ -1,6 +1,6 @@
 //! The `[[window]]` tables.
 
-use rollcall_ident::Millis;
+use rollcall_ident::{Days, Length, StartTime};
 use rollcall_proto::v1;
 use rollcall_toml::TomlSource;
 use serde::Deserialize;
@@ -8,15 +8,15 @@ use toml::Spanned;
 
 use crate::input::config::FromText;
 use crate::input::failure::Failure;
-use crate::input::maintenance::{Day, StartTime, Window};
+use crate::input::maintenance::Window;
 
 /// One window.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WindowTable {
-    days: Option<Spanned<Vec<FromText<Day>>>>,
+    days: Option<Spanned<Vec<FromText<Days>>>>,
     start_time: FromText<StartTime>,
-    length: Spanned<FromText<Millis>>,
+    length: Spanned<FromText<Length>>,
     time_zone: Option<Spanned<String>>,
 }
 
@@ -33,9 +33,9 @@ fn one_into_wire(table: Spanned<WindowTable>, source: &TomlSource<'_>) -> Result
     let (length_at, zone_at) = (table.length.span(), table.time_zone.as_ref().map(Spanned::span));
     let days = table.days.map(Spanned::into_inner).unwrap_or_default();
     let window = Window {
-        days: days.into_iter().map(|day| day.0).collect(),
+        days: days.into_iter().flat_map(|days| days.0.0).collect(),
         start_time: table.start_time.0,
-        length: table.length.into_inner().0,
+        length: table.length.into_inner().0.0,
         time_zone: table.time_zone.map(Spanned::into_inner),
     };
     window.check().map_err(|(key, problem)| {

@@ -31,7 +31,18 @@ pub(super) fn schedules_table(page: &Page, schedules: &[ScheduleView]) -> String
             cell(window_text(&schedule.window), Tone::Plain),
         ]
     });
-    table(page, ["SCHEDULE", "LAST (UTC)", "RESULT", "NEXT (UTC)", "OPENS"], &["OPENS"], rows)
+    let mut lines = vec![table(page, ["SCHEDULE", "LAST (UTC)", "RESULT", "NEXT (UTC)", "OPENS"], &["OPENS"], rows)];
+    for schedule in schedules {
+        let last = schedule.occurrences.iter().find(|occurrence| occurrence.ended_at.is_some());
+        if let Some(last) = last.filter(|last| last.lacking_count + last.unknown_count > 0) {
+            lines.push(paragraph(
+                page,
+                "",
+                &format!("{0} {1}; see `rollcall schedule list {0}`", schedule.name, last.summary),
+            ));
+        }
+    }
+    lines.join("\n")
 }
 
 fn tone_of(occurrence: &OccurrenceView) -> Tone {
@@ -60,7 +71,8 @@ fn outlook(schedule: &ScheduleView) -> String {
         Some(why) => format!("it patches nothing until somebody sets it again, because {why}"),
         None => format!("next at {} UTC", short_minute(schedule.next_at.as_deref())),
     };
-    format!("{}: {}; {next}", schedule.name, window_text(&schedule.window))
+    let ping = if schedule.has_ping { "; it has a ping" } else { "" };
+    format!("{}: {}; {next}{ping}", schedule.name, window_text(&schedule.window))
 }
 
 fn occurrence_lines(page: &Page, occurrence: &OccurrenceView) -> String {
@@ -74,6 +86,25 @@ fn occurrence_lines(page: &Page, occurrence: &OccurrenceView) -> String {
 
 /// The command that sets the schedule as it is.
 pub fn command_line(schedule: &ScheduleView) -> String {
+    escape_controls(&format!("rollcall schedule set {} {}", schedule.name, options_of(schedule).join(" "))).to_string()
+}
+
+/// What a second `set` changes.
+fn changes(earlier: &ScheduleView, schedule: &ScheduleView) -> String {
+    let with_ping = |schedule: &ScheduleView| {
+        [options_of(schedule), Vec::from_iter(schedule.has_ping.then(|| "the ping".to_owned()))].concat()
+    };
+    let [before, after] = [earlier, schedule].map(with_ping);
+    let only_in = |words: &str, own: &[String], other: &[String]| {
+        let own: Vec<&str> = own.iter().filter(|option| !other.contains(option)).map(String::as_str).collect();
+        (!own.is_empty()).then(|| format!("{words} {}", own.join(" ")))
+    };
+    let clauses = Vec::from_iter(only_in("drops", &before, &after).into_iter().chain(only_in("adds", &after, &before)));
+    let what = if clauses.is_empty() { "keeps its options".to_owned() } else { clauses.join(", and ") };
+    format!("this replaces the schedule that {} has set, and {what}", earlier.set_by)
+}
+
+fn options_of(schedule: &ScheduleView) -> Vec<String> {
     let window = &schedule.window;
     let mut options = vec![("start", window.start_time.clone()), ("length", Millis(window.length_ms).to_string())];
     options.push(("time-zone", window.time_zone.clone()));
@@ -88,17 +119,17 @@ pub fn command_line(schedule: &ScheduleView) -> String {
     options.extend((schedule.parallel > 1).then(|| ("parallel", schedule.parallel.to_string())));
     options.extend(schedule.timeout_ms.map(|limit| ("timeout", Millis(limit).to_string())));
     options.push(("overdue-after", Millis(schedule.overdue_after_ms).to_string()));
-    let mut words = vec![format!("rollcall schedule set {}", schedule.name)];
-    words.extend(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
+    let mut words = Vec::from_iter(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
     words.extend(schedule.security.then(|| "--security".to_owned()));
     words.extend(schedule.exclusive.then(|| "--exclusive".to_owned()));
     words.extend((!schedule.remove_old_kernels).then(|| "--keep-old-kernels".to_owned()));
-    escape_controls(&words.join(" ")).to_string()
+    words
 }
 
 impl View for SchedulePreviewView {
     fn to_table(&self, page: &Page) -> String {
         let mut sentences = vec![outlook(&self.schedule), format!("it installs {}", self.installs)];
+        sentences.extend(self.replaced.as_ref().map(|earlier| changes(earlier, &self.schedule)));
         if self.schedule.reboot == "if-needed" {
             sentences.push("it reboots the machines that need it".to_owned());
         }

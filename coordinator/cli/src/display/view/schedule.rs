@@ -24,6 +24,7 @@ pub struct ScheduleView {
     pub parallel: u32,
     pub overdue_after_ms: u64,
     pub exclusive: bool,
+    pub has_ping: bool,
     pub set_by: String,
     pub modified_revision: u64,
     /// Why it does nothing until somebody sets it again.
@@ -51,6 +52,53 @@ pub struct OccurrenceView {
     pub left: Vec<UnfinishedMachineView>,
     /// The first adopted groups that were not up to date, the worst first.
     pub groups: Vec<ScheduledGroupView>,
+    pub needs_person: bool,
+    /// The machines that lack security updates.
+    pub lacking_count: u32,
+    /// The machines of which that is unknown.
+    pub unknown_count: u32,
+    pub remainders: Vec<RemainderView>,
+    /// The first few.
+    pub rebooted: Vec<String>,
+}
+
+/// What remains on some machines for one reason.
+#[derive(Debug, Serialize)]
+pub struct RemainderView {
+    pub nodes: Vec<String>,
+    pub more_nodes: u32,
+    pub kind: String,
+    pub reason: String,
+    pub detail: String,
+    pub updates: Vec<LackedUpdateView>,
+    pub more_updates: u32,
+    pub needs_person: bool,
+    pub is_new: bool,
+    pub since_at: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct LackedUpdateView {
+    pub name: String,
+    pub version: String,
+}
+
+impl From<v1::Remainder> for RemainderView {
+    fn from(remainder: v1::Remainder) -> Self {
+        let update = |v1::LackedUpdate { name, version }| LackedUpdateView { name, version };
+        Self {
+            since_at: time(remainder.since.as_ref()),
+            nodes: remainder.nodes,
+            more_nodes: remainder.more_nodes,
+            kind: remainder.kind,
+            reason: remainder.reason,
+            detail: remainder.detail,
+            updates: remainder.updates.into_iter().map(update).collect(),
+            more_updates: remainder.more_updates,
+            needs_person: remainder.needs_person,
+            is_new: remainder.is_new,
+        }
+    }
 }
 
 /// What an occurrence has done to an adopted group.
@@ -89,6 +137,8 @@ pub struct SchedulePreviewView {
     pub effects: Vec<String>,
     /// What no occurrence can do without a person.
     pub obstacles: Vec<String>,
+    /// The schedule that it replaces.
+    pub replaced: Option<ScheduleView>,
 }
 
 impl From<v1::Schedule> for ScheduleView {
@@ -110,6 +160,7 @@ impl From<v1::Schedule> for ScheduleView {
             parallel: spec.parallel,
             overdue_after_ms: spec.overdue_after_ms,
             exclusive: spec.exclusive,
+            has_ping: schedule.has_ping,
             set_by: schedule.set_by,
             modified_revision: schedule.modified_revision,
             halted: empty_as_none(schedule.halted),
@@ -143,6 +194,11 @@ impl From<v1::Occurrence> for OccurrenceView {
             left_count: occurrence.left_count,
             left: occurrence.left.into_iter().map(unfinished).collect(),
             groups: occurrence.groups.into_iter().map(group).collect(),
+            needs_person: occurrence.needs_person,
+            lacking_count: occurrence.lacking_count,
+            unknown_count: occurrence.unknown_count,
+            remainders: occurrence.remainders.into_iter().map(RemainderView::from).collect(),
+            rebooted: occurrence.rebooted,
         }
     }
 }
@@ -159,6 +215,7 @@ impl From<v1::PreviewScheduleResponse> for SchedulePreviewView {
             installs: preview.installs,
             effects: preview.effects,
             obstacles: preview.obstacles,
+            replaced: preview.replaced.map(ScheduleView::from),
         }
     }
 }

@@ -136,7 +136,11 @@ fn hint_for(code: Code, reason: &str) -> Option<&'static str> {
     }
 }
 
+/// Prefers the wording that names flags to the one that names fields.
 fn message_of(status: &Status) -> String {
+    if let Some(for_people) = status.get_details_localized_message() {
+        return for_people.message;
+    }
     if status.message().is_empty() { status.code().description().to_owned() } else { status.message().to_owned() }
 }
 

@@ -42,7 +42,7 @@ fn updates_are_listed_by_package_and_a_machine_without_an_answer_is_named() {
     let text = words(&exits(&fake, "updates OpenSSL --security --label env=prod", 1));
     assert!(text.contains("libssl3 1 2 security pending m2, m10 incomplete for m3: no answer"), "{text}");
     let request = fake.script().tasks.asked_for_updates[0].clone();
-    assert_eq!(request.query, Some(UpdatesQuery { packages: texts(&["openssl"]), security: true }));
+    assert_eq!(request.query, Some(UpdatesQuery { packages: texts(&["openssl"]), security: true, is_current: false }));
     assert_eq!(request.labels["env"], "prod");
     let text = words(&exits(&fake, "updates --by machine", 1));
     assert!(text.contains("libssl3, =cmd (held) m3 - unknown, because its agent has given no list"), "{text}");

@@ -103,6 +103,7 @@ impl Transition<'_> {
             is_over: false,
             left_count: 0,
             slow_turn_count: 0,
+            slow_nodes: Default::default(),
             outlasts_occurrence: false,
             has_changed_nothing: false,
             dependencies: Default::default(),

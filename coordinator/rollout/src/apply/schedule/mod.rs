@@ -2,6 +2,7 @@
 
 mod groups;
 mod occurrences;
+mod scans;
 mod upgrade_suspects;
 mod upgrade_terms;
 
@@ -16,7 +17,7 @@ use crate::model::answer::{Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::schedule::{
-    MAX_SCHEDULES, Occurrence, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
+    MAX_SCHEDULES, Occurrence, Ping, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
     ScheduleSpec, ScheduleVerb,
 };
 use crate::model::state::AlarmKey;
@@ -31,11 +32,26 @@ impl Transition<'_> {
             self.expect_unchanged_since(schedule.modified_revision)?;
             // ORDER: a change must not hide an occurrence that has been missed or has ended by now.
             self.follow_schedule(name);
-        } else if !matches!(verb, ScheduleVerb::Set(_)) {
+        } else if !matches!(verb, ScheduleVerb::Set(_) | ScheduleVerb::SetWithPing(..)) {
             return Err(ScheduleRejection::UnknownSchedule(name.clone()).into());
         }
         match verb {
             ScheduleVerb::Set(spec) => self.set_schedule(name, spec)?,
+            ScheduleVerb::SetWithPing(spec, url) => {
+                self.set_schedule(name, spec)?;
+                self.schedule_mut(name).ping = url.clone().map(|url| Ping { url, due_since: None, problem: None });
+            }
+            ScheduleVerb::NotePing { due_since, problem } => {
+                if let Some(ping) =
+                    self.schedule_mut(name).ping.as_mut().filter(|ping| ping.due_since == Some(*due_since))
+                {
+                    ping.due_since = None;
+                    ping.problem.clone_from(problem);
+                }
+            }
+            ScheduleVerb::NoteScans { occurrence, scans, is_last } => {
+                self.note_scans(name, *occurrence, scans, *is_last)?
+            }
             ScheduleVerb::Remove => {
                 self.detach_upgrades(name);
                 self.state.schedules.remove(name);
@@ -93,6 +109,9 @@ impl Transition<'_> {
             left_counts: Map::default(),
             group_left_counts: Map::default(),
             marks: Map::default(),
+            remainders: Map::default(),
+            has_had_machines: false,
+            ping: None,
         };
         match self.state.schedules.get(name) {
             Some(earlier) => inherit(&mut schedule, earlier.clone()),
@@ -192,8 +211,17 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
         let (_, until) = openings.into_iter().find(|(from, _)| *from == running.opens_at)?;
         Some(Occurrence { until, ..running })
     });
-    schedule.running =
-        running.map(|running| Occurrence { revision: schedule.modified_revision, idle_machines: None, ..running });
+    // The new options may give it more to do, and decide which updates a scan counts.
+    schedule.running = running.map(|running| Occurrence {
+        revision: schedule.modified_revision,
+        idle_machines: None,
+        scans_until: None,
+        scans: Map::default(),
+        ..running
+    });
+    schedule.has_had_machines = earlier.has_had_machines && earlier.spec.selector == schedule.spec.selector;
+    schedule.remainders = earlier.remainders;
+    schedule.ping = earlier.ping;
     schedule.created_at = schedule.created_at.min(earlier.created_at);
     schedule.results = earlier.results;
     schedule.left_counts = earlier.left_counts;

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{UserName, WallTime};
+use rollcall_ident::{Feature, UserName, WallTime};
 
 use crate::apply::Transition;
 use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, Topic};
-use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, Schedule, ScheduleChange};
+use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, ScheduleChange};
 use crate::model::state::{AlarmKey, RolloutStatus};
-use crate::rules::occurrence::groups::{group_left_counts, with_groups};
-use crate::rules::occurrence::result::{Stock, is_news};
+use crate::rules::occurrence::groups::with_groups;
+use crate::rules::occurrence::result::{is_news, needs_person};
 use crate::rules::schedule::DAY;
 
 impl Transition<'_> {
@@ -63,7 +63,7 @@ impl Transition<'_> {
         if let Some(id) = running.patch.filter(|id| self.state.tasks[id].is_active()) {
             self.leave_waiting_machines(id);
         }
-        running.upgrade_ids().for_each(|id| self.leave_waiting_members(id));
+        running.upgrade_ids().for_each(|id| self.leave_waiting_machines(id));
     }
 
     pub(super) fn follow_schedule(&mut self, name: &UserName) {
@@ -119,8 +119,13 @@ impl Transition<'_> {
             patch.is_active() && !(patch.status == RolloutStatus::Paused && patch.is_out_of_time(self.state))
         });
         let is_at_work = is_patching || running.groups.values().any(|part| part.outcome.is_open());
-        if !is_at_work && (running.has_asked_machines() || (is_over && running.has_started_work())) {
-            self.end_with_stock(name);
+        if is_at_work && running.scans_until.is_some() {
+            // A person has retried its paused work, so the scans would be outdated.
+            let running = self.running_mut(name);
+            running.scans_until = None;
+            running.scans = Map::default();
+        } else if !is_at_work && (running.has_asked_machines() || (is_over && running.has_started_work())) {
+            self.end_after_scans(name);
         } else if !is_at_work && is_over {
             self.end_unstarted(name, running.clone());
         } else if !is_over {
@@ -139,28 +144,17 @@ impl Transition<'_> {
         self.record_result(name, OccurrenceResult::new(occurrence, outcome, self.now.wall_time));
     }
 
-    /// Ends the running occurrence, whose machines were asked.
-    fn end_with_stock(&mut self, name: &UserName) {
-        let schedule = &self.state.schedules[name];
-        let running = schedule.running.as_ref().expect("the caller has seen it run");
-        let stock = Stock::of(self.state, schedule, running);
-        let result = stock.to_result();
-        *self.schedule_mut(name) = Schedule {
-            left_counts: stock.to_left_counts(),
-            group_left_counts: group_left_counts(self.state, schedule, running),
-            marks: stock.to_marks(),
-            ..schedule.clone()
-        };
-        self.record_result(name, result);
-    }
-
-    fn record_result(&mut self, name: &UserName, mut result: OccurrenceResult) {
+    pub(super) fn record_result(&mut self, name: &UserName, mut result: OccurrenceResult) {
         self.detach_upgrades(name);
         result.occurrence.idle_machines = result.occurrence.idle_machines.map(|_| Map::default());
-        let result = Arc::new(with_groups(result));
+        result.occurrence.scans_until = None;
+        result.occurrence.scans = Map::default();
+        let mut result = with_groups(result);
+        result.needs_person = self.state.has(Feature::Remainders) && needs_person(&self.state.schedules[name], &result);
+        let result = Arc::new(result);
         self.emit_schedule(name, ScheduleChange::OccurrenceEnded(result.clone()));
         let schedule = &self.state.schedules[name];
-        if is_news(schedule, &result) {
+        if is_news(self.state, schedule, &result) {
             let groups: BTreeSet<_> = schedule.machines_in(self.state).flat_map(|node| node.services.keys()).collect();
             let topic = Topic::Occurrence { schedule: name.clone(), result: result.clone() };
             self.queue_notice(Notice {
@@ -173,6 +167,7 @@ impl Transition<'_> {
         let now = self.now.wall_time;
         let schedule = self.schedule_mut(name);
         schedule.running = None;
+        schedule.ping.iter_mut().for_each(|ping| ping.due_since = (!result.needs_person).then_some(now));
         schedule.results.push(result);
         if schedule.results.len() > MAX_RESULTS {
             let forgotten = schedule.results.remove(0).occurrence.opens_at;

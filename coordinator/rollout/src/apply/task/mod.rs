@@ -218,7 +218,7 @@ impl Transition<'_> {
     }
 
     /// Updates a step's place in the queue.
-    fn place_task_step(&mut self, id: RolloutId, node: NodeId) {
+    pub(super) fn place_task_step(&mut self, id: RolloutId, node: NodeId) {
         let task = &self.state.tasks[&id];
         let place = TaskStep::new(self.state, task, node).and_then(|step| step.place());
         if place == task.steps[&node].machine().place {

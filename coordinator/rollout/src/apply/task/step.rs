@@ -24,7 +24,6 @@ impl Transition<'_> {
             step.begin_attempt(fence);
             let machine = step.machine_mut();
             (machine.is_accepted, machine.needs_turn, machine.owes_pause) = (false, false, false);
-            machine.is_slow = false;
         });
         self.emit_task_step(id, node, StepChange::Granted(fence));
         self.enter_task_phase(id, node, Phase::Preparing);
@@ -38,9 +37,6 @@ impl Transition<'_> {
     /// Lets the job begin, at commit point B.
     pub(in crate::apply) fn begin_job(&mut self, id: RolloutId, node: NodeId) {
         self.step_mut(id, node).is_disturbed = true;
-        if !self.step(id, node).machine().is_slow && !self.state.tasks[&id].machines.slow_nodes.is_empty() {
-            self.task_mut(id).machines.slow_nodes.clear();
-        }
         let job = self.state.tasks[&id].target.clone();
         if let Job::Drain(drain) = &*job {
             return self.leave_drained(id, node, drain);

@@ -33,7 +33,7 @@ impl Transition<'_> {
     }
 
     /// Records that the step's job has worked on its plan.
-    pub(super) fn note_planned_versions(&mut self, id: RolloutId, node: NodeId) {
+    pub(in crate::apply) fn note_planned_versions(&mut self, id: RolloutId, node: NodeId) {
         let Some(plan) = self.recording_patch(id).and_then(|task| task.steps[&node].machine().plan.clone()) else {
             return;
         };

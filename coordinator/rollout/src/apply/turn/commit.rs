@@ -88,6 +88,9 @@ impl Transition<'_> {
     }
 
     fn begin_work(&mut self, owner: Owner, node: NodeId) {
+        if let Some(id) = owner.rollout() {
+            self.note_pace_of_turn(id, node);
+        }
         match owner {
             Owner::Rollout(id) if self.is_widening(node) => self.grant_reboot(id, node),
             Owner::Rollout(id) => {

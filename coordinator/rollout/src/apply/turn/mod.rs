@@ -20,6 +20,7 @@
 //! | `units` | The checks of the units that no group covers |
 //! | `conclusion` | The `undrain`, and whether the turn is done or has failed |
 //! | `aftermath` | A member that breaks after its turn |
+//! | `setback`, `patience`, `leaving` | Work that goes on past trouble: a try that fails or is slow, and the end of its time |
 
 mod absence;
 mod aftermath;
@@ -27,11 +28,14 @@ mod commit;
 mod conclusion;
 mod hooks;
 mod kills;
+mod leaving;
 mod neighbours;
+mod patience;
 mod reboot;
 mod rechecks;
 mod record;
 mod resoak;
+mod setback;
 mod skipped_hooks;
 mod timeouts;
 mod units;
@@ -114,6 +118,9 @@ impl Transition<'_> {
             Work::Task(id) => self.queue_again::<OfMachines>(id),
             Work::Command => {}
         }
+        if let Work::Step(_, id) | Work::Task(id) = work {
+            self.renew_patience(id, node);
+        }
         let fence = self.open_disruption(node, work, scope);
         if uses_every_budget {
             self.disruption_mut(node).uses_every_budget = true;
@@ -163,6 +170,11 @@ impl Transition<'_> {
             Work::Task(id) => Some(Owner::Task(id)),
             Work::Command => self.state.held_lock(node).map(|_| Owner::Lock),
         }
+    }
+
+    /// The task or the rollout with this id.
+    fn owner_with(&self, id: RolloutId) -> Owner {
+        if self.state.tasks.contains_key(&id) { Owner::Task(id) } else { Owner::Rollout(id) }
     }
 
     /// Whether the owner's turns follow the rule.

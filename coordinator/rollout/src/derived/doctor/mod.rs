@@ -15,6 +15,7 @@ mod disruptions;
 mod groups;
 mod kept;
 mod nodes;
+mod overdue;
 mod peers;
 mod placement;
 mod problems;
@@ -76,7 +77,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 83] = [
+const CHECKS: [(&str, Check); 90] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -134,8 +135,15 @@ const CHECKS: [(&str, Check); 83] = [
     ("schedule_halted", schedules::schedule_halted),
     ("occurrence_missed", schedules::occurrence_missed),
     ("machines_left", schedules::machines_left),
-    ("machines_overdue", schedules::machines_overdue),
+    ("machines_overdue", overdue::machines_overdue),
+    ("updates_held", overdue::updates_held),
+    ("machines_out", overdue::machines_out),
     ("schedule_needs_person", schedules::schedule_needs_person),
+    ("security_source_missing", schedules::security_source_missing),
+    ("support_ended", schedules::support_ended),
+    ("schedules_overlap", schedules::schedules_overlap),
+    ("nobody_listens", schedules::nobody_listens),
+    ("ping_failed", schedules::ping_failed),
     ("unpatched_without_schedule", reminder::unpatched_without_schedule),
     ("hosts_no_peer", peers::hosts_no_peer),
     ("hosts_peer_unconfirmed", peers::hosts_peer_unconfirmed),

@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{ClusterTime, Feature, GroupName, Millis, PeerId};
+use rollcall_ident::{ClusterTime, Feature, GroupName, Millis};
 
 use super::releases::lacks_guard_for_data;
 use super::{Finding, Severity, of_group};
@@ -12,9 +12,9 @@ use crate::derived::explain::Degradation;
 use crate::model::concern::Subject;
 use crate::model::problem::{
     DEGRADED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK,
+    WITHHELD_CHECKS,
 };
 use crate::model::state::{Group, State};
-use crate::rules::cluster::quorum::{nodes_of, possible_loss};
 use crate::rules::concerns::{concerns, groups_with_errors};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
@@ -82,6 +82,7 @@ impl LastingErrors {
         let counts = |finding: &Finding| {
             finding.severity == Severity::Error
                 || finding.check == REMINDER_CHECK
+                || WITHHELD_CHECKS.contains(&finding.check)
                 || names_missing_guard(state, finding)
         };
         let errors: Vec<&Finding> =
@@ -178,14 +179,11 @@ fn troubled_groups(state: &State, now: ClusterTime) -> BTreeSet<GroupName> {
 }
 
 fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &BTreeSet<GroupName>) -> bool {
-    let has_turn = |peer: PeerId| {
-        let is_in_turn = |node| state.disruptions.get(&node).is_some_and(|open| open.may_stop_services());
-        let in_turn = state.disruptions.keys().filter(|id| is_in_turn(**id)).map(|id| &state.nodes[id]);
-        nodes_of(state, peer).any(is_in_turn) || possible_loss(state, in_turn, |other| other.id == peer) > 0
-    };
     match finding.check {
         // A turn that takes too long has a concern of its own.
-        "peer_unreachable" => state.peers.keys().any(|id| finding.subject == format!("peer {id}") && has_turn(*id)),
+        "peer_unreachable" => {
+            state.peers.keys().any(|id| finding.subject == format!("peer {id}") && state.is_peer_in_turn(*id))
+        }
         "quorum" => errors.iter().any(|other| other.check == "peer_unreachable"),
         check => CHECKS_OF_CAUSES.contains(&check) && groups_of(state, finding).iter().any(|it| troubled.contains(it)),
     }

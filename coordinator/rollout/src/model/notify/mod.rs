@@ -84,6 +84,8 @@ pub enum MessageFormat {
     Json,
     /// Slack's incoming webhooks.
     Slack,
+    /// Plain text by SMTP. Since feature level 10.
+    Mail,
 }
 
 /// Names the key under which a receiver's secrets are encrypted.
@@ -156,9 +158,13 @@ impl Subscription {
     /// A notice without groups, such as the lock of a node without services, goes to the receivers of all groups. A lost
     /// quorum concerns every group.
     pub(crate) fn wants(&self, notice: &Notice) -> bool {
-        let is_of_its_groups = notice.kind == NoticeKind::QuorumLost
-            || notice.groups.iter().any(|group| self.groups.allow(group.as_str()));
-        self.has_kind(notice.kind) && (is_of_its_groups || self.groups.allow_all())
+        self.wants_kind_of(notice.kind, &notice.groups)
+    }
+
+    pub(crate) fn wants_kind_of(&self, kind: NoticeKind, groups: &[GroupName]) -> bool {
+        let is_of_its_groups =
+            kind == NoticeKind::QuorumLost || groups.iter().any(|group| self.groups.allow(group.as_str()));
+        self.has_kind(kind) && (is_of_its_groups || self.groups.allow_all())
     }
 
     /// A receiver of all kinds of feature level 7 also gets the later ones. Its list stays as it was, for those who compare it.

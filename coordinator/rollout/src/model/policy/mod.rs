@@ -9,7 +9,7 @@ pub use amount::{Amount, Ratio, SetLimit};
 pub use choice::{
     FailureAction, KillAction, Mode, OfflinePolicy, OnDemote, Order, TimeoutAction, UpdateCondition, WarningPolicy,
 };
-pub use windows::{Closed, Day, Freeze, Openness, Window, openness};
+pub use windows::{Closed, Freeze, Openness, Window, day_of, openness};
 pub(crate) use windows::{covering, in_words};
 
 use bincode::de::Decoder;

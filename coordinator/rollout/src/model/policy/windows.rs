@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use jiff::civil::{Date, Weekday};
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan as _};
-use rollcall_ident::{FreezeId, GroupName, Millis, WallTime};
+use rollcall_ident::{Day, FreezeId, GroupName, Millis, WallTime};
 
 use crate::model::answer::{Cause, Reason};
 use crate::model::log::{Actor, Stamp};
@@ -21,48 +21,12 @@ use crate::model::map::Map;
 
 const DAY: u64 = 24 * 60 * 60 * 1000;
 
-/// A day of the week.
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    Encode,
-    Decode,
-    strum::Display,
-    strum::EnumString,
-    strum::EnumIter,
-)]
-#[strum(serialize_all = "lowercase")]
-#[allow(missing_docs, reason = "days are known")]
-pub enum Day {
-    Mon,
-    Tue,
-    Wed,
-    Thu,
-    Fri,
-    Sat,
-    Sun,
-}
+/// BOUND: the days before and after today that are searched for openings. One from a week ago may still last, and the next
+/// is at most a week away. The nth weekdays of two months are at most five weeks apart.
+const WEEKLY_REACH: i64 = 8;
+const MONTHLY_REACH: i64 = 36;
 
-impl Day {
-    fn of(weekday: Weekday) -> Self {
-        match weekday {
-            Weekday::Monday => Self::Mon,
-            Weekday::Tuesday => Self::Tue,
-            Weekday::Wednesday => Self::Wed,
-            Weekday::Thursday => Self::Thu,
-            Weekday::Friday => Self::Fri,
-            Weekday::Saturday => Self::Sat,
-            Weekday::Sunday => Self::Sun,
-        }
-    }
-}
-
-/// A weekly maintenance window.
+/// A maintenance window that opens every week or every month.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 pub struct Window {
     /// The days on which it opens. Empty means every day.
@@ -91,21 +55,17 @@ impl Window {
         if self.length.0 == 0 {
             return Err(("length", Cause::ZeroDuration.into()));
         }
-        let gap = self.shortest_gap();
+        let gap = Day::shortest_gap(&self.days);
         if self.length > gap {
             return Err(("length", Cause::WindowOverlaps { length: self.length, gap }.into()));
         }
         Ok(())
     }
 
-    /// The shortest time between two openings.
-    fn shortest_gap(&self) -> Millis {
-        let days: Vec<u64> = self.days.iter().map(|day| *day as u64).collect();
-        let gaps = days.iter().enumerate().map(|(i, day)| match days.get(i + 1) {
-            Some(next) => next - day,
-            None => 7 + days[0] - day,
-        });
-        Millis(gaps.min().unwrap_or(1) * DAY)
+    /// Whether one of its days is the nth or the last such weekday of a month. That needs feature level 10.
+    #[must_use]
+    pub fn is_monthly(&self) -> bool {
+        self.days.iter().any(|day| day.is_monthly())
     }
 
     fn zone(&self) -> Option<TimeZone> {
@@ -115,12 +75,17 @@ impl Window {
 
     /// The open intervals around `now`.
     pub(crate) fn openings(&self, now: WallTime) -> Vec<(WallTime, WallTime)> {
+        self.openings_beside(now, false)
+    }
+
+    /// With `is_beside_monthly`, they reach far enough to meet those of a monthly window.
+    pub(crate) fn openings_beside(&self, now: WallTime, is_beside_monthly: bool) -> Vec<(WallTime, WallTime)> {
         let (Some(zone), Some(now)) = (self.zone(), timestamp(now)) else { return Vec::new() };
         let today = zone.to_datetime(now).date();
-        // BOUND: an opening from a week ago may still last, and the next is at most a week away.
-        (-8_i64..=8)
+        let reach = if is_beside_monthly || self.is_monthly() { MONTHLY_REACH } else { WEEKLY_REACH };
+        (-reach..=reach)
             .filter_map(|offset| today.checked_add(offset.days()).ok())
-            .filter(|date| self.days.is_empty() || self.days.contains(&Day::of(date.weekday())))
+            .filter(|date| self.days.is_empty() || self.days.iter().any(|day| falls_on(*day, *date)))
             .filter_map(|date| self.begins(date, &zone))
             .map(|from| (from, WallTime(from.0 + self.length.0)))
             .collect()
@@ -132,6 +97,12 @@ impl Window {
         let begin = zone.to_timestamp(date.at(hour, minute, 0, 0)).ok()?;
         u64::try_from(begin.as_millisecond()).ok().map(WallTime)
     }
+}
+
+fn falls_on(day: Day, date: Date) -> bool {
+    let [weekday, of_month, month_length] =
+        [date.weekday().to_monday_zero_offset(), date.day(), date.days_in_month()].map(i8::unsigned_abs);
+    day.falls_on(weekday, of_month, month_length)
 }
 
 impl fmt::Display for Window {
@@ -146,6 +117,12 @@ impl fmt::Display for Window {
 /// Formats a time as RFC 3339, to the second.
 pub(crate) fn in_words(at: WallTime) -> String {
     timestamp(WallTime(at.0 - at.0 % 1000)).map_or_else(|| format!("{} ms", at.0), |at| at.to_string())
+}
+
+/// The date in UTC, as `YYYY-MM-DD`.
+#[must_use]
+pub fn day_of(at: WallTime) -> String {
+    timestamp(at).map_or_else(|| in_words(at), |at| at.strftime("%F").to_string())
 }
 
 fn timestamp(at: WallTime) -> Option<Timestamp> {
@@ -289,6 +266,19 @@ mod tests {
         assert_eq!(after.closed, Some(Closed::OutsideWindow { opens_at: Some(at("2026-12-08T01:00:00Z")) }));
         // In summer, the same local hour is a different UTC hour.
         assert_eq!(state("2026-07-07T00:30:00Z").closed, None);
+    }
+
+    #[test]
+    fn monthly_window_finds_an_opening_five_weeks_ahead() {
+        let next = |day: &str, now| {
+            let window = window(&[day.parse().unwrap()], 180, Millis(3_600_000), "UTC");
+            openness([&window], [], at(now)).closed
+        };
+        let opens = |time| Some(Closed::OutsideWindow { opens_at: Some(at(time)) });
+        assert_eq!(next("2nd-tue", "2026-12-08T04:00:00Z"), opens("2027-01-12T03:00:00Z"));
+        assert_eq!(next("last-sun", "2027-01-31T04:00:00Z"), opens("2027-02-28T03:00:00Z"));
+        assert_eq!(next("last-sun", "2027-01-24T03:30:00Z"), opens("2027-01-31T03:00:00Z"));
+        assert_eq!(next("4th-sun", "2027-01-24T03:30:00Z"), None);
     }
 
     #[test]

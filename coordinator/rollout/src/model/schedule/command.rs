@@ -7,7 +7,9 @@ use std::sync::Arc;
 use bincode::{Decode, Encode};
 use rollcall_ident::{GroupName, NodeId, Revision, UserName, WallTime};
 
-use super::{GroupPart, GroupVerdict, MAX_SCHEDULES, OccurrenceResult, PlannedUpgrade, ScheduleSpec};
+use super::{
+    GroupPart, GroupVerdict, MAX_SCHEDULES, MachineScan, OccurrenceResult, PlannedUpgrade, ScheduleSpec, SealedUrl,
+};
 use crate::model::answer::Reason;
 use crate::model::log::Command;
 use crate::model::policy::in_words;
@@ -42,6 +44,13 @@ pub enum ScheduleVerb {
     StartUpgrade(Box<PlannedUpgrade>),
     /// The group gets no upgrade, or none yet.
     NoteGroup { occurrence: Revision, group: GroupName, verdict: GroupVerdict },
+    /// Scans for the end of the occurrence. A machine has none if it lacks one after the last batch. Since feature level 10, as
+    /// are the verbs below.
+    NoteScans { occurrence: Revision, scans: Vec<(NodeId, Arc<MachineScan>)>, is_last: bool },
+    /// Like `Set`, which keeps the ping. This replaces or removes it.
+    SetWithPing(Arc<ScheduleSpec>, Option<SealedUrl>),
+    /// The leader has made the request for the occurrence that has ended at this time, or has given up.
+    NotePing { due_since: WallTime, problem: Option<String> },
 }
 
 impl ScheduleVerb {

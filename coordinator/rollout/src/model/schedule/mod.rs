@@ -1,23 +1,29 @@
 //! Schedules: the times at which the cluster patches its machines by itself. Since feature level 9.
 //!
 //! ```text
-//! a window opens ─→ occurrence ─the leader has asked the machines→ patch ─it ends, or is paused at the window's end→ result
-//!                       └───────── no machine has work, or the window ends first ────────────────────────────────────┘
+//! a window opens ─→ occurrence ─the leader has asked the machines→ patch ─it ends, or is paused at the window's end→ scans → result
+//!                       └───────── no machine has work ──────────────────────────────────────────────────────────────┘
 //! ```
 //!
 //! The upgrade of each adopted group takes the same course beside the patch. The result waits for all of them.
 
 mod command;
+mod left_reason;
+mod remainder;
 mod result;
 mod upgrade;
 
 use std::sync::Arc;
 
-use bincode::record;
+use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, UserName, WallTime};
 
 pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
-pub use result::{LeftMachine, LeftReason, MachineMark, MachineOutcome, OccurrenceOutcome, OccurrenceResult};
+pub use left_reason::LeftReason;
+pub use remainder::{
+    LackedUpdate, MachineScan, Remainder, RemainderKind, Remainders, ScannedUpdate, SharedRemainder, UpdateObstacle,
+};
+pub use result::{LeftMachine, MachineMark, MachineOutcome, OccurrenceOutcome, OccurrenceResult};
 pub use upgrade::{GroupOutcome, GroupPart, GroupVerdict, PlannedUpgrade};
 pub(crate) use upgrade::{SharedVersion, UpgradeTerms};
 
@@ -25,6 +31,7 @@ use crate::model::access::Proof;
 use crate::model::assignment::Selector;
 use crate::model::log::Actor;
 use crate::model::map::Map;
+use crate::model::notify::SealingKeyId;
 use crate::model::policy::Window;
 use crate::model::state::{Node, State};
 use crate::model::task::PatchJob;
@@ -83,7 +90,38 @@ pub struct Schedule {
     pub(crate) group_left_counts: Map<GroupName, u32>,
     /// What the last occurrences that have run have done to each machine that it selects, the newest first.
     pub(crate) marks: Map<NodeId, Vec<MachineMark>>,
+    /// What the last occurrence that has run has left on each machine. Since feature level 10, as are the fields below.
+    pub(crate) remainders: Map<NodeId, Vec<Remainder>>,
+    /// An occurrence with its present selector has had machines.
+    pub(crate) has_had_machines: bool,
+    /// It gets a request after each occurrence that needs nobody.
+    pub ping: Option<Ping>,
 }
+
+/// A URL that is encrypted like that of a receiver.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct SealedUrl {
+    /// The key that decrypts it.
+    pub key: SealingKeyId,
+    /// The ciphertext.
+    pub sealed: Vec<u8>,
+}
+
+/// The ping of a schedule.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Ping {
+    /// Where it goes.
+    pub url: SealedUrl,
+    /// The end of the occurrence whose request is still to be made.
+    pub due_since: Option<WallTime>,
+    /// Why the leader has given up on the last request.
+    pub problem: Option<String>,
+}
+
+record! { Ping {
+    required: [url],
+    optional: [1 due_since, 2 problem],
+}}
 
 /// One opening of a schedule's window, or one `schedule start`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -108,6 +146,10 @@ pub struct Occurrence {
     pub groups: Map<GroupName, GroupPart>,
     /// It begins nothing more: the clock that has begun it was wrong, or its schedule has halted.
     pub(crate) is_cut_short: bool,
+    /// Its work is over, and it waits for the machines' scans until then. Since feature level 10, as is the field below.
+    pub scans_until: Option<WallTime>,
+    /// Those that have arrived. A result has none.
+    pub(crate) scans: Map<NodeId, Arc<MachineScan>>,
 }
 
 record! { ScheduleSpec {
@@ -117,12 +159,12 @@ record! { ScheduleSpec {
 
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
-    optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks],
+    optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping],
 }}
 
 record! { Occurrence {
     required: [opens_at, until, revision],
-    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem, 5 idle_machines, 6 groups, 7 is_cut_short],
+    optional: [1 requested_by, 2 patch, 3 obstacle, 4 problem, 5 idle_machines, 6 groups, 7 is_cut_short, 8 scans_until, 9 scans],
 }}
 
 impl ScheduleSpec {
@@ -144,6 +186,8 @@ impl Occurrence {
             idle_machines: None,
             groups: Map::default(),
             is_cut_short: false,
+            scans_until: None,
+            scans: Map::default(),
         }
     }
 
@@ -167,6 +211,22 @@ impl Occurrence {
 }
 
 impl Schedule {
+    /// The result of the last occurrence whose machines were asked.
+    #[must_use]
+    pub fn last_run(&self) -> Option<&OccurrenceResult> {
+        self.results.iter().rfind(|result| result.outcome.has_run()).map(|result| &**result)
+    }
+
+    pub(crate) fn has_result_with_machines(&self) -> bool {
+        self.results.iter().any(|result| result.machine_count > 0)
+    }
+
+    /// What that occurrence has left on the machine, worst first.
+    #[must_use]
+    pub fn remainders_of(&self, node: NodeId) -> &[Remainder] {
+        self.remainders.get(&node).map_or(&[], Vec::as_slice)
+    }
+
     /// Those that the calendar has started, with the running one.
     pub(crate) fn regular_occurrences(&self) -> impl Iterator<Item = &Occurrence> {
         let all = self.results.iter().map(|result| &result.occurrence).chain(&self.running);

@@ -1,16 +1,12 @@
 //! What an occurrence has done, and what remains.
 
-use std::fmt;
-
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, NodeName, RolloutId, WallTime};
+use rollcall_ident::{GroupName, NodeName, RolloutId, StableSort as _, WallTime};
 
-use super::{GroupOutcome, GroupPart, Occurrence};
+use super::{GroupOutcome, GroupPart, LeftReason, Occurrence, Remainders, SharedRemainder};
 use crate::model::answer::{NameList, Reason};
 use crate::model::log::Actor;
 use crate::model::policy::in_words;
-use crate::model::state::SkipCause;
-use crate::model::task::LeftStep;
 
 /// BOUND: the machines, and the groups, whose reasons a message has.
 const MAX_DESCRIBED: usize = 5;
@@ -19,9 +15,9 @@ const MAX_DESCRIBED: usize = 5;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum OccurrenceOutcome {
-    /// Every machine has what the occurrence could give it.
+    /// Every machine is finished, and is known to lack no security update, except phased and excluded ones.
     Complete,
-    /// It has left machines or groups, or some machines could not read a source.
+    /// It has left machines, groups or security updates, a machine is unknown, or it has no machine.
     Incomplete,
     /// Its patch or one of its upgrades is paused.
     Paused,
@@ -44,7 +40,7 @@ pub struct OccurrenceResult {
     pub outcome: OccurrenceOutcome,
     /// When that was recorded.
     pub ended_at: WallTime,
-    /// The selected machines, without those that are out.
+    /// The selected machines. Those that are out count only if their agents can scan.
     pub machine_count: u32,
     /// Those that it has changed, and whose steps have succeeded.
     pub patched_count: u32,
@@ -56,7 +52,7 @@ pub struct OccurrenceResult {
     pub left: Vec<LeftMachine>,
     /// The number of all of those.
     pub left_count: u32,
-    /// The machines that could not read one of their sources.
+    /// The machines that could not read one of their sources. This and the next two have only machines without scans.
     pub with_dead_source: NameList,
     /// The machines whose last reports have security updates.
     pub with_security_updates: NameList,
@@ -74,19 +70,25 @@ pub struct OccurrenceResult {
     pub left_group_count: u32,
     /// The first versions that it keeps from its machines because they are suspect, in words.
     pub suspect_versions: String,
-    /// Who has stopped or paused its patch. Since feature level 10.
+    /// Who has stopped or paused its patch. Since feature level 10, as are the fields below.
     pub halted_by: Option<Actor>,
+    /// What its machines still lack.
+    pub remainders: Remainders,
+    /// The machines that it has rebooted.
+    pub rebooted: NameList,
+    /// A person must act, for a remainder or for the occurrence as a whole.
+    pub needs_person: bool,
 }
 
-/// What an occurrence has done to a machine, from worst to best. The names are part of the API.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
+/// What an occurrence has done to a machine. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum MachineOutcome {
     /// Its step has failed, or it was not well afterwards.
     Failed,
     /// It lacks the patch, or the upgrade of one of its groups.
     Left,
-    /// It could not read a source.
+    /// Nobody knows what it lacks.
     Unknown,
     /// It was out.
     Out,
@@ -94,6 +96,23 @@ pub enum MachineOutcome {
     Changed,
     /// There was nothing to install.
     Unchanged,
+    /// The occurrence has finished it, and it still lacks security updates. Since feature level 10.
+    Lacking,
+}
+
+impl MachineOutcome {
+    /// The worst has the lowest.
+    pub(crate) fn rank(self) -> u8 {
+        match self {
+            Self::Failed => 0,
+            Self::Left => 1,
+            Self::Lacking => 2,
+            Self::Unknown => 3,
+            Self::Out => 4,
+            Self::Changed => 5,
+            Self::Unchanged => 6,
+        }
+    }
 }
 
 /// One machine in one occurrence.
@@ -114,28 +133,12 @@ pub struct LeftMachine {
     pub reason: LeftReason,
 }
 
-/// Why an occurrence has not finished a machine. The names are part of the API.
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
-#[strum(serialize_all = "snake_case")]
-#[expect(missing_docs, reason = "the text of each reason says what it is")]
-pub enum LeftReason {
-    BeyondRights,
-    LeftForLater(Box<LeftStep>),
-    Skipped(SkipCause),
-    Failed,
-    Unfinished,
-    SelectedLater,
-    InOtherPatch(RolloutId),
-    NotUpgraded { group: GroupName, step: Option<Box<LeftStep>> },
-    PatchNotStarted,
-}
-
 record! { OccurrenceResult {
     required: [occurrence, outcome, ended_at],
     optional: [
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
-        13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by,
+        13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by, 17 remainders, 18 rebooted, 19 needs_person,
     ],
 }}
 
@@ -144,29 +147,6 @@ impl OccurrenceOutcome {
     #[must_use]
     pub fn has_run(self) -> bool {
         !matches!(self, Self::Missed | Self::Frozen | Self::Halted)
-    }
-}
-
-impl fmt::Display for LeftReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::LeftForLater(step) => return step.fmt(f),
-            Self::InOtherPatch(id) => return write!(f, "the patch {id} has not finished with it"),
-            Self::NotUpgraded { group, step: None } => return write!(f, "it lacks the upgrade of {group}"),
-            Self::NotUpgraded { group, step: Some(step) } => {
-                return write!(f, "it lacks the upgrade of {group}: {step}");
-            }
-            Self::BeyondRights => "whoever has set the schedule may not patch it",
-            Self::Skipped(SkipCause::AgentTooOld) => "its agent is too old to patch",
-            Self::Skipped(SkipCause::Unmanaged) => "its agent accepts no patches",
-            Self::Skipped(SkipCause::Offline) => "it was not connected",
-            Self::Skipped(SkipCause::Out) => "it was out",
-            Self::Skipped(_) => "it was skipped",
-            Self::Failed => "its step has failed",
-            Self::Unfinished => "the patch has not finished with it",
-            Self::PatchNotStarted => "the patch has not started in time",
-            Self::SelectedLater => "the schedule did not cover it when the patch began",
-        })
     }
 }
 
@@ -193,12 +173,20 @@ impl OccurrenceResult {
             left_group_count: 0,
             suspect_versions: String::new(),
             halted_by: None,
+            remainders: Remainders::default(),
+            rebooted: NameList::default(),
+            needs_person: false,
         }
     }
 
     /// It completes a sentence about the schedule.
     #[must_use]
     pub fn summary(&self) -> String {
+        let work = self.summary_of_work();
+        self.remainders.lead().map_or_else(|| work.clone(), |lead| format!("{lead}; it {work}"))
+    }
+
+    fn summary_of_work(&self) -> String {
         let groups = |count| if count == 1 { "1 group".to_owned() } else { format!("{count} groups") };
         let upgrades = match (self.upgraded_group_count, self.left_group_count) {
             (0, 0) => return self.summary_of_machines(),
@@ -221,7 +209,9 @@ impl OccurrenceResult {
         let left = if left_count == 0 { String::new() } else { format!(", and left {left_count}") };
         let work = format!("has patched {patched_count} of {machines}{left}");
         match self.outcome {
-            OccurrenceOutcome::Complete if machine_count == 0 => "had no machine to patch".to_owned(),
+            OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete if machine_count == 0 => {
+                "had no machine to patch".to_owned()
+            }
             OccurrenceOutcome::Complete if patched_count == 0 => format!("had nothing to install on {machines}"),
             OccurrenceOutcome::Complete if patched_count < machine_count => {
                 format!("{work}; the rest had nothing to install")
@@ -247,9 +237,29 @@ impl OccurrenceResult {
         }
     }
 
-    /// What it has installed and what remains, one clause each.
+    /// What remains and what it has installed, one clause each.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
+        self.clauses(|_| true)
+    }
+
+    /// The same for its message, which only counts the remainders that were told before.
+    #[must_use]
+    pub fn news(&self) -> Vec<String> {
+        let mut clauses = self.clauses(|shared| shared.remainder.is_new);
+        let known = self.remainders.listed.iter().filter(|shared| !shared.remainder.is_new);
+        match known.map(|shared| shared.nodes.len() + shared.more_node_count as usize).sum() {
+            0_usize => {}
+            1 => clauses.push("1 earlier finding is unchanged".to_owned()),
+            count => clauses.push(format!("{count} earlier findings are unchanged")),
+        }
+        clauses
+    }
+
+    fn clauses(&self, is_wanted: impl Fn(&SharedRemainder) -> bool) -> Vec<String> {
+        let wanted = self.remainders.listed.iter().filter(|shared| is_wanted(shared));
+        let (mut troubles, remarks): (Vec<_>, Vec<_>) = wanted.partition(|shared| shared.remainder.kind.is_trouble());
+        troubles.stable_sort_by_key(|shared| (!shared.remainder.needs_person, shared.remainder.kind));
         let mut clauses = Vec::from_iter(self.stopped_because.as_ref().map(ToString::to_string));
         if self.outcome == OccurrenceOutcome::Missed
             || (self.outcome.has_run() && !self.occurrence.has_asked_machines())
@@ -260,20 +270,9 @@ impl OccurrenceResult {
                 problem => format!("its patch could not start: {problem}"),
             });
         }
-        if !self.packages.is_empty() {
-            let more = if self.has_more_packages { " and more" } else { "" };
-            clauses.push(format!("installed: {}{more}", self.packages.join(", ")));
-        }
-        clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
-        clauses.extend(self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason)));
-        if self.left_count as usize > MAX_DESCRIBED {
-            clauses.push(format!("{} more were left", self.left_count as usize - MAX_DESCRIBED));
-        }
-        if !self.suspect_versions.is_empty() {
-            clauses.push(format!("suspect versions are left out: {}", self.suspect_versions));
-        }
-        if !self.with_dead_source.named().is_empty() {
-            clauses.push(format!("a source could not be read on {}", self.with_dead_source));
+        clauses.extend(troubles.iter().map(ToString::to_string));
+        if self.remainders.more_count > 0 {
+            clauses.push(format!("{} more findings are not listed", self.remainders.more_count));
         }
         if !self.with_security_updates.named().is_empty() {
             clauses.push(format!("security updates are pending on {}", self.with_security_updates));
@@ -281,10 +280,32 @@ impl OccurrenceResult {
         if !self.without_scan.named().is_empty() {
             clauses.push(format!("it is unknown whether security updates remain on {}", self.without_scan));
         }
+        if !self.packages.is_empty() {
+            let more = if self.has_more_packages { " and more" } else { "" };
+            clauses.push(format!("installed: {}{more}", self.packages.join(", ")));
+        }
+        if !self.rebooted.named().is_empty() {
+            clauses.push(format!("rebooted: {}", self.rebooted));
+        }
+        clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
+        // A result of feature level 9 has no remainders.
+        if self.remainders.listed.is_empty() {
+            clauses.extend(self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason)));
+            if self.left_count as usize > MAX_DESCRIBED {
+                clauses.push(format!("{} more were left", self.left_count as usize - MAX_DESCRIBED));
+            }
+        }
+        if !self.suspect_versions.is_empty() {
+            clauses.push(format!("suspect versions are left out: {}", self.suspect_versions));
+        }
+        if !self.with_dead_source.named().is_empty() {
+            clauses.push(format!("a source could not be read on {}", self.with_dead_source));
+        }
         if !self.groups_to_upgrade.is_empty() {
             let groups: Vec<&str> = self.groups_to_upgrade.iter().map(GroupName::as_str).collect();
             clauses.push(format!("adopted packages wait for `rollcall upgrade {}`", groups.join(" ")));
         }
+        clauses.extend(remarks.iter().map(ToString::to_string));
         clauses
     }
 }

@@ -99,8 +99,10 @@ pub(crate) struct UpgradeTerms {
     /// It has left the members that were still waiting.
     pub is_over: bool,
     pub left_count: u32,
-    /// The turns that were given back for lack of progress.
+    /// The turns that were given back for lack of progress, at feature level 9.
     pub slow_turn_count: u32,
+    /// As in a patch. Since feature level 10.
+    pub slow_nodes: BTreeSet<NodeId>,
     /// No result of an occurrence will tell of its end.
     pub outlasts_occurrence: bool,
     pub has_changed_nothing: bool,
@@ -131,7 +133,7 @@ record! { UpgradeTerms {
     required: [spec, until],
     optional: [
         1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies,
-        8 shared_version, 9 setter_key,
+        8 shared_version, 9 setter_key, 10 slow_nodes,
     ],
 }}
 

@@ -181,7 +181,7 @@ impl RunJob {
 }
 
 /// Shows where a word ends, and keeps control characters out of the text.
-pub(super) fn quoted(word: &str) -> String {
+pub(crate) fn quoted(word: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "-_./=:,+@%".contains(it);
     if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();

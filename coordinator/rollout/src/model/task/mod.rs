@@ -27,6 +27,7 @@ use rollcall_ident::{ClusterTime, GroupName, KeyId, NodeId, RolloutId};
 pub use event::{StepChange, TaskChange, TaskEvent};
 pub(crate) use installation::Installations;
 pub use installation::{Installation, LastPatch};
+pub(crate) use job::quoted;
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
 pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
 pub(crate) use queue::{Duty, MachineKind, Precedence, Readiness, TaskPlace, TaskQueue};

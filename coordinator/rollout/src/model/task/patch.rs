@@ -137,6 +137,12 @@ pub struct PendingUpdates {
     pub groups_with_updates: Vec<GroupName>,
     /// The last refresh could not read a source. Since feature level 9.
     pub has_dead_source: bool,
+    /// No source marks its security updates. Since feature level 10, as are the fields below.
+    pub lacks_security_source: bool,
+    /// The package that owns `os-release`, if no source offers it.
+    pub unoffered_system_package: Option<String>,
+    /// The start of the last day of the release's support, if the machine records one.
+    pub support_ends_at: Option<WallTime>,
 }
 
 record! { PatchRules {
@@ -159,7 +165,7 @@ record! { PendingUpdates {
         1 update_count, 2 security_count, 3 unclassified_count, 4 stale_units, 5 more_stale_unit_count, 6 reboot,
         7 lists_refreshed_at, 8 other_updaters, 9 problem, 10 held_count, 11 phased_count, 12 blocked_count,
         13 left_out_security_count, 14 left_out_unclassified_count, 15 package_groups, 16 groups_with_updates,
-        17 has_dead_source,
+        17 has_dead_source, 18 lacks_security_source, 19 unoffered_system_package, 20 support_ends_at,
     ],
 }}
 

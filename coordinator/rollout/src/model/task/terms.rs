@@ -89,6 +89,21 @@ impl PatchTerms {
     }
 }
 
+impl LeftStep {
+    /// Whether both have the same sentence. A wait may name its own node, and the sentence does not.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let has_same_wait = match (&self.waited_on, &other.waited_on) {
+            (WaitingOn::NodeAway { .. }, WaitingOn::NodeAway { .. }) => true,
+            (
+                WaitingOn::Patch(PatchWait::Setback { why, .. }),
+                WaitingOn::Patch(PatchWait::Setback { why: other, .. }),
+            ) => why == other,
+            (own, other) => own == other,
+        };
+        has_same_wait && (self.is_changed, self.needs_reboot) == (other.is_changed, other.needs_reboot)
+    }
+}
+
 impl PatchWait {
     pub(crate) fn node(&self) -> Option<&NodeName> {
         match self {

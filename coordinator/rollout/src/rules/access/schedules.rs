@@ -5,7 +5,7 @@ use rollcall_ident::Feature;
 
 use super::Identity;
 use super::authorize::{Rules, Verdict};
-use crate::model::access::{AccessRejection, Proof};
+use crate::model::access::{AccessRejection, Proof, Role};
 use crate::model::schedule::{Schedule, ScheduleCommand, ScheduleSpec, ScheduleVerb};
 use crate::model::task::JobKind;
 
@@ -19,7 +19,11 @@ impl Rules<'_> {
         };
         let is_setter = || present.is_some_and(|schedule| self.has_set(schedule));
         match verb {
-            ScheduleVerb::Set(spec) => {
+            ScheduleVerb::Set(spec) | ScheduleVerb::SetWithPing(spec, _) => {
+                // As with a receiver, the peers would call an address of the caller's choice.
+                if matches!(verb, ScheduleVerb::SetWithPing(_, Some(_))) {
+                    self.identity.require(Role::Admin)?;
+                }
                 let kind = if spec.is_exclusive { JobKind::Run } else { JobKind::Patch };
                 self.may_start_on_all_of(spec, kind).and_then(|()| may_end())
             }
@@ -32,6 +36,8 @@ impl Rules<'_> {
             | ScheduleVerb::StartUpgrade(_)
             | ScheduleVerb::NoteGroup { .. }
             | ScheduleVerb::NoteNoWork { .. }
+            | ScheduleVerb::NotePing { .. }
+            | ScheduleVerb::NoteScans { .. }
             | ScheduleVerb::NoteProblem { .. } => Err(AccessRejection::CoordinatorOnly.into()),
         }
     }

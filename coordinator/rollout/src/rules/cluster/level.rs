@@ -9,6 +9,7 @@
 use rollcall_ident::{FEATURE_LEVEL, Feature};
 
 use crate::model::log::{Command, LogEntry, Report};
+use crate::model::schedule::ScheduleVerb;
 use crate::model::state::{Node, Peer, RolloutKind, State};
 use crate::model::task::TaskProgress;
 
@@ -97,7 +98,14 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::ForceNodeIn { .. } => Feature::DrainFacts,
         Command::TakeBack { .. } => Feature::WayBack,
         Command::NoteProblems(_) => Feature::Vigilance,
-        Command::Schedule(_) | Command::DeleteAdoptedGroup { .. } => Feature::Schedules,
+        Command::AddWindow { window, .. } if window.is_monthly() => Feature::MonthlyCalendars,
+        Command::Schedule(command) => match &command.verb {
+            ScheduleVerb::Set(spec) if spec.window.is_monthly() => Feature::MonthlyCalendars,
+            ScheduleVerb::NoteScans { .. } => Feature::Remainders,
+            ScheduleVerb::SetWithPing(..) | ScheduleVerb::NotePing { .. } => Feature::MailAndPings,
+            _ => Feature::Schedules,
+        },
+        Command::DeleteAdoptedGroup { .. } => Feature::Schedules,
         Command::NamePeer { .. } => Feature::PeerNames,
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,

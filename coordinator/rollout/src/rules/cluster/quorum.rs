@@ -255,3 +255,13 @@ fn is_queued(state: &State, id: NodeId) -> bool {
     rollouts.any(|rollout| rollout.steps.get(&id).is_some_and(|step| step.rank.is_some()))
         || state.open_tasks().any(|task| task.steps.get(&id).is_some_and(|step| step.machine().place.is_some()))
 }
+
+impl State {
+    /// Whether a turn may have stopped the peer, or rebooted its machine.
+    #[must_use]
+    pub fn is_peer_in_turn(&self, peer: PeerId) -> bool {
+        let is_in_turn = |node| self.disruptions.get(&node).is_some_and(|open| open.may_stop_services());
+        let in_turn = self.disruptions.keys().filter(|id| is_in_turn(**id)).map(|id| &self.nodes[id]);
+        nodes_of(self, peer).any(is_in_turn) || possible_loss(self, in_turn, |other| other.id == peer) > 0
+    }
+}

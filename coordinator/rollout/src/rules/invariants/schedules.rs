@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Findings;
-use crate::model::schedule::MAX_RESULTS;
+use crate::model::schedule::{MAX_RESULTS, OccurrenceOutcome};
 use crate::model::state::{Phase, State};
 use crate::model::task::PatchTerms;
 use crate::rules::work::candidate::Candidate;
@@ -26,6 +26,12 @@ pub(super) fn check_schedules(state: &State, found: &mut Findings) {
         found.require("I-14", schedule.results.len() <= MAX_RESULTS, || {
             format!("the schedule {name} has too many results")
         });
+        if schedule.last_run().is_some_and(|run| run.outcome == OccurrenceOutcome::Complete) {
+            let is_patched = !schedule.remainders.values().flatten().any(|remainder| remainder.kind.is_trouble());
+            found.require("I-81", is_patched, || {
+                format!("the last result of {name} is complete, and a machine is not patched")
+            });
+        }
         if let Some((running, id)) = schedule.running.as_ref().and_then(|running| Some((running, running.patch?))) {
             let terms = PatchTerms { keeps_going: true, until: Some(running.until) };
             let ends_in_time = state.tasks.get(&id).is_some_and(|patch| patch.machines.terms == terms);

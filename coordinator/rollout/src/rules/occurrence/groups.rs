@@ -121,7 +121,7 @@ pub(crate) fn group_left_counts(state: &State, schedule: &Schedule, occurrence: 
 /// How many occurrences in a row have left the group, unless a person's update of it has succeeded since.
 pub(crate) fn times_group_left(state: &State, schedule: &Schedule, group: &GroupName) -> u32 {
     let Some(count) = schedule.group_left_counts.get(group) else { return 0 };
-    let last_run = schedule.results.iter().rfind(|result| result.outcome.has_run());
+    let last_run = schedule.last_run();
     let is_upgraded = state.rollouts_of(group).into_iter().any(|rollout| {
         rollout.status == RolloutStatus::Succeeded
             && rollout.kind == RolloutKind::Update

@@ -2,31 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{NodeId, NodeName, StableSort as _};
+use rollcall_ident::{Feature, NodeId, NodeName, StableSort as _};
 
+use crate::legacy;
 use crate::model::answer::NameList;
 use crate::model::map::Map;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftMachine, LeftReason, MAX_RESULTS, MachineMark, MachineOutcome, Occurrence,
-    OccurrenceOutcome, OccurrenceResult, Schedule,
+    OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule,
 };
 use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
 use crate::model::task::{JobKind, Task, summary_of};
+use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
 use crate::rules::occurrence::groups::{halted_by, mark_of_member};
+use crate::rules::occurrence::remainders::{MachineFacts, sum_up};
 use crate::rules::schedule::OpenMachines;
+use crate::rules::schedule::scans::is_scanned;
 use crate::rules::work::suspects::has_ended_turn_well;
 
 /// BOUND: the packages and the groups in one result, and the machines with their reasons. The patch has all.
 const MAX_NAMED: usize = 8;
 const MAX_LEFT: usize = 32;
-
-/// What a result says about the security updates that remain on a machine.
-#[derive(PartialEq, Eq)]
-enum SecurityUpdates {
-    NotReported,
-    Pending,
-    Unknown,
-}
 
 /// An occurrence whose machines were asked.
 pub(crate) struct Stock<'a> {
@@ -36,6 +32,8 @@ pub(crate) struct Stock<'a> {
     /// `None` if no machine had work.
     patch: Option<&'a Task>,
     machines: Vec<&'a Node>,
+    /// The machines on which something remains. Empty below feature level 10.
+    remainders: Vec<(&'a Node, Vec<Remainder>)>,
 }
 
 impl<'a> Stock<'a> {
@@ -43,8 +41,11 @@ impl<'a> Stock<'a> {
         let patch = occurrence.patch.and_then(|id| state.tasks.get(&id));
         let was_at_work =
             |node: &Node| patch.and_then(|it| it.steps.get(&node.id)).is_some_and(Step::is_changed_by_patch);
-        let counts = |node: &&Node| (schedule.spec.selects(node) && node.out.is_none()) || was_at_work(node);
-        Self { state, schedule, occurrence, patch, machines: state.nodes_by_name(None).filter(counts).collect() }
+        let is_judged = |node: &Node| node.out.is_none() || is_scanned(state, node);
+        let counts = |node: &&Node| (schedule.spec.selects(node) && is_judged(node)) || was_at_work(node);
+        let machines = state.nodes_by_name(None).filter(counts).collect();
+        let stock = Self { state, schedule, occurrence, patch, machines, remainders: Vec::new() };
+        Self { remainders: stock.remainders_by_machine(), ..stock }
     }
 
     pub fn to_result(&self) -> OccurrenceResult {
@@ -60,16 +61,21 @@ impl<'a> Stock<'a> {
             .filter_map(|node| Some(LeftMachine { reason: self.why_unfinished(node)?, node: node.name.clone() }));
         let mut left: Vec<LeftMachine> = left.collect();
         left.stable_sort_by_key(|machine| machine.reason != LeftReason::Failed);
-        let with_dead_source = self.names_where(|node| self.has_dead_source(node));
+        let unscanned_where =
+            |holds: &dyn Fn(&Node) -> bool| self.names_where(|node| !is_scanned(self.state, node) && holds(node));
+        let with_dead_source = unscanned_where(&|node| self.has_dead_source(node));
+        let remainders = sum_up(&self.remainders);
+        let lacks_machines = self.machines.is_empty() && self.state.has(Feature::Remainders);
+        let is_patched = left.is_empty()
+            && with_dead_source.named().is_empty()
+            && remainders.lacking_count + remainders.unknown_count == 0;
         let of_groups = || self.occurrence.groups.values().map(|part| part.outcome);
         let outcome = match self.patch.map_or(RolloutStatus::Succeeded, |patch| patch.status) {
             RolloutStatus::Succeeded if of_groups().any(|outcome| outcome == GroupOutcome::Paused) => {
                 OccurrenceOutcome::Paused
             }
             RolloutStatus::Succeeded if of_groups().any(GroupOutcome::is_trouble) => OccurrenceOutcome::Incomplete,
-            RolloutStatus::Succeeded if left.is_empty() && with_dead_source.named().is_empty() => {
-                OccurrenceOutcome::Complete
-            }
+            RolloutStatus::Succeeded if is_patched && !lacks_machines => OccurrenceOutcome::Complete,
             RolloutStatus::Succeeded => OccurrenceOutcome::Incomplete,
             RolloutStatus::Paused => OccurrenceOutcome::Paused,
             _ => OccurrenceOutcome::Stopped,
@@ -89,9 +95,11 @@ impl<'a> Stock<'a> {
             left_count: count(left.len()),
             left: left.into_iter().take(MAX_LEFT).collect(),
             with_dead_source,
+            remainders,
+            rebooted: self.names_where(|node| self.has_rebooted(node)),
             suspect_versions: summary_of(&suspect_versions),
-            with_security_updates: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Pending),
-            without_scan: self.names_where(|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
+            with_security_updates: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Pending),
+            without_scan: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
             stopped_because: ending.filter(|_| outcome == OccurrenceOutcome::Stopped).map(|ending| ending.why.clone()),
             halted_by: self.patch.and_then(|patch| halted_by(self.state, patch)),
             groups_to_upgrade: groups.into_iter().take(MAX_NAMED).cloned().collect(),
@@ -101,13 +109,13 @@ impl<'a> Stock<'a> {
 
     /// The schedule's new `left_counts`. A hold, a freeze or a closed window neither adds to a count nor ends it.
     pub fn to_left_counts(&self) -> Map<NodeId, u32> {
-        let period = (self.occurrence.opens_at, self.occurrence.until);
-        let mut open = OpenMachines::during(self.state, vec![period], self.state.freezes.values().collect());
+        let mut open = self.open_machines();
         let mut counts = Map::default();
         for node in &self.machines {
-            let Some(reason) = self.why_left(node) else { continue };
+            let is_out = node.out.is_some() && is_scanned(self.state, node);
+            let Some(reason) = self.why_left(node).filter(|_| !is_out) else { continue };
             let is_excused = reason == LeftReason::SelectedLater || node.hold.is_some() || !open.include(node);
-            let count = times_left(self.schedule, node).saturating_add(u32::from(!is_excused));
+            let count = times_left(self.state, self.schedule, node).saturating_add(u32::from(!is_excused));
             counts.put(node.id, Some(count).filter(|count| *count > 0));
         }
         counts
@@ -115,14 +123,24 @@ impl<'a> Stock<'a> {
 
     /// The schedule's new `marks`.
     pub fn to_marks(&self) -> Map<NodeId, Vec<MachineMark>> {
+        let worst: BTreeMap<NodeId, RemainderKind> =
+            self.remainders.iter().map(|(node, own)| (node.id, own[0].kind)).collect();
         let marks_of = |node: &Node| {
             let earlier = self.schedule.marks.get(&node.id).into_iter().flatten().copied();
-            (node.id, [self.mark_of(node)].into_iter().chain(earlier).take(MAX_RESULTS).collect())
+            (
+                node.id,
+                [self.mark_of(node, worst.get(&node.id).copied())]
+                    .into_iter()
+                    .chain(earlier)
+                    .take(MAX_RESULTS)
+                    .collect(),
+            )
         };
         self.schedule.machines_in(self.state).map(marks_of).collect()
     }
 
-    fn mark_of(&self, node: &Node) -> MachineMark {
+    /// `worst` is the kind of its worst remainder.
+    fn mark_of(&self, node: &Node, worst: Option<RemainderKind>) -> MachineMark {
         let step = self.step_on(node);
         let has_gone_bad = self.patch.is_some_and(|patch| {
             let is_unwell = patch.machines.unwell.contains_key(&node.id);
@@ -133,13 +151,14 @@ impl<'a> Stock<'a> {
             Some(LeftReason::Failed) => MachineOutcome::Failed,
             Some(_) if node.out.is_some() => return MachineMark { outcome: MachineOutcome::Out, rollout: None },
             Some(_) => MachineOutcome::Left,
-            None if self.has_dead_source(node) => MachineOutcome::Unknown,
+            None if worst == Some(RemainderKind::SecurityUpdates) => MachineOutcome::Lacking,
+            None if worst == Some(RemainderKind::Unknown) || self.has_dead_source(node) => MachineOutcome::Unknown,
             None if step.is_some_and(|step| !step.machine().is_unchanged) => MachineOutcome::Changed,
             None => MachineOutcome::Unchanged,
         };
         let of_patch = MachineMark { outcome, rollout: step.and(self.occurrence.patch) };
         let of_groups = self.parts_on(node).map(|part| mark_of_member(self.state, part, node).0);
-        of_groups.fold(of_patch, |worst, mark| if mark.outcome < worst.outcome { mark } else { worst })
+        of_groups.fold(of_patch, |worst, mark| if mark.outcome.rank() < worst.outcome.rank() { mark } else { worst })
     }
 
     fn parts_on(&self, node: &Node) -> impl Iterator<Item = &'a GroupPart> {
@@ -161,43 +180,50 @@ impl<'a> Stock<'a> {
         self.patch?.steps.get(&node.id)
     }
 
-    /// The report may be older than a step that has left out nothing, or only what an upgrade has installed.
+    /// That of a machine without a scan.
     fn security_updates_on(&self, node: &Node) -> SecurityUpdates {
-        let is_upgraded = |group: &str| {
-            self.parts_on(node).any(|part| {
-                let is_changed = mark_of_member(self.state, part, node).0.outcome == MachineOutcome::Changed;
-                let has_newest = part.verdict.why.is_empty()
-                    && self.state.groups.get(&part.group).is_some_and(|group| group.policy.upgrade_from.is_empty());
-                part.group.as_str() == group && is_changed && has_newest
-            })
-        };
-        let done = self
-            .step_on(node)
-            .filter(|step| step.phase == Phase::Succeeded)
-            .and_then(|step| step.machine().plan.as_ref());
-        let has_got_all = done.is_some_and(|plan| {
-            plan.more_left_out_count == 0 && plan.left_out.iter().all(|update| is_upgraded(&update.detail))
+        security_updates_on(self.state, self.schedule, self.occurrence, node, self.step_on(node))
+    }
+
+    fn remainders_by_machine(&self) -> Vec<(&'a Node, Vec<Remainder>)> {
+        let Self { state, schedule, occurrence, .. } = *self;
+        let mut open = self.open_machines();
+        let machines = self.machines.iter().filter(|_| state.has(Feature::Remainders));
+        let with_remainders = machines.map(|node| {
+            let step = self.step_on(node).map(Step::machine);
+            let of_part = |part: &'a GroupPart| Some((&part.group, mark_of_member(state, part, node).1?));
+            let is_idle = occurrence.idle_machines.as_ref().is_some_and(|idle| idle.contains_key(&node.id));
+            let facts = MachineFacts {
+                state,
+                schedule,
+                occurrence,
+                node,
+                plan: step.and_then(|step| step.plan.as_deref()),
+                left_by_patch: self.why_left(node),
+                left_by_upgrades: self.parts_on(node).filter_map(of_part).collect(),
+                has_refreshed: is_idle || step.is_some_and(|step| step.plan.is_some() || !step.was_unplanned),
+                was_closed: !open.include(node),
+                earlier: schedule.remainders_of(node.id),
+            };
+            (*node, facts.remainders(is_scanned(state, node)))
         });
-        let pending = match &node.pending {
-            Some(pending) if !has_got_all => pending,
-            None if done.is_some() && !has_got_all => return SecurityUpdates::Unknown,
-            _ => return SecurityUpdates::NotReported,
-        };
-        let predates_upgrades = !pending.groups_with_updates.is_empty()
-            && pending.groups_with_updates.iter().all(|group| is_upgraded(group.as_str()));
-        let may_leave_out =
-            || !self.schedule.spec.patch.rules.excluded.is_empty() || self.state.suspects_for(node).next().is_some();
-        if !pending.problem.is_empty() {
-            SecurityUpdates::Unknown
-        } else if !pending.has_security_update() {
-            SecurityUpdates::NotReported
-        } else if self.patch.is_some() || pending.blocked_count > 0 || !predates_upgrades {
-            SecurityUpdates::Pending
-        } else if may_leave_out() {
-            SecurityUpdates::Unknown
-        } else {
-            SecurityUpdates::NotReported
-        }
+        with_remainders.filter(|(_, remainders)| !remainders.is_empty()).collect()
+    }
+
+    /// The schedule's new `remainders`.
+    pub fn to_remainders(&self) -> Map<NodeId, Vec<Remainder>> {
+        self.remainders.iter().map(|(node, remainders)| (node.id, remainders.clone())).collect()
+    }
+
+    fn open_machines(&self) -> OpenMachines<'a> {
+        let period = (self.occurrence.opens_at, self.occurrence.until);
+        OpenMachines::during(self.state, vec![period], self.state.freezes.values().collect())
+    }
+
+    fn has_rebooted(&self, node: &Node) -> bool {
+        let upgrades = self.parts_on(node).filter_map(|part| self.state.step_in(part.rollout?, node.id));
+        self.state.has(Feature::Remainders)
+            && self.step_on(node).into_iter().chain(upgrades).any(|step| step.reboots > 0)
     }
 
     fn why_left(&self, node: &Node) -> Option<LeftReason> {
@@ -232,16 +258,43 @@ impl<'a> Stock<'a> {
     }
 }
 
-/// How many occurrences in a row have left the machine, unless another patch has succeeded there since.
-pub(crate) fn times_left(schedule: &Schedule, node: &Node) -> u32 {
-    let last_run = schedule.results.iter().rfind(|result| result.outcome.has_run());
-    let is_patched = node.last_patch().zip(last_run).is_some_and(|(patch, run)| patch.at > run.ended_at);
-    schedule.left_counts.get(&node.id).copied().filter(|_| !is_patched).unwrap_or_default()
+/// How many occurrences in a row have left the machine, unless other work has patched it since.
+pub(crate) fn times_left(state: &State, schedule: &Schedule, node: &Node) -> u32 {
+    let count = schedule.left_counts.get(&node.id).copied();
+    count.filter(|_| !schedule.is_finished_elsewhere(state, node)).unwrap_or_default()
 }
 
-/// Whether receivers hear of a result. They hear once of what only stays pending. A miss or a halt is a concern instead.
-pub(crate) fn is_news(schedule: &Schedule, result: &OccurrenceResult) -> bool {
-    let last_run = schedule.results.iter().rfind(|earlier| earlier.outcome.has_run());
+/// Whether a person must act after this result. A frozen occurrence has the remainders of the one before.
+pub(crate) fn needs_person(schedule: &Schedule, result: &OccurrenceResult) -> bool {
+    let is_stuck = |part: &GroupPart| match part.outcome {
+        GroupOutcome::Left | GroupOutcome::Incomplete => {
+            schedule.group_left_counts.get(&part.group).is_some_and(|count| *count > 1)
+        }
+        outcome => outcome.is_trouble(),
+    };
+    // The counts of older agents include the excluded packages.
+    let has_trouble_by_counts = |run: &OccurrenceResult| {
+        let lacking = Some(&run.with_security_updates).filter(|_| schedule.spec.patch.rules.excluded.is_empty());
+        [&run.with_dead_source, &run.without_scan].into_iter().chain(lacking).any(|nodes| !nodes.named().is_empty())
+    };
+    match result.outcome {
+        OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete => {
+            result.remainders.needing_person_count > 0
+                || (has_trouble_by_counts(result) && schedule.last_run().is_some_and(has_trouble_by_counts))
+                || result.machine_count == 0
+                || result.groups.iter().any(is_stuck)
+        }
+        OccurrenceOutcome::Frozen => schedule.last_run().is_some_and(|run| run.needs_person),
+        OccurrenceOutcome::Paused
+        | OccurrenceOutcome::Stopped
+        | OccurrenceOutcome::Missed
+        | OccurrenceOutcome::Halted => true,
+    }
+}
+
+/// Whether receivers hear of a result. They hear once of what remains. A miss or a halt is a concern instead.
+pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceResult) -> bool {
+    let last_run = schedule.last_run();
     let is_pending = !result.with_security_updates.named().is_empty()
         || !result.without_scan.named().is_empty()
         || !result.groups_to_upgrade.is_empty();
@@ -250,7 +303,25 @@ pub(crate) fn is_news(schedule: &Schedule, result: &OccurrenceResult) -> bool {
             && run.without_scan == result.without_scan
             && run.groups_to_upgrade == result.groups_to_upgrade
     });
-    let has_trouble = result.outcome.has_run() && result.outcome != OccurrenceOutcome::Complete;
+    let has_trouble = if state.has(Feature::Remainders) {
+        result.outcome.has_run() && has_new_trouble(last_run, result)
+    } else {
+        legacy::has_trouble(result)
+    };
     let has_upgrade = result.groups.iter().any(|part| part.rollout.is_some());
     has_trouble || has_upgrade || result.patched_count > 0 || (is_pending && !is_known)
+}
+
+fn has_new_trouble(last_run: Option<&OccurrenceResult>, result: &OccurrenceResult) -> bool {
+    let is_known = |part: &GroupPart| {
+        let mut earlier = last_run.iter().flat_map(|run| &run.groups);
+        earlier.any(|earlier| earlier.group == part.group && earlier.outcome == part.outcome)
+    };
+    matches!(result.outcome, OccurrenceOutcome::Paused | OccurrenceOutcome::Stopped)
+        || result.remainders.news().next().is_some()
+        || (result.needs_person && last_run.is_none_or(|run| !run.needs_person))
+        || result.groups.iter().any(|part| part.outcome.is_trouble() && !is_known(part))
+        || (result.machine_count == 0 && last_run.is_none_or(|run| run.machine_count > 0))
+        || (!result.with_dead_source.named().is_empty()
+            && last_run.is_none_or(|run| run.with_dead_source != result.with_dead_source))
 }

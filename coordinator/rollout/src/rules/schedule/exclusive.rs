@@ -80,7 +80,7 @@ impl<'a> Coverage<'a> {
 
     fn includes(&mut self, node: &'a Node) -> bool {
         let Self { state, schedule, .. } = *self;
-        let calendar = || OpenMachines::during(state, schedule.spec.window.openings(today(state)), Vec::new());
+        let calendar = || OpenMachines::during(state, schedule.openings_for_groups(state, today(state)), Vec::new());
         schedule.spec.selects(node)
             && state.inability_of(node).is_none()
             && state.authorize_task(schedule.proof, state.now, JobKind::Run, [&node.id]).is_ok()

@@ -1,6 +1,7 @@
 //! When a schedule is due, which machines it covers, and what keeps it from running.
 
 pub(crate) mod exclusive;
+pub(crate) mod scans;
 pub(crate) mod upgrade_terms;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use rollcall_ident::{Feature, GroupName, Millis, NodeId, Revision, RolloutId, Us
 use crate::model::access::{AccessRejection, LOCAL_PREFIX, Proof};
 use crate::model::answer::{Rejection, WaitingOn};
 use crate::model::log::{Actor, Proposal};
-use crate::model::policy::{Freeze, openness};
+use crate::model::policy::{Freeze, Window, openness};
 use crate::model::schedule::{
     CLOCK_TOLERANCE, GroupOutcome, GroupPart, Occurrence, OccurrenceOutcome, Schedule, ScheduleVerb,
 };
@@ -105,7 +106,13 @@ impl Schedule {
         parts.filter(|part| part.outcome == GroupOutcome::Planning && state.active_rollout(&part.group).is_none())
     }
 
-    /// The openings within eight days of `now` that have had no occurrence.
+    /// Its openings around `now`, as far as they must reach to meet the windows of any group.
+    pub(crate) fn openings_for_groups(&self, state: &State, now: WallTime) -> Vec<(WallTime, WallTime)> {
+        let has_monthly = state.groups.values().any(|group| group.windows.values().any(Window::is_monthly));
+        self.spec.window.openings_beside(now, has_monthly)
+    }
+
+    /// The openings around `now` that have had no occurrence.
     ///
     /// INVARIANT I-77: each opening has at most one occurrence, whatever the clock does.
     pub(crate) fn unused_openings(&self, now: WallTime) -> Vec<(WallTime, WallTime)> {

@@ -15,7 +15,8 @@ use crate::rules::schedule::occurrence_has_opened;
 use crate::rules::work::candidate::Candidate;
 
 impl ScheduleSpec {
-    fn exclusion_test(&self) -> impl Fn(&str) -> bool {
+    /// Tells whether the schedule excludes a package. It takes one form of the name.
+    pub fn exclusion_test(&self) -> impl Fn(&str) -> bool {
         let excluded: Vec<glob::Pattern> =
             self.patch.rules.excluded.iter().filter_map(|pattern| pattern.parse().ok()).collect();
         move |name| excluded.iter().any(|pattern| pattern.matches(name))

@@ -3,13 +3,11 @@
 use rollcall_ident::NodeId;
 
 use crate::model::answer::{Cause, Reason, WaitingOn};
-use crate::model::disruption::Stage;
 use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{PatchTime, PatchWait, Readiness, Task};
 use crate::rules::concerns::notices::coded;
 use crate::rules::gates::gate::Point;
 use crate::rules::gates::task_step::TaskStep;
-use crate::rules::work::pace::refusal_of_hook;
 
 /// BOUND: the machines of one kind that are asked whether they wait for a slow turn.
 const ASKED_OF_KIND: usize = 16;
@@ -38,7 +36,7 @@ fn own_obstacle(step: &TaskStep<'_>) -> Option<WaitingOn> {
 }
 
 /// The fewest slow turns among the machines that only running turns keep from their own. `None` if there is no such machine.
-pub(crate) fn fewest_slow_turns_among_waiting(state: &State, task: &Task) -> Option<u32> {
+pub(super) fn fewest_slow_turns_among_waiting(state: &State, task: &Task) -> Option<u32> {
     let unlimited = without_limits(task);
     let queue = &task.machines.queue;
     let places = queue.firsts_by_precedence().into_iter().flat_map(|first| queue.of_kind(first).take(ASKED_OF_KIND));
@@ -46,37 +44,8 @@ pub(crate) fn fewest_slow_turns_among_waiting(state: &State, task: &Task) -> Opt
     steps.filter(|queued| own_obstacle(queued).is_none()).map(|queued| queued.step.slow_turn_count()).min()
 }
 
-/// A number that changes when a turn gets nearer to commit point B, or when its `drain` hook reports something new.
-pub(crate) fn progress_mark(step: &TaskStep<'_>) -> u64 {
-    mark_of_turn(step.state, step.node.id, &[step.step.machine().is_accepted, awaits_round(step)].map(u8::from))
-}
-
-/// The same for any turn. `of_owner` is the progress that only its owner knows of.
-pub(crate) fn mark_of_turn(state: &State, node: NodeId, of_owner: &[u8]) -> u64 {
-    let open = &state.disruptions[&node];
-    let is_draining = open.stage == Stage::Drain;
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&open.fence.0.to_le_bytes());
-    hasher.update(&[u8::from(is_draining)]).update(of_owner);
-    hasher.update(open.awaited.as_ref().map_or("", |hook| hook.group.as_str()).as_bytes());
-    let refusal = refusal_of_hook(state, node).filter(|_| is_draining).unwrap_or_default();
-    for word in refusal.split_whitespace().filter(|word| !has_time_of_day(word)) {
-        hasher.update(word.as_bytes());
-    }
-    u64::from_le_bytes(*hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 bytes"))
-}
-
-fn has_time_of_day(word: &str) -> bool {
-    word.as_bytes().windows(3).any(|part| matches!(part, [b'0'..=b'9', b':', b'0'..=b'9']))
-}
-
-/// Whether the turn waits only for the checks of the finished machines, as any other turn would.
-pub(crate) fn awaits_round(step: &TaskStep<'_>) -> bool {
-    matches!(step.waiting_on(), WaitingOn::UnitChecks { .. })
-}
-
 /// What keeps a turn from commit point B, as far as its machine has said.
-pub(crate) fn delay_of_turn(step: &TaskStep<'_>) -> Reason {
+pub(super) fn delay_of_turn(step: &TaskStep<'_>) -> Reason {
     match step.waiting_on() {
         WaitingOn::NodeAway { .. } => Cause::NodeAway.into(),
         WaitingOn::OtherService { on, .. } if step.step.hook_says.is_empty() => {
@@ -119,15 +88,4 @@ fn reason_to_leave(current: &TaskStep<'_>) -> Option<WaitingOn> {
         _ => return None,
     };
     Some(reason.unwrap_or(WaitingOn::Patch(PatchWait::OutOfTime)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn time_of_day_is_no_progress_and_a_count_is() {
-        assert!(["04:15:32", "[2027-01-01T04:15:32.5Z]"].into_iter().all(has_time_of_day));
-        assert!(!["12", "left:12", "75:"].into_iter().any(has_time_of_day));
-    }
 }

@@ -2,3 +2,4 @@
 
 pub(crate) mod leaving;
 pub(crate) mod passing_over;
+pub(crate) mod slow_turn;

@@ -2,7 +2,7 @@
 
 use rollcall_ident::NodeId;
 
-use crate::model::answer::{Cause, Reason, WaitingOn};
+use crate::model::answer::{Cause, WaitingOn};
 use crate::model::schedule::SharedVersion;
 use crate::model::state::{DeadlineKey, Phase, Rollout, State};
 use crate::model::task::PatchWait;
@@ -42,7 +42,7 @@ pub(crate) fn own_obstacle(first: &Candidate<'_>) -> Option<WaitingOn> {
 }
 
 /// Whether another member, or other work of a schedule, may be waiting for this slow turn.
-pub(crate) fn has_waiting_work(slow: &Candidate<'_>) -> bool {
+pub(super) fn has_waiting_work(slow: &Candidate<'_>) -> bool {
     let Candidate { state, rollout, node, .. } = *slow;
     let mut on_machine = node.services.keys().filter_map(|group| state.active_rollout(group));
     // A primary waits for the slow member in any case.
@@ -56,14 +56,6 @@ pub(crate) fn has_waiting_work(slow: &Candidate<'_>) -> bool {
                 && task.tally.of(Phase::Queued) > 0
                 && task.machines.groups.contains(&rollout.group)
         })
-}
-
-/// What keeps a turn from commit point B, as far as its member has said.
-pub(crate) fn delay_of_turn(candidate: &Candidate<'_>) -> Reason {
-    match candidate.node.session() {
-        Some(_) => candidate.state.hook_message(candidate.step).into(),
-        None => Cause::NodeAway.into(),
-    }
 }
 
 /// The queued members that the upgrade leaves when its time is over, each with what it would otherwise wait on.

@@ -1,6 +1,6 @@
 //! The times of a patch with `--keep-going` or `--until`, and what keeps one of its machines from planning.
 
-use rollcall_ident::{Millis, WallTime};
+use rollcall_ident::{Millis, RolloutId, WallTime};
 
 use crate::model::policy::Policy;
 use crate::model::state::{Node, State, Step};
@@ -36,9 +36,15 @@ impl Task {
     pub(crate) fn patience_after(&self, state: &State, doublings: u32) -> Millis {
         patience_after(self.progress_deadline(state), doublings)
     }
+}
 
-    pub(crate) fn delay_after(&self, state: &State, setback_count: u32) -> Millis {
-        delay_after(self.progress_deadline(state), setback_count)
+impl State {
+    /// That of a task, or of a rollout's group.
+    pub(crate) fn progress_deadline_of(&self, id: RolloutId) -> Millis {
+        match self.tasks.get(&id) {
+            Some(task) => task.progress_deadline(self),
+            None => self.groups[&self.rollouts[&id].group].policy.progress_deadline,
+        }
     }
 }
 

@@ -70,6 +70,11 @@ pub enum TurnRule {
     ExcusesEarlierFault,
     /// A finished member that systemd stops on request is not broken at once. The work waits until it has soaked again.
     AwaitsPlannedStops,
+    /// In work that goes on past trouble, a step's own slow turns double the patience with it. Otherwise those of all steps do.
+    DoublesOwnPatience,
+    /// Such work ends a turn before commit point B at once, when its node is lost or its time is over. A step must wait until
+    /// its agent has turned back, because only that step undrains its service.
+    EndsWithoutAgent,
 }
 
 /// A cell of the table.
@@ -109,6 +114,8 @@ impl TurnRule {
             Self::AwaitsPlannedStops => {
                 [Since(F::PlannedStops), Never, Since(F::PlannedStops), Since(F::PlannedStops), Never]
             }
+            Self::DoublesOwnPatience => [Since(F::OnePatience), Never, Always, Never, Never],
+            Self::EndsWithoutAgent => [Never, Never, Always, Never, Never],
             Self::ExcusesEarlierFault => [Since(F::OneTurn), Never, Never, Never, Never],
         }
     }

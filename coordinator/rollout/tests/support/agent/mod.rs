@@ -35,6 +35,8 @@ pub struct Agent {
     pub version: Option<&'static str>,
     /// It keeps its session, and answers no check for another node's turn.
     pub is_silent: bool,
+    /// It has the level with which an occurrence asks for a scan.
+    pub scans: bool,
     pub caller: Option<Caller>,
     /// The step that has run the reboot command in this boot.
     pub pending_reboot: Option<Fence>,
@@ -126,8 +128,9 @@ fn current_report(world: &World, name: &str) -> SequenceReport {
     let agent = world.machines[name].agent.as_ref().unwrap();
     let (fence, services) = hooks::progress(world, name);
     let is_read = agent.version.is_none() && world.confirms && world.state.has(Feature::DrainFacts);
+    let newest = if agent.scans { Feature::Remainders } else { Feature::DrainFacts };
     SequenceReport {
-        agent_level: if is_read { Feature::DrainFacts.level() } else { 0 },
+        agent_level: if is_read { newest.level() } else { 0 },
         unrecorded_drain: hooks::unrecorded_drain(world, name),
         number: 0,
         claim: turn::claim(world, name, &services),

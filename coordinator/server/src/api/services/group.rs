@@ -114,6 +114,7 @@ impl Services {
     /// Builds the command that applies `spec`.
     fn command(&self, spec: Option<v1::GroupSpec>) -> Result<(GroupName, Command), Status> {
         let patch = convert::group_patch(spec)?;
+        patch.windows.iter().flatten().try_for_each(|window| self.api.expect_calendar(window))?;
         let (name, level) = (patch.name.clone(), self.api.feature_level()?);
         let command = Command::declare_group(patch, level).map_err(|new| level_too_low(new.key, new.feature, level))?;
         Ok((name, command))

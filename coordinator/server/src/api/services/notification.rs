@@ -15,8 +15,8 @@ use tonic::{Code, Request, Response, Status};
 use super::Services;
 use crate::api::calls::Caller;
 use crate::consensus::raft::View;
-use crate::duties::notify::{self, Payload, Secrets};
-use crate::duties::outbound::{Destination, REQUEST_TIMEOUT};
+use crate::duties::notify::{self, GivenSecrets, Payload, Secrets};
+use crate::duties::outbound::REQUEST_TIMEOUT;
 use crate::messages::convert::access::parse_patterns;
 use crate::messages::convert::{self, FieldError, receiver};
 
@@ -32,19 +32,33 @@ type Changed = Result<Response<v1::ReceiverChanged>, Status>;
 impl NotificationService for Services {
     async fn add(&self, request: Request<v1::AddReceiverRequest>) -> Changed {
         let caller = Caller::of(&request);
-        let v1::AddReceiverRequest { name, format, url, signing_key, groups, kinds, options, header } =
-            request.into_inner();
+        let v1::AddReceiverRequest {
+            name,
+            format,
+            url,
+            signing_key,
+            groups,
+            kinds,
+            options,
+            header,
+            mail_from,
+            mail_to,
+        } = request.into_inner();
         let name = receiver::name(&name)?;
-        let format = receiver::format(&format)?;
+        let format = self.parse_format(&format)?;
         let groups = parse_groups(&groups)?;
-        let secrets = Secrets::parse(format, Destination::parse(&url, Secrets::parse_header(&header)?)?, &signing_key)?;
+        let header = Some(Secrets::parse_header(&header)?);
+        let given =
+            GivenSecrets { url: &url, signing_key: &signing_key, header, mail_from: &mail_from, mail_to: &mail_to };
+        let secrets = Secrets::parse(format, given, None)?;
         let view = self.api.read(&caller, None).await?;
         self.api.expect_feature(Feature::Notifications, "notify")?;
         let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
-        if secrets.destination.header_name().is_some() {
+        if secrets.header_name().is_some() {
             self.api.expect_feature(Feature::ReceiverChanges, "header")?;
         }
-        let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name).await?;
+        let stored = view.state.receivers().get(&name).map(|it| (it.subscription.key, &it.subscription.sealed[..]));
+        let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name, stored).await?;
         let unmatched_groups = unmatched(&groups, &view.state);
         let subscription = Subscription { format, groups, kinds, key, sealed };
         let changed = self.change_receivers(&caller, options, NotifyCommand::Add { name, subscription }).await?;
@@ -85,7 +99,7 @@ impl NotificationService for Services {
             // A list must not wait for other peers. `doctor` reports a missing key.
             let key = consensus.security().sealing_key(stored.subscription.key).await.ok().flatten();
             let secrets = key.and_then(|key| Secrets::open(&key, name, &stored.subscription.sealed));
-            let header_name = secrets.as_ref().and_then(|secrets| secrets.destination.header_name());
+            let header_name = secrets.as_ref().and_then(Secrets::header_name);
             receivers.push(receiver::receiver(name, stored, header_name.unwrap_or_default().to_owned()));
         }
         Ok(Response::new(v1::ListReceiversResponse { revision: view.revision.0, receivers }))
@@ -114,6 +128,14 @@ impl NotificationService for Services {
 }
 
 impl Services {
+    fn parse_format(&self, text: &str) -> Result<MessageFormat, Status> {
+        let format = receiver::format(text)?;
+        if format == MessageFormat::Mail {
+            self.api.expect_feature(Feature::MailAndPings, "format")?;
+        }
+        Ok(format)
+    }
+
     /// Merges the request into the stored secrets. Returns `None` if it names none of them.
     async fn changed_secrets(
         &self,
@@ -121,8 +143,12 @@ impl Services {
         name: &UserName,
         request: &v1::ChangeReceiverRequest,
     ) -> Result<Option<(MessageFormat, SealingKeyId, Vec<u8>)>, Status> {
-        let v1::ChangeReceiverRequest { format, url, signing_key, header, remove_header, .. } = request;
-        if [format, url, signing_key, header].iter().all(|text| text.is_empty()) && !remove_header {
+        let v1::ChangeReceiverRequest { format, url, signing_key, header, remove_header, mail_from, mail_to, .. } =
+            request;
+        if [format, url, signing_key, header, mail_from].iter().all(|text| text.is_empty())
+            && mail_to.is_empty()
+            && !remove_header
+        {
             return Ok(None);
         }
         let header = match (Secrets::parse_header(header)?, *remove_header) {
@@ -132,13 +158,16 @@ impl Services {
         };
         let consensus = self.api.consensus()?;
         let subscription = &find(&view.state, name)?.subscription;
-        let format = if format.is_empty() { subscription.format } else { receiver::format(format)? };
-        let stored = Secrets::load(&consensus, name, subscription).await.map_err(|problem| {
-            let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");
-            convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
-        })?;
-        let destination = stored.destination.changed(url, header)?;
-        let (key, sealed) = stored.changed(format, destination, signing_key)?.seal(&consensus, view, name).await?;
+        let format = if format.is_empty() { subscription.format } else { self.parse_format(format)? };
+        let stored =
+            Secrets::load(&consensus, name, subscription.key, &subscription.sealed).await.map_err(|problem| {
+                let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");
+                convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
+            })?;
+        let secrets =
+            Secrets::parse(format, GivenSecrets { url, signing_key, header, mail_from, mail_to }, Some(stored))?;
+        let (key, sealed) =
+            secrets.seal(&consensus, view, name, Some((subscription.key, &subscription.sealed))).await?;
         Ok(Some((format, key, sealed)))
     }
 

@@ -65,6 +65,7 @@ pub async fn lead(
                 rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
                 crate::duties::notify::send_all(consensus.clone()).boxed(),
+                crate::duties::notify::send_pings(consensus.clone()).boxed(),
                 hop_watch::run(consensus.clone()).boxed(),
                 run_schedules(consensus.clone()),
             ];

@@ -27,7 +27,10 @@ pub(super) async fn run(consensus: Consensus) {
     }
     // If a peer leads right after its start, the others could elect nobody without it.
     let has_restarted = consensus.state().state.receivers().values().any(|it| it.added_at.wall_time < started_at);
-    if has_restarted && leads_once_quorum_is_back(&consensus).await {
+    // ORDER: the state may lack the turn before the log is applied, and the turn may end soon afterwards.
+    let was_planned = is_only_peer_in_turn(&consensus);
+    if has_restarted && leads_once_quorum_is_back(&consensus).await && !was_planned && !is_only_peer_in_turn(&consensus)
+    {
         report(&consensus, None).await;
     }
     while wait_for_loss(&consensus).await {
@@ -36,6 +39,12 @@ pub(super) async fn run(consensus: Consensus) {
             report(&consensus, Some(Millis::from_secs(lost_at.elapsed().as_secs()))).await;
         }
     }
+}
+
+/// A cluster of one peer has no quorum during each restart or reboot that it has granted itself.
+fn is_only_peer_in_turn(consensus: &Consensus) -> bool {
+    let state = consensus.state().state;
+    state.peers().len() == 1 && state.is_peer_in_turn(consensus.peer_id())
 }
 
 /// Waits until this peer knows no leader with a majority. Returns false if consensus has stopped.

@@ -17,6 +17,11 @@ pub(super) fn for_slack(text: &str) -> String {
     fit(text, |piece| piece.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('@', "@\u{200b}"))
 }
 
+/// One line for a mail. In a header, `=?` would begin an encoded word, so a zero-width space follows each `=`.
+pub(super) fn for_mail_header(text: &str) -> String {
+    for_json(text).replace("=?", "=\u{200b}?")
+}
+
 /// Escapes each character by itself, so that the cut splits no escape. A line break in a reason could forge a line of
 /// the message, so control characters are escaped too.
 fn fit(text: &str, escape: fn(&str) -> String) -> String {

@@ -1,4 +1,4 @@
-//! Sends notifications. `apply` decides what is queued for whom, and [`crate::duties::outbound`] does the HTTP.
+//! Sends notifications. `apply` decides what is queued for whom, and [`crate::duties::outbound`] does the HTTP and the SMTP.
 //!
 //! # Invariants
 //! - A receiver's URL, signing key and header value appear in no event, log line, error or answer.
@@ -6,10 +6,12 @@
 
 mod fit;
 mod payload;
+mod pings;
 mod reaction;
 mod secrets;
 mod sender;
 
 pub use payload::Payload;
-pub use secrets::Secrets;
+pub use pings::send_pings;
+pub use secrets::{GivenSecrets, Secrets};
 pub use sender::{deliver, send_all};

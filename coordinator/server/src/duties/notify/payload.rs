@@ -1,14 +1,20 @@
 //! The bodies of messages. The JSON fields are a public interface.
 
-use rollcall_ident::{ClusterId, WallTime};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+use lettre::message::MessageBuilder;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue};
+use rollcall_ident::{ClusterId, NodeName, UserName, WallTime};
 use rollcall_page::LinkTarget;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, Profile, RolloutFacts, State,
+    Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, OccurrenceResult, Profile, RolloutFacts,
+    SharedRemainder, State, Topic,
 };
 use serde_json::{Value, json};
 
-use super::fit::{for_json, for_slack};
+use super::fit::{for_json, for_mail_header, for_slack};
 use crate::messages::convert;
 
 /// One message, before it is put into a format.
@@ -23,6 +29,8 @@ pub struct Payload {
     url: Option<String>,
     /// The fields of `data` that are for programs.
     data: Value,
+    /// That of a schedule. A mail has room for all of it.
+    result: Option<Arc<OccurrenceResult>>,
 }
 
 impl Payload {
@@ -37,7 +45,12 @@ impl Payload {
         let rollout_id = notice.rollout_id().map(|id| id.to_string());
         let progress = notice.rollout().map(Progress::of).or_else(|| notice.task().map(Progress::of));
         let progress = progress.as_ref();
+        let occurrence = match &notice.topic {
+            Topic::Occurrence { schedule, result } => Some((schedule, result)),
+            _ => None,
+        };
         let data = json!({
+            "occurrence": occurrence.map(|(schedule, result)| occurrence_in_json(schedule, result)),
             "cluster_id": cluster.to_string(),
             "revision": id.revision.0,
             "groups": notice.groups.iter().map(ToString::to_string).collect::<Vec<_>>(),
@@ -63,6 +76,7 @@ impl Payload {
             cluster_name: name_in(state.profile()),
             url: link_to(subject, state.profile()),
             data,
+            result: occurrence.map(|(_, result)| result.clone()),
         }
     }
 
@@ -82,6 +96,7 @@ impl Payload {
             cluster_name: name_in(profile),
             url: link_to(LinkTarget::Overview, profile),
             data: json!({ "cluster_id": cluster.to_string(), "groups": [] }),
+            result: None,
         }
     }
 
@@ -89,7 +104,41 @@ impl Payload {
         match format {
             MessageFormat::Json => self.json_body().to_string(),
             MessageFormat::Slack => self.slack_body().to_string(),
+            MessageFormat::Mail => self.mail_body(),
         }
+    }
+
+    /// Its id is the same in every attempt, so a mailbox can drop a repeated mail.
+    pub(super) fn complete_mail(
+        &self,
+        mail: MessageBuilder,
+        domain: &str,
+    ) -> Result<lettre::Message, lettre::error::Error> {
+        let name = self.cluster_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+        // RFC 3834: no vacation reply answers it.
+        let is_automatic =
+            HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
+        mail.subject(for_mail_header(&format!("Rollcall{name}: {}", self.message.summary)))
+            .message_id(Some(format!("<{}@{domain}>", self.id)))
+            .date(UNIX_EPOCH + Duration::from_millis(self.at.0))
+            .raw_header(is_automatic)
+            .header(ContentType::TEXT_PLAIN)
+            .body(self.body(MessageFormat::Mail))
+    }
+
+    fn mail_body(&self) -> String {
+        let Message { summary, cause, advice } = &self.message;
+        let mut paragraphs = vec![for_json(summary)];
+        match &self.result {
+            Some(result) => {
+                paragraphs.extend(result.news().iter().map(|clause| format!("- {}", for_json(clause))));
+                paragraphs.extend(result.remainders.news().filter_map(all_updates_in_words));
+            }
+            None => paragraphs.extend((!cause.is_empty()).then(|| format!("Cause: {}", for_json(cause)))),
+        }
+        paragraphs.push(format!("Next: {}", for_json(&advice.to_string())));
+        paragraphs.extend(self.url.as_ref().map(|url| format!("Page: {url}")));
+        paragraphs.join("\n\n") + "\n"
     }
 
     fn json_body(&self) -> Value {
@@ -123,6 +172,42 @@ impl Payload {
             "unfurl_media": false,
         })
     }
+}
+
+/// It has only the new remainders, like the text.
+fn occurrence_in_json(schedule: &UserName, result: &OccurrenceResult) -> Value {
+    let names = |nodes: &[NodeName]| Vec::from_iter(nodes.iter().map(ToString::to_string));
+    let remainders = result.remainders.news().map(|SharedRemainder { nodes, more_node_count, remainder }| {
+        let updates = remainder.updates.iter().map(|update| json!({ "name": update.name, "version": update.version }));
+        json!({
+            "nodes": names(nodes),
+            "more_nodes": more_node_count,
+            "kind": remainder.kind.to_string(),
+            "reason": <&str>::from(&remainder.reason),
+            "detail": for_json(&remainder.to_string()),
+            "updates": Vec::from_iter(updates),
+            "more_updates": remainder.more_update_count,
+            "needs_person": remainder.needs_person,
+        })
+    });
+    json!({
+        "schedule": schedule.as_str(),
+        "status": result.outcome.to_string(),
+        "needs_person": result.needs_person,
+        "machine_count": result.machine_count,
+        "patched_count": result.patched_count,
+        "lacking_count": result.remainders.lacking_count,
+        "unknown_count": result.remainders.unknown_count,
+        "rebooted": names(result.rebooted.named()),
+        "new_remainders": Vec::from_iter(remainders),
+    })
+}
+
+fn all_updates_in_words(shared: &SharedRemainder) -> Option<String> {
+    let lines =
+        shared.remainder.updates.iter().map(|update| for_json(&format!("  {} {}", update.name, update.version)));
+    let nodes = Vec::from_iter(shared.nodes.iter().map(NodeName::as_str)).join(", ");
+    (!shared.remainder.updates.is_empty()).then(|| format!("Pending on {nodes}:\n{}", Vec::from_iter(lines).join("\n")))
 }
 
 /// How far a rollout or a task is. A task's target is the summary of its job.
@@ -175,7 +260,7 @@ fn advice_in_json(advice: &v1::Advice) -> Value {
 #[cfg(test)]
 mod tests {
     use rollcall_ident::{Revision, RolloutId};
-    use rollcall_rollout::{Action, Actor, JobKind, NoticeKind, RolloutStatus, Stamp, TaskFacts, Topic};
+    use rollcall_rollout::{Action, Actor, JobKind, NoticeKind, RolloutStatus, Stamp, TaskFacts};
 
     use super::*;
 
@@ -188,6 +273,17 @@ mod tests {
         assert_eq!(lines.len(), 3);
         assert_eq!(lines[1], "Cause: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
         assert_eq!(body["mrkdwn"], false);
+    }
+
+    #[test]
+    fn users_text_forges_no_header_of_a_mail() {
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
+        payload.message.summary = "a\r\nBcc: eve@example.org =?utf-8?q?forged?=".to_owned();
+        let addressed =
+            lettre::Message::builder().from("a@example.org".parse().unwrap()).to("b@example.org".parse().unwrap());
+        let mail = String::from_utf8(payload.complete_mail(addressed, "example.org").unwrap().formatted()).unwrap();
+        let (headers, _) = mail.split_once("\r\n\r\n").unwrap();
+        assert!(!headers.contains("\nBcc") && !headers.contains("?q?forged"), "{headers}");
     }
 
     #[test]

@@ -3,38 +3,82 @@
 use data_encoding::{BASE64, BASE64_NOPAD};
 use ring::hmac;
 use rollcall_ident::UserName;
-use rollcall_rollout::{MessageFormat, SealingKeyId, Subscription};
+use rollcall_rollout::{MessageFormat, SealingKeyId};
 use tonic::Status;
 
 use crate::consensus::raft::{Consensus, View};
 use crate::consensus::tls::SealingKey;
-use crate::duties::outbound::{self, Destination, SecretHeader};
+use crate::duties::outbound::{self, Destination, MailRoute, SecretHeader};
 use crate::messages::convert::FieldError;
 
 /// The lengths that Standard Webhooks allows.
 const SIGNING_KEY_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 
+/// FORMAT: stands in place of the signing key, and is no base64.
+const MAIL_MARK: &str = "mail:";
+
 /// It has no `Debug`, so that it can't be logged.
-pub struct Secrets {
-    pub destination: Destination,
-    /// Empty for a format without signatures.
-    signing_key: Vec<u8>,
+#[expect(clippy::large_enum_variant, reason = "one is loaded for each attempt")]
+pub enum Secrets {
+    Web {
+        destination: Destination,
+        /// Empty for a format without signatures.
+        signing_key: Vec<u8>,
+    },
+    Mail(Box<MailRoute>),
+}
+
+/// The secrets in a request. In a change, an empty one keeps its value.
+#[derive(Default)]
+pub struct GivenSecrets<'a> {
+    pub url: &'a str,
+    pub signing_key: &'a str,
+    /// `Some(None)` removes it.
+    pub header: Option<Option<SecretHeader>>,
+    pub mail_from: &'a str,
+    pub mail_to: &'a [String],
 }
 
 impl Secrets {
+    /// `present` are those that the request changes.
+    ///
     /// # Errors
     /// Names the field, and never quotes it.
-    pub fn parse(format: MessageFormat, destination: Destination, signing_key: &str) -> Result<Self, FieldError> {
-        let encoded = signing_key.trim().trim_start_matches("whsec_").trim_end_matches('=');
-        let signing_key = match (format, BASE64_NOPAD.decode(encoded.as_bytes())) {
-            (MessageFormat::Json, Ok(key)) if SIGNING_KEY_BYTES.contains(&key.len()) => key,
-            (MessageFormat::Json, _) => {
-                return Err(FieldError::new("signing_key", "expected `whsec_` and 24 to 64 bytes in base64"));
+    pub fn parse(format: MessageFormat, given: GivenSecrets<'_>, present: Option<Self>) -> Result<Self, FieldError> {
+        let GivenSecrets { url, signing_key, header, mail_from, mail_to } = given;
+        if format == MessageFormat::Mail {
+            return match present {
+                _ if !signing_key.is_empty() => Err(FieldError::new("signing_key", "mail is not signed")),
+                _ if header.flatten().is_some() => Err(FieldError::new("header", "mail has its login in the URL")),
+                Some(Self::Mail(route)) => route.changed(url, mail_from, mail_to),
+                Some(Self::Web { .. }) | None => MailRoute::parse(url, mail_from, mail_to),
             }
-            (MessageFormat::Slack, _) if encoded.is_empty() => Vec::new(),
-            (MessageFormat::Slack, _) => return Err(FieldError::new("signing_key", "Slack's format is not signed")),
+            .map(|route| Self::Mail(Box::new(route)));
+        }
+        if !mail_from.is_empty() || !mail_to.is_empty() {
+            return Err(FieldError::new("format", "only mail has a sender and recipients"));
+        }
+        let is_change = present.is_some();
+        let (destination, present_key) = match present {
+            Some(Self::Web { destination, signing_key }) => (destination.changed(url, header)?, signing_key),
+            Some(Self::Mail(_)) | None => (Destination::parse(url, header.flatten())?, Vec::new()),
         };
-        Ok(Self { destination, signing_key })
+        let signing_key = match format {
+            MessageFormat::Json if is_change && signing_key.is_empty() && present_key.is_empty() => {
+                return Err(FieldError::new("signing_key", "the format json needs one; pass --new-signing-key"));
+            }
+            MessageFormat::Json if is_change && signing_key.is_empty() => present_key,
+            _ => parse_signing_key(format, signing_key)?,
+        };
+        Ok(Self::Web { destination, signing_key })
+    }
+
+    /// The name of the secret header.
+    pub fn header_name(&self) -> Option<&str> {
+        match self {
+            Self::Web { destination, .. } => destination.header_name(),
+            Self::Mail(_) => None,
+        }
     }
 
     /// Reads a secret header. An empty text is none.
@@ -50,26 +94,7 @@ impl Secrets {
         }
     }
 
-    /// Like [`Self::parse`], but an empty `signing_key` keeps the present one.
-    ///
-    /// # Errors
-    /// Names the field, and never quotes it.
-    pub fn changed(
-        self,
-        format: MessageFormat,
-        destination: Destination,
-        signing_key: &str,
-    ) -> Result<Self, FieldError> {
-        match format {
-            MessageFormat::Json if signing_key.is_empty() && self.signing_key.is_empty() => {
-                Err(FieldError::new("signing_key", "the format json needs one; pass --new-signing-key"))
-            }
-            MessageFormat::Json if signing_key.is_empty() => Ok(Self { destination, ..self }),
-            MessageFormat::Json | MessageFormat::Slack => Self::parse(format, destination, signing_key),
-        }
-    }
-
-    /// Encrypts them for the state, under a new key unless the receiver has exactly these already.
+    /// Encrypts them for the state, under a new key unless `stored` has exactly these already.
     ///
     /// # Errors
     /// The peers don't have one key, or can't store it.
@@ -78,13 +103,14 @@ impl Secrets {
         consensus: &Consensus,
         view: &View,
         name: &UserName,
+        stored: Option<(SealingKeyId, &[u8])>,
     ) -> Result<(SealingKeyId, Vec<u8>), Status> {
         // A retry must make the same command as the first attempt.
-        if let Some(stored) = view.state.receivers().get(name).map(|receiver| &receiver.subscription)
-            && let Some(key) = outbound::load_key(consensus, stored.key).await?
-            && self.seal_with(&key, name) == stored.sealed
+        if let Some((id, sealed)) = stored
+            && let Some(key) = outbound::load_key(consensus, id).await?
+            && self.seal_with(&key, name) == sealed
         {
-            return Ok((stored.key, stored.sealed.clone()));
+            return Ok((id, sealed.to_vec()));
         }
         let key = outbound::new_key(consensus, view).await?;
         Ok((key.id, self.seal_with(&key, name)))
@@ -92,47 +118,78 @@ impl Secrets {
 
     /// FORMAT: the signing key in base64, a space, and the destination.
     fn seal_with(&self, key: &SealingKey, name: &UserName) -> Vec<u8> {
-        let text = format!("{} {}", BASE64.encode(&self.signing_key), self.destination.reveal());
+        let text = match self {
+            Self::Web { destination, signing_key } => {
+                format!("{} {}", BASE64.encode(signing_key), destination.reveal())
+            }
+            Self::Mail(route) => format!("{MAIL_MARK} {}", route.reveal()),
+        };
         key.seal(name.as_str(), text.as_bytes())
     }
 
-    /// Decrypts a receiver's secrets.
+    /// Decrypts the secrets of a receiver or of a ping.
     ///
     /// # Errors
     /// This peer lacks the key, and no other has given it.
-    pub async fn load(consensus: &Consensus, name: &UserName, subscription: &Subscription) -> Result<Self, String> {
-        let key = outbound::load_key(consensus, subscription.key).await.map_err(|error| error.to_string())?;
-        let secrets = key.and_then(|key| Self::open(&key, name, &subscription.sealed));
+    pub async fn load(
+        consensus: &Consensus,
+        name: &UserName,
+        key: SealingKeyId,
+        sealed: &[u8],
+    ) -> Result<Self, String> {
+        let key = outbound::load_key(consensus, key).await.map_err(|error| error.to_string())?;
+        let secrets = key.and_then(|key| Self::open(&key, name, sealed));
         secrets.ok_or_else(|| format!("peer {} lacks the key that decrypts its URL", consensus.peer_id()))
     }
 
     pub fn open(key: &SealingKey, name: &UserName, sealed: &[u8]) -> Option<Self> {
         let text = String::from_utf8(key.open(name.as_str(), sealed)?).ok()?;
-        let (signing_key, destination) = text.split_once(' ')?;
-        let signing_key = BASE64.decode(signing_key.as_bytes()).ok()?;
-        Some(Self { destination: Destination::from_revealed(destination)?, signing_key })
+        Some(match text.split_once(' ')? {
+            (MAIL_MARK, route) => Self::Mail(Box::new(MailRoute::from_revealed(route)?)),
+            (signing_key, destination) => Self::Web {
+                destination: Destination::from_revealed(destination)?,
+                signing_key: BASE64.decode(signing_key.as_bytes()).ok()?,
+            },
+        })
     }
+}
 
-    /// The header `webhook-signature`, if messages are signed.
-    pub(super) fn signature(&self, id: &str, unix_seconds: u64, body: &str) -> Option<String> {
-        let key = (!self.signing_key.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, &self.signing_key))?;
-        let signature = hmac::sign(&key, format!("{id}.{unix_seconds}.{body}").as_bytes());
-        Some(format!("v1,{}", BASE64.encode(signature.as_ref())))
+fn parse_signing_key(format: MessageFormat, text: &str) -> Result<Vec<u8>, FieldError> {
+    let encoded = text.trim().trim_start_matches("whsec_").trim_end_matches('=');
+    match (format, BASE64_NOPAD.decode(encoded.as_bytes())) {
+        (MessageFormat::Json, Ok(key)) if SIGNING_KEY_BYTES.contains(&key.len()) => Ok(key),
+        (MessageFormat::Json, _) => {
+            Err(FieldError::new("signing_key", "expected `whsec_` and 24 to 64 bytes in base64"))
+        }
+        _ if encoded.is_empty() => Ok(Vec::new()),
+        _ => Err(FieldError::new("signing_key", "Slack's format is not signed")),
     }
+}
+
+/// The header `webhook-signature`, if messages are signed.
+pub(super) fn signature(signing_key: &[u8], id: &str, unix_seconds: u64, body: &str) -> Option<String> {
+    let key = (!signing_key.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, signing_key))?;
+    let signature = hmac::sign(&key, format!("{id}.{unix_seconds}.{body}").as_bytes());
+    Some(format!("v1,{}", BASE64.encode(signature.as_ref())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn destination() -> Destination {
-        Destination::parse("https://chat.test/", None).unwrap()
+    fn parse(format: MessageFormat, signing_key: &str, present: Option<Secrets>) -> Result<Secrets, FieldError> {
+        Secrets::parse(format, GivenSecrets { url: "https://chat.test/", signing_key, ..Default::default() }, present)
+    }
+
+    fn key_of(secrets: &Secrets) -> &[u8] {
+        let Secrets::Web { signing_key, .. } = secrets else { panic!("they are for mail") };
+        signing_key
     }
 
     #[test]
     fn refusals_never_quote_the_secret() {
         for key in ["whsec_hidden", ""] {
-            let error = Secrets::parse(MessageFormat::Json, destination(), key).err().unwrap();
+            let error = parse(MessageFormat::Json, key, None).err().unwrap();
             assert!(error.field == "signing_key" && !error.problem.contains("hidden"), "{error}");
         }
         assert!(!Secrets::parse_header("Webhook-Id: hidden").err().unwrap().problem.contains("hidden"));
@@ -141,11 +198,11 @@ mod tests {
     #[test]
     fn signing_key_stays_as_long_as_the_format_needs_it() {
         let key = format!("whsec_{}\n", BASE64.encode(&[7; 32]));
-        let json = Secrets::parse(MessageFormat::Json, destination(), &key).unwrap();
-        let json = json.changed(MessageFormat::Json, destination(), "").unwrap();
-        assert_eq!(json.signing_key, [7; 32]);
-        let slack = json.changed(MessageFormat::Slack, destination(), "").unwrap();
-        assert_eq!(slack.signature("id", 0, ""), None);
-        assert!(slack.changed(MessageFormat::Json, destination(), "").is_err());
+        let json = parse(MessageFormat::Json, &key, None).unwrap();
+        let json = parse(MessageFormat::Json, "", Some(json)).unwrap();
+        assert_eq!(key_of(&json), [7; 32]);
+        let slack = parse(MessageFormat::Slack, "", Some(json)).unwrap();
+        assert_eq!(signature(key_of(&slack), "id", 0, ""), None);
+        assert!(parse(MessageFormat::Json, "", Some(slack)).is_err());
     }
 }

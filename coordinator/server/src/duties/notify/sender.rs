@@ -12,6 +12,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::reaction::Reaction;
+use super::secrets::signature;
 use super::{Payload, Secrets};
 use crate::consensus::proposals::propose;
 use crate::consensus::raft::{Consensus, View};
@@ -20,14 +21,14 @@ use crate::duties::outbound::{self, Failed, REQUEST_TIMEOUT};
 use crate::host::environment::{random_id, wall_clock};
 
 /// BOUND: the pause after a failed attempt. It doubles up to the second.
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(500);
+pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 /// BOUND: the pause for a receiver that wants no more requests, at a feature level that can't disable it.
 const PAUSE_IN_PLACE_OF_DISABLING: Duration = Duration::from_hours(24);
 
 /// BOUND: the read that confirms this peer's leadership.
-const READ_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A receiver's settings. When they change, its task starts again, which ends any pause.
 type Settings = (Subscription, Revision);
@@ -201,12 +202,17 @@ pub async fn deliver(
     payload: &Payload,
     timeout: Duration,
 ) -> Result<(), Failed> {
-    let secrets = Secrets::load(consensus, name, subscription).await?;
+    let (destination, signing_key) = match Secrets::load(consensus, name, subscription.key, &subscription.sealed)
+        .await?
+    {
+        Secrets::Web { destination, signing_key } => (destination, signing_key),
+        Secrets::Mail(route) => return route.send(timeout, |mail| payload.complete_mail(mail, route.domain())).await,
+    };
     let body = payload.body(subscription.format);
     let unix_seconds = wall_clock().0 / 1_000;
-    let sent = outbound::send(&secrets.destination, timeout, |client, url| {
+    let sent = outbound::send(&destination, timeout, |client, url| {
         let mut request = client.post(url).header(CONTENT_TYPE, "application/json").header("webhook-id", &payload.id);
-        if let Some(signature) = secrets.signature(&payload.id, unix_seconds, &body) {
+        if let Some(signature) = signature(&signing_key, &payload.id, unix_seconds, &body) {
             request = request.header("webhook-timestamp", unix_seconds).header("webhook-signature", signature);
         }
         request.body(body)

@@ -10,10 +10,13 @@ pub(super) fn describe(error: &reqwest::Error, connect_timeout: Duration, timeou
     match (error.is_timeout(), error.is_connect()) {
         (true, true) => format!("no connection is made within {:.0} s", connect_timeout.as_secs_f32()),
         (true, false) => format!("it gives no answer within {:.0} s", timeout.as_secs_f32()),
-        (false, _) => {
-            causes(error).find_map(of_cause).unwrap_or_else(|| "the connection ends without an HTTP answer".to_owned())
-        }
+        (false, _) => known_cause(error).unwrap_or_else(|| "the connection ends without an HTTP answer".to_owned()),
     }
+}
+
+/// A failure of the connection or of TLS behind the error.
+pub(super) fn known_cause(error: &(dyn Error + 'static)) -> Option<String> {
+    causes(error).find_map(of_cause)
 }
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {

@@ -70,7 +70,9 @@ pub async fn load_key(consensus: &Consensus, id: SealingKeyId) -> Result<Option<
 
 fn shared_keys(state: &State) -> BTreeSet<rollcall_ident::KeyId> {
     let of_alertmanager = state.alerting().connection.iter().filter_map(|it| Some(it.sealed_header.as_ref()?.0));
-    let keys = state.receivers().values().map(|receiver| receiver.subscription.key).chain(of_alertmanager);
+    let of_pings = state.schedules().values().filter_map(|schedule| Some(schedule.ping.as_ref()?.url.key));
+    let keys =
+        state.receivers().values().map(|receiver| receiver.subscription.key).chain(of_alertmanager).chain(of_pings);
     let shared = keys.filter_map(|key| match key {
         SealingKeyId::Shared(id) => Some(id),
         SealingKeyId::File(_) => None,

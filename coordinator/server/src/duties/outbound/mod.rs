@@ -8,6 +8,7 @@ mod destination;
 mod exchange;
 mod failure;
 mod keys;
+mod mail;
 mod quote;
 mod request;
 
@@ -15,4 +16,5 @@ pub use credentials::Credentials;
 pub use destination::{Destination, SecretHeader};
 pub use exchange::{Answer, Call, exchange};
 pub use keys::{keep_keys, load_key, new_key};
+pub use mail::MailRoute;
 pub use request::{Failed, REQUEST_TIMEOUT, send};

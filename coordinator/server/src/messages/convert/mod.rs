@@ -15,6 +15,7 @@ mod concern;
 mod event;
 mod explain;
 mod facts;
+mod field_names;
 mod group;
 mod job;
 mod lock;
@@ -30,6 +31,7 @@ mod quarantine;
 pub mod receiver;
 mod rollback;
 mod rollout;
+pub mod scan;
 pub mod schedule;
 mod started;
 mod status;
@@ -67,8 +69,8 @@ pub use rollback::rollback_preview;
 pub use rollout::{rollout_head, rollout_notes, rollout_or_task, step};
 pub use started::{started_rollout, started_task};
 pub use status::{
-    compacted, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem, refused,
-    retry_later, unknown_outcome,
+    compacted, for_people, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem,
+    refused, retry_later, unknown_outcome,
 };
 pub use task::{add_script, notes_of_task, task, task_head, task_step};
 pub use token::tokens;

@@ -15,7 +15,7 @@ pub fn name(text: &str) -> Result<UserName, FieldError> {
 }
 
 pub fn format(text: &str) -> Result<MessageFormat, FieldError> {
-    text.trim().parse().map_err(|_| FieldError::new("format", "expected json or slack"))
+    text.trim().parse().map_err(|_| FieldError::new("format", "expected json, slack or mail"))
 }
 
 /// No kinds stand for all of this feature level, and so does `all`. Case does not matter, and a hyphen or a space may

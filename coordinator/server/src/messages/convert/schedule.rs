@@ -6,7 +6,7 @@ use rollcall_ident::{Millis, Revision, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule,
-    ScheduleSpec, State, machine_results, machines_worst_first, schedule_effects, schedule_obstacles,
+    ScheduleSpec, SharedRemainder, State, machine_results, machines_worst_first, schedule_effects,
 };
 
 use super::agent::missing;
@@ -27,6 +27,9 @@ const MAX_GROUPS: usize = 32;
 
 /// BOUND: the characters of each sentence in those histories, which must fit into one answer.
 const MAX_DETAIL: usize = 400;
+
+/// BOUND: the machines and the updates of each remainder before the latest result.
+const MAX_EARLIER_NAMES: usize = 8;
 
 /// # Errors
 /// Names the first invalid field. `apply` validates the window as a whole.
@@ -57,7 +60,8 @@ pub fn all(state: &State, now: WallTime) -> Vec<v1::Schedule> {
 pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize) -> Option<v1::Schedule> {
     let schedule: &Schedule = state.schedules().get(name)?;
     let halt = schedule.halt_in(state);
-    let results = schedule.results.iter().rev().take(result_count).map(|result| ended(result));
+    let results =
+        schedule.results.iter().rev().take(result_count).enumerate().map(|(age, result)| ended(result, age == 0));
     let machines = if result_count > 1 { machines_worst_first(state, schedule) } else { Vec::new() };
     Some(v1::Schedule {
         name: name.to_string(),
@@ -65,6 +69,7 @@ pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize)
         set_by: schedule.set_by.0.clone(),
         modified_revision: schedule.modified_revision.0,
         next_at: schedule.next_opening(now).filter(|_| halt.is_none()).map(timestamp),
+        has_ping: schedule.ping.is_some(),
         halted: halt.map(|halt| halt.to_string()).unwrap_or_default(),
         occurrences: schedule.running.iter().map(running).chain(results).collect(),
         machines: machines.iter().take(MAX_HISTORIES).map(|node| history(state, schedule, node)).collect(),
@@ -104,7 +109,7 @@ pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision
         groups: groups.into_iter().map(ToString::to_string).collect(),
         installs: schedule.spec.patch.rules.description(),
         effects: schedule_effects(state, schedule),
-        obstacles: schedule_obstacles(state, schedule, now),
+        ..v1::PreviewScheduleResponse::default()
     }
 }
 
@@ -125,6 +130,9 @@ fn spec(
 
 fn running(occurrence: &Occurrence) -> v1::Occurrence {
     let summary = match (occurrence.patch, occurrence.obstacle) {
+        _ if occurrence.scans_until.is_some() => {
+            "has ended its work, and asks the machines what they still lack".to_owned()
+        }
         (Some(id), _) => format!("has started the patch {id}"),
         (None, Some(OccurrenceOutcome::Frozen)) => "waits for the end of a freeze".to_owned(),
         (None, Some(_)) => "waits for somebody to set it again".to_owned(),
@@ -150,7 +158,28 @@ fn running(occurrence: &Occurrence) -> v1::Occurrence {
     }
 }
 
-fn ended(result: &OccurrenceResult) -> v1::Occurrence {
+fn remainder(
+    SharedRemainder { nodes, more_node_count, remainder }: &SharedRemainder,
+    is_latest: bool,
+) -> v1::Remainder {
+    let named_count = if is_latest { usize::MAX } else { MAX_EARLIER_NAMES };
+    let beyond = |length: usize| u32::try_from(length.saturating_sub(named_count)).unwrap_or(u32::MAX);
+    let updates = remainder.updates.iter().take(named_count);
+    v1::Remainder {
+        nodes: nodes.iter().take(named_count).map(ToString::to_string).collect(),
+        more_nodes: more_node_count.saturating_add(beyond(nodes.len())),
+        kind: remainder.kind.to_string(),
+        reason: <&str>::from(&remainder.reason).to_owned(),
+        detail: remainder.to_string().chars().take(MAX_DETAIL).collect(),
+        updates: updates.map(|it| v1::LackedUpdate { name: it.name.clone(), version: it.version.clone() }).collect(),
+        more_updates: remainder.more_update_count.saturating_add(beyond(remainder.updates.len())),
+        needs_person: remainder.needs_person,
+        is_new: remainder.is_new,
+        since: Some(timestamp(remainder.since)),
+    }
+}
+
+fn ended(result: &OccurrenceResult, is_latest: bool) -> v1::Occurrence {
     let left = result.left.iter().map(|left| v1::UnfinishedMachine {
         node: left.node.to_string(),
         reason: <&str>::from(&left.reason).to_owned(),
@@ -166,6 +195,11 @@ fn ended(result: &OccurrenceResult) -> v1::Occurrence {
         left_count: result.left_count,
         left: left.collect(),
         groups: result.groups.iter().map(group).collect(),
+        needs_person: result.needs_person,
+        lacking_count: result.remainders.lacking_count,
+        unknown_count: result.remainders.unknown_count,
+        remainders: result.remainders.listed.iter().map(|shared| remainder(shared, is_latest)).collect(),
+        rebooted: result.rebooted.named().iter().map(ToString::to_string).collect(),
         ..running(&result.occurrence)
     }
 }

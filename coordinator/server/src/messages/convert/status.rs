@@ -11,6 +11,7 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 use super::FieldError;
+use super::field_names::with_field_names;
 use crate::consensus::raft::{ExportError, MembershipError, NotProposed, ProposeError, ReadError};
 use crate::consensus::storage::HistoryError;
 
@@ -23,7 +24,21 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// A status with its reason.
 pub fn problem(code: Code, reason: &str, message: impl Into<String>) -> Status {
     let details = ErrorDetails::with_error_info(reason, DOMAIN, HashMap::new());
-    Status::with_error_details(code, redact(&message.into()), details)
+    for_programs_and_people(code, &redact(&message.into()), details)
+}
+
+/// The message names the fields of the request. If `text` names flags, the CLI and the page find it in `LocalizedMessage`.
+fn for_programs_and_people(code: Code, text: &str, mut details: ErrorDetails) -> Status {
+    let message = with_field_names(text);
+    if message != text {
+        details.set_localized_message("en", text);
+    }
+    Status::with_error_details(code, message, details)
+}
+
+/// The wording of a refusal that names flags.
+pub fn for_people(status: &Status) -> String {
+    status.get_details_localized_message().map_or_else(|| status.message().to_owned(), |it| it.message)
 }
 
 /// A temporary failure that the client may retry.
@@ -147,7 +162,7 @@ pub fn refused(rejection: &Rejection) -> Status {
     {
         details.add_bad_request_violation(field, problem.to_string());
     }
-    Status::with_error_details(code, rejection.to_string(), details)
+    for_programs_and_people(code, &rejection.to_string(), details)
 }
 
 fn schedule_code(rejection: &ScheduleRejection) -> Code {
@@ -329,6 +344,13 @@ mod tests {
     use rollcall_ident::{Millis, RequestId, WallTime};
 
     use super::*;
+
+    #[test]
+    fn refusal_names_the_field_and_keeps_the_flag_for_people() {
+        let status = refused(&ScheduleRejection::KeyExpires("ci".parse().unwrap()).into());
+        assert!(status.message().ends_with("a key without `ttl_ms`"), "{status}");
+        assert!(for_people(&status).ends_with("a key without `--ttl`"));
+    }
 
     #[test]
     fn refused_request_ids_carry_what_a_retry_needs() {

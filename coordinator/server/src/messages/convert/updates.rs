@@ -1,8 +1,8 @@
 //! What a machine has pending, and what a step has installed.
 
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::{Feature, GroupName, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Installation, LastPatch, Node, PackageChange, PendingUpdates};
+use rollcall_rollout::{Installation, LastPatch, Node, PackageChange, PendingUpdates, day_of};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_SERVICES, at_most};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond};
@@ -33,7 +33,16 @@ pub(super) fn parse_pending(given: v1::PendingUpdates, feature_level: u32) -> Re
         at_most(field, names.len(), MAX_SERVICES)?;
         names.iter().map(|name| required(field, name)).collect()
     };
+    let has_coverage = Feature::Remainders.is_in(feature_level);
+    let support_ends_at =
+        given.support_ends_on.parse::<jiff::civil::Date>().ok().filter(|_| has_coverage).and_then(|date| {
+            jiff::tz::Offset::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()?.as_millisecond().try_into().ok().map(WallTime)
+        });
     Ok(PendingUpdates {
+        lacks_security_source: given.lacks_security_source && has_coverage,
+        unoffered_system_package: Some(cut(given.unoffered_system_package))
+            .filter(|name| has_coverage && !name.is_empty()),
+        support_ends_at,
         has_dead_source: given.has_dead_source && Feature::KeepGoing.is_in(feature_level),
         held_count: given.held,
         phased_count: given.phased,
@@ -62,6 +71,9 @@ pub fn pending(node: &Node) -> Option<v1::PendingUpdates> {
         other_updaters: pending.other_updaters.clone(),
         problem: pending.problem.clone(),
         has_dead_source: pending.has_dead_source,
+        lacks_security_source: pending.lacks_security_source,
+        unoffered_system_package: pending.unoffered_system_package.clone().unwrap_or_default(),
+        support_ends_on: pending.support_ends_at.map(day_of).unwrap_or_default(),
         held: pending.held_count,
         phased: pending.phased_count,
         blocked: pending.blocked_count,

@@ -1,14 +1,14 @@
 //! Maintenance windows and change freezes.
 
-use rollcall_ident::{Millis, WallTime};
+use rollcall_ident::{Days, Millis, ParseError, StartTime, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Closed, Day, Freeze, Group, State, Window, openness};
+use rollcall_rollout::{Closed, Freeze, Group, State, Window, openness};
 
+use super::FieldError;
 use super::moment::timestamp;
-use super::{FieldError, policy::one_of};
 
-/// BOUND: days per window.
-const MAX_DAYS: usize = 7;
+/// BOUND: the entries of `days`. A month has no more.
+const MAX_DAYS: usize = 31;
 
 /// Parses a window. The coordinator assigns the id.
 ///
@@ -17,26 +17,18 @@ const MAX_DAYS: usize = 7;
 pub fn window(window: v1::Window) -> Result<Window, FieldError> {
     let v1::Window { window_id: _, days, start_time, length_ms, time_zone } = window;
     if days.len() > MAX_DAYS {
-        return Err(FieldError::new("window.days", format!("names {} days; a week has {MAX_DAYS}", days.len())));
+        return Err(FieldError::new("window.days", format!("names {} days; at most {MAX_DAYS}", days.len())));
     }
-    let day = |day: String| one_of::<Day>("window.days", Some(day), "mon, tue, wed, thu, fri, sat, sun");
+    let days =
+        days.iter().map(|text| text.parse::<Days>().map_err(|error| FieldError::new("window.days", error.to_string())));
+    let start: StartTime =
+        start_time.parse().map_err(|error: ParseError| FieldError::new("window.start_time", error.to_string()))?;
     Ok(Window {
-        days: days.into_iter().map(day).collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect(),
-        start_minute: start_minute(&start_time)?,
+        days: days.collect::<Result<Vec<_>, _>>()?.into_iter().flat_map(|days| days.0).collect(),
+        start_minute: start.0,
         length: Millis(length_ms),
         time_zone: if time_zone.is_empty() { "UTC".to_owned() } else { time_zone },
     })
-}
-
-/// Minutes after midnight, of `HH:MM`.
-fn start_minute(text: &str) -> Result<u32, FieldError> {
-    let is_number = |text: &str| text.len() == 2 && text.bytes().all(|byte| byte.is_ascii_digit());
-    let number = |text: &str| text.parse::<u32>().ok().filter(|_| is_number(text));
-    let parts = text.split_once(':').and_then(|(hour, minute)| number(hour).zip(number(minute)));
-    match parts {
-        Some((hour, minute)) if hour < 24 && minute < 60 => Ok(hour * 60 + minute),
-        _ => Err(FieldError::new("window.start_time", format!("{text:?} is no time between 00:00 and 23:59"))),
-    }
 }
 
 /// The windows of a group, oldest first.
@@ -49,7 +41,7 @@ pub(super) fn calendar(window: &Window) -> v1::Window {
     v1::Window {
         window_id: String::new(),
         days: window.days.iter().map(ToString::to_string).collect(),
-        start_time: format!("{:02}:{:02}", window.start_minute / 60, window.start_minute % 60),
+        start_time: StartTime(window.start_minute).to_string(),
         length_ms: window.length.0,
         time_zone: window.time_zone.clone(),
     }
@@ -117,11 +109,11 @@ mod tests {
         };
         let parsed = window(good.clone()).unwrap();
         assert_eq!((parsed.start_minute, parsed.time_zone.as_str()), (150, "UTC"));
-        for start_time in ["", "2:30", "24:00", "02:60", "0230", "+2:30", "02:30:00"] {
+        for start_time in ["", "24:00", "02:60", "0230", "+2:30", "02:30:01"] {
             let error = window(v1::Window { start_time: start_time.into(), ..good.clone() }).unwrap_err();
             assert_eq!(error.field, "window.start_time", "{start_time}");
         }
-        let error = window(v1::Window { days: vec!["monday".into()], ..good }).unwrap_err();
+        let error = window(v1::Window { days: vec!["someday".into()], ..good }).unwrap_err();
         assert_eq!(error.field, "window.days");
     }
 }

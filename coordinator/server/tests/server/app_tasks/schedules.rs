@@ -19,7 +19,7 @@ async fn set(peer: &TestPeer) -> i64 {
     let hour = in_time(Duration::from_hours(12)).seconds / 3_600;
     let window = v1::Window { start_time: format!("{:02}:00", hour % 24), length_ms: 3_600_000, ..Default::default() };
     let spec = Some(v1::ScheduleSpec { window: Some(window), ..Default::default() });
-    let request = v1::SetScheduleRequest { name: NAME.to_owned(), spec, options: None };
+    let request = v1::SetScheduleRequest { name: NAME.to_owned(), spec, ..Default::default() };
     ScheduleServiceClient::new(peer.channel().await).set(request).await.unwrap();
     hour * 3_600
 }
@@ -57,12 +57,15 @@ async fn metrics_have_the_last_the_running_and_the_next_occurrence() {
 
     let due = run_until(peer, "complete").await.opens_at.unwrap().seconds;
     let last: &str = &format!("last_timestamp_seconds{{schedule=\"nightly\",status=\"complete\"}} {due}");
-    assert_eq!(series(peer).await, [last, next, working]);
+    let counts = ["lacking", "unknown", "needs_person"]
+        .map(|kind| format!("machines{{schedule=\"nightly\",kind=\"{kind}\"}} 0"));
+    let [lacking, unknown, needing_person] = counts.each_ref().map(String::as_str);
+    assert_eq!(series(peer).await, [lacking, unknown, needing_person, last, next, working]);
 
     let _slow = Setup { is_slow: true, ..Setup::new(2, GROUP) }.start(&cluster.addresses()).await;
     let until = run_until(peer, "running").await.opens_at.unwrap().seconds + 3_600;
     let running: &str = &format!("window_end_timestamp_seconds{{schedule=\"nightly\"}} {until}");
-    assert_eq!(series(peer).await, [last, running, next, working]);
+    assert_eq!(series(peer).await, [lacking, unknown, needing_person, last, running, next, working]);
 
     ScheduleServiceClient::new(peer.channel().await).remove(request()).await.unwrap();
     assert_eq!(series(peer).await, Vec::<String>::new());
@@ -80,7 +83,17 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
     let first = run_until(peer, "complete").await;
     let _unmanaged = Setup { is_managed: false, ..Setup::new(10, GROUP) }.start(&cluster.addresses()).await;
     run_until(peer, "incomplete").await;
-    expect(peer, "/", &[VIEW, "incomplete</span> It has patched 1 of 2 machines", "Next</dt><dd><time"], &[]).await;
+    expect(
+        peer,
+        "/",
+        &[
+            VIEW,
+            "incomplete</span> It needs a person for 1 machine; it has patched 1 of 2 machines",
+            "Next</dt><dd><time",
+        ],
+        &[],
+    )
+    .await;
 
     let (_, page) = get(peer, VIEW).await;
     let statuses = page.split("tabindex=\"-1\" aria-label=\"").skip(1).filter_map(|rest| rest.split('"').next());

@@ -57,8 +57,8 @@ impl Changes {
         Ok(Self { events, watches })
     }
 
-    /// Completes after a change or the end of one of the processes, once no further change follows.
-    pub async fn settled(self, processes: &[u32], on_first_change: impl FnOnce()) {
+    /// Completes after a change, the end of one of the processes, or `request`, once no further change follows.
+    pub async fn settled(self, processes: &[u32], request: impl Future<Output = ()>, on_first_change: impl FnOnce()) {
         let mut exits = JoinSet::new();
         for process in processes.iter().take(MAX_PROCESSES).map(|pid| Process::watch(*pid)) {
             exits.spawn(async move {
@@ -69,6 +69,7 @@ impl Changes {
         }
         tokio::select! {
             () = self.next() => {}
+            () = request => {}
             Some(_) = exits.join_next() => {}
         }
         on_first_change();

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_packages::{Pending, Update, UpdateStatus, Urgency};
+use rollcall_ident::mask_secrets;
+use rollcall_packages::{Folders, Pending, ScanContext, Update, UpdateStatus, Urgency};
 use rollcall_proto::v1;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
-use super::Look;
-use super::summary::{packages_of_groups, summarize};
+use super::summary::{owner_of, packages_of_groups, summarize};
+use super::{LIMIT, Look};
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::class_of;
+use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the wait for a look that is due. The peer waits a second longer.
 const PATIENCE: Duration = Duration::from_secs(6);
@@ -26,21 +28,56 @@ const MAX_UNITS: usize = 20;
 pub struct Looks {
     pub(super) latest: watch::Receiver<Look>,
     pub(super) node: Arc<NodeContext>,
+    pub(super) folders: Folders,
+    pub(super) outdated: Arc<Notify>,
 }
 
 impl Looks {
     /// # Errors
     /// Why the agent can't name them now.
     pub async fn list(mut self, query: &v1::UpdatesQuery, services: &Services) -> Result<v1::UpdateList, String> {
-        if self.latest.borrow().is_none() {
-            self.node.look_timing.request_look();
+        let Ok(found) = tokio::time::timeout(PATIENCE, self.next(query.is_current)).await else {
+            return if query.is_current {
+                Ok(v1::UpdateList { is_scanning: true, ..v1::UpdateList::default() })
+            } else {
+                Err("its packages are changing, or its agent still looks at them; ask again".to_owned())
+            };
+        };
+        let (found, context) = found?;
+        let pending = Result::as_ref(&found).map_err(Clone::clone)?;
+        let groups = packages_of_groups(services);
+        let mut list = select(pending, query)?;
+        for row in &mut list.packages {
+            row.group = owner_of(pending, &groups, &row.name).cloned().unwrap_or_default();
+            let obstacle = context.obstacles.get(&row.name).filter(|obstacle| obstacle.version == row.offered);
+            row.obstacle = obstacle.map(|obstacle| mask_secrets(&obstacle.cause).to_string()).unwrap_or_default();
         }
-        let next = async { self.latest.wait_for(Option::is_some).await.ok().and_then(|look| look.clone()) };
-        let found = tokio::time::timeout(PATIENCE, next).await;
-        let found = found.map_err(|_| "its packages are changing, or its agent still looks at them; ask again")?;
-        let found = found.ok_or("its agent does not report on system packages")?;
-        let counts = Some(rollcall_wire::pending_updates(summarize(&found, &packages_of_groups(services))));
-        Ok(v1::UpdateList { counts, ..select(Result::as_ref(&found).map_err(Clone::clone)?, query)? })
+        list.counts = Some(rollcall_wire::pending_updates(summarize(&found, &groups)));
+        list.follows_installation = pending.basis.installation.unwrap_or_default();
+        Ok(list)
+    }
+
+    /// The last look, or the one that is due. One that `is_current` follows the last installation and the last refresh.
+    async fn next(&mut self, is_current: bool) -> Result<(Arc<Result<Pending, String>>, ScanContext), String> {
+        loop {
+            if self.latest.borrow().is_none() {
+                self.node.look_timing.request_look();
+            }
+            let found = self.latest.wait_for(Option::is_some).await.ok().and_then(|look| look.clone());
+            let found = found.ok_or("its agent does not report on system packages")?;
+            let Some(pending) = Result::as_ref(&found).ok().filter(|_| is_current) else {
+                return Ok((found, ScanContext::default()));
+            };
+            let context: ScanContext = ask(Question::ScanContext(self.folders.clone()), LIMIT).await?;
+            if self.latest.has_changed().unwrap_or_default() {
+                continue;
+            }
+            if pending.basis == context.basis {
+                return Ok((found, context));
+            }
+            self.outdated.notify_one();
+            let _ = self.latest.changed().await;
+        }
     }
 }
 
@@ -57,10 +94,10 @@ fn select(pending: &Pending, query: &v1::UpdatesQuery) -> Result<v1::UpdateList,
             && !(query.security && update.urgency == Urgency::Other)
     });
     Ok(v1::UpdateList {
-        counts: None,
         packages: selected.by_ref().take(MAX_PACKAGES).map(|update| row(pending, update)).collect(),
         more_packages: selected.count().try_into().unwrap_or(u32::MAX),
         matched_patterns,
+        ..v1::UpdateList::default()
     })
 }
 
@@ -80,7 +117,7 @@ fn row(pending: &Pending, update: &Update) -> v1::PackageUpdate {
         class: class_of(Some(&update.urgency)).to_owned(),
         status: status.to_owned(),
         units,
-        barred: String::new(),
+        ..v1::PackageUpdate::default()
     }
 }
 
@@ -92,7 +129,11 @@ mod tests {
     #[test]
     fn filters_match_source_packages_in_any_case_and_keep_what_is_unclassified() {
         let names = |packages: &[&str], security| {
-            let query = v1::UpdatesQuery { packages: packages.iter().map(ToString::to_string).collect(), security };
+            let query = v1::UpdatesQuery {
+                packages: packages.iter().map(ToString::to_string).collect(),
+                security,
+                is_current: false,
+            };
             let list = select(&machine(), &query).unwrap();
             let rows = list.packages.iter().map(|row| format!("{} {}", row.name, row.status));
             format!("{}; {}", rows.collect::<Vec<_>>().join(", "), list.matched_patterns.join(" "))

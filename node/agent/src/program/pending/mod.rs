@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use rollcall_packages::{Folders, Pending};
 use rollcall_steps::{PendingUpdates, Report};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 
 use self::changes::Changes;
 pub use self::list::Looks;
@@ -36,16 +36,23 @@ pub struct PendingReporter {
     services: watch::Receiver<Services>,
     folders: Folders,
     latest: watch::Sender<Look>,
+    /// Says that the last look is outdated, although no watched file has changed.
+    outdated: Arc<Notify>,
 }
 
 impl PendingReporter {
     /// `folders` are those of the machine's patches.
     pub fn new(node: Arc<NodeContext>, services: watch::Receiver<Services>, folders: Folders) -> Self {
-        Self { node, services, folders, latest: watch::Sender::new(None) }
+        Self { node, services, folders, latest: watch::Sender::new(None), outdated: Arc::default() }
     }
 
     pub fn looks(&self) -> Looks {
-        Looks { latest: self.latest.subscribe(), node: Arc::clone(&self.node) }
+        Looks {
+            latest: self.latest.subscribe(),
+            node: Arc::clone(&self.node),
+            folders: self.folders.clone(),
+            outdated: Arc::clone(&self.outdated),
+        }
     }
 
     /// `is_wanted` changes with each session. `has_evidence` changes when the cluster begins to keep all fields of a
@@ -53,7 +60,7 @@ impl PendingReporter {
     pub async fn run(self, mut is_wanted: watch::Receiver<bool>, has_evidence: watch::Receiver<bool>) {
         if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
             tokio::select! {
-                () = keep_looking(&self.folders, &self.node, &self.latest) => {}
+                () = keep_looking(&self.folders, &self.node, &self.latest, &self.outdated) => {}
                 () = self.report(is_wanted, has_evidence) => {}
             }
         }
@@ -128,7 +135,7 @@ async fn first_inputs(latest: &watch::Sender<Look>) -> Option<Vec<PathBuf>> {
 }
 
 /// Returns only on a machine without apt and dnf.
-async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sender<Look>) {
+async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sender<Look>, outdated: &Notify) {
     let Some(mut inputs) = first_inputs(latest).await else {
         return tracing::info!("pending updates are not reported: this machine has neither apt nor dnf");
     };
@@ -142,7 +149,7 @@ async fn keep_looking(folders: &Folders, node: &NodeContext, latest: &watch::Sen
         let processes = found.as_ref().map(|found| found.processes.clone()).unwrap_or_default();
         latest.send_replace(Some(Arc::new(found)));
         match changes {
-            Ok(changes) => changes.settled(&processes, || drop(latest.send_replace(None))).await,
+            Ok(changes) => changes.settled(&processes, outdated.notified(), || drop(latest.send_replace(None))).await,
             Err(_) => std::future::pending().await,
         }
         node.look_timing.until_look_is_due().await;

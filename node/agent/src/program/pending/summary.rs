@@ -23,6 +23,17 @@ pub(super) fn packages_of_groups(services: &Services) -> BTreeMap<String, Vec<St
     owners.collect()
 }
 
+/// The group that owns the package, or one that is built with it.
+pub(super) fn owner_of<'a>(
+    pending: &Pending,
+    groups: &'a BTreeMap<String, Vec<String>>,
+    name: &str,
+) -> Option<&'a String> {
+    let source = pending.sources.get(name)?;
+    let owner = groups.iter().find(|(_, names)| names.iter().any(|own| pending.sources.get(own) == Some(source)));
+    owner.map(|(group, _)| group)
+}
+
 /// The units that a patch would restart come first.
 pub(super) fn summarize(found: &Result<Pending, String>, groups: &BTreeMap<String, Vec<String>>) -> PendingUpdates {
     let package_groups = groups.keys().cloned().collect();
@@ -45,7 +56,7 @@ pub(super) fn summarize(found: &Result<Pending, String>, groups: &BTreeMap<Strin
     };
     let outdated = groups.iter().filter(|(_, names)| names.iter().any(has_update));
     let mut units = pending.stale_units.iter().chain(&pending.listed_units).cloned();
-    let refreshed = pending.refreshed_at.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let refreshed = pending.basis.refreshed_at.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     PendingUpdates {
         update_count: with_status(UpdateStatus::Pending),
         security_count: of_urgency(Urgency::Security, true),
@@ -58,6 +69,9 @@ pub(super) fn summarize(found: &Result<Pending, String>, groups: &BTreeMap<Strin
         package_groups,
         groups_with_updates: outdated.map(|(group, _)| group.clone()).collect(),
         has_dead_source: pending.has_dead_source,
+        lacks_security_source: pending.coverage.lacks_security_source,
+        unoffered_system_package: pending.coverage.unoffered_system_package.clone().unwrap_or_default(),
+        support_ends_on: pending.coverage.support_ends_on.clone().unwrap_or_default(),
         stale_units: units.by_ref().take(MAX_UNITS).collect(),
         more_stale_count: units.count().try_into().unwrap_or(u32::MAX),
         reboot: pending.reboot.as_ref().map(ToString::to_string).unwrap_or_default(),

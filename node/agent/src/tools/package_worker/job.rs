@@ -68,4 +68,6 @@ pub enum Question {
     Pending(Folders, Vec<String>),
     /// Gives the paths whose change may change that, or `None` without a package manager.
     PendingInputs,
+    /// Gives a [`rollcall_packages::ScanContext`].
+    ScanContext(Folders),
 }

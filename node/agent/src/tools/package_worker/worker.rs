@@ -81,6 +81,7 @@ fn run(job: Job) -> Result<(), Error> {
             print_json(&rollcall_packages::pending(&folders, &spared)?)
         }
         Job::Answer(Question::PendingInputs) => print_json(&rollcall_packages::pending_inputs()?),
+        Job::Answer(Question::ScanContext(folders)) => print_json(&rollcall_packages::scan_context(&folders)?),
         Job::Work { folders, task, hook } => {
             let plan = work(folders, task)?;
             hook.map_or(Ok(()), |hook| Err(become_hook(&hook, &plan)))

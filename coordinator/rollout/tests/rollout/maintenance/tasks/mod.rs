@@ -7,6 +7,7 @@ mod keep_going;
 mod needless_groups;
 mod plans;
 mod properties;
+mod remainders;
 mod reminder;
 mod same_package;
 mod schedule_year;

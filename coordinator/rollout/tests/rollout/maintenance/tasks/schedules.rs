@@ -7,15 +7,15 @@ use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::{Millis, UserName};
 use rollcall_rollout::{
-    Applied, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb, Selector,
-    machine_results, machines_worst_first, schedule_effects, schedule_obstacles,
+    Applied, Command, PatchJob, PatchRules, PendingUpdates, Proposal, Report, ScheduleSpec, ScheduleVerb, Selector,
+    machine_results, machines_worst_first, schedule_effects, schedule_obstacles, schedule_warnings,
 };
 
 use super::super::fleet::Fleet;
 use super::super::properties::{FAULTS, HARMLESS, history, perform as try_line};
 use super::super::{Log, UPGRADE};
-use super::TASK_FAULTS;
 use super::keep_going::run_file;
+use super::{TASK_FAULTS, remainders};
 use crate::level_change::restored;
 use crate::script;
 use crate::support::{MIDNIGHT, World};
@@ -39,8 +39,10 @@ fn nightly() -> UserName {
     "nightly".parse().unwrap()
 }
 
-/// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]`,
+/// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]
+/// [security]`,
 /// `start` or `remove`, or what the leader has found: `work`, `no-work` or `problem`, each with an optional `unasked=NODE`.
+/// `scanning NODES`, `scans FINDING…`, `ping` and `pinged [PROBLEM]` are in `remainders.rs`. `lacks NODE` reports a security update.
 pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let option = |key| words.iter().find_map(|word| word.strip_prefix(key));
     let name = option("name=").map_or_else(nightly, |name| name.parse().unwrap());
@@ -49,13 +51,14 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let occurrence = running.map(|running| running.revision).unwrap_or_default();
     let asked = world.state.nodes().values().filter(|node| Some(node.name.as_str()) != option("unasked="));
     let planned_nodes = asked.map(|node| node.id).collect();
-    let is_option = |word: &str| word == "exclusive" || OPTIONS.iter().any(|option| word.starts_with(option));
+    let is_option =
+        |word: &str| word == "exclusive" || word == "security" || OPTIONS.iter().any(|option| word.starts_with(option));
     let plain: Vec<&str> = words.iter().copied().filter(|word| !is_option(word)).collect();
     match plain[..] {
         ["set", ref window @ ..] => {
             let names = option("nodes=").map(|pattern| pattern.parse().unwrap()).into_iter().collect();
             let excluded = option("exclude=").into_iter().map(str::to_owned).collect();
-            let rules = PatchRules { excluded, ..PatchRules::default() };
+            let rules = PatchRules { excluded, is_security_only: words.contains(&"security"), ..PatchRules::default() };
             let spec = ScheduleSpec {
                 window: script::window(window),
                 selector: Selector { names, ..Selector::default() },
@@ -66,6 +69,19 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
             };
             world.propose(ScheduleVerb::Set(spec.into()).on(&name))
         }
+        ["scanning", names] => {
+            remainders::upgrade_agents(world, names);
+            world.propose_as(Proposal::internal(Command::AdvanceClock))
+        }
+        ["lacks", node] => {
+            world
+                .report(node, Report::Pending(PendingUpdates { security_count: 1, ..Default::default() }.into()))
+                .unwrap();
+            world.propose_as(Proposal::internal(Command::AdvanceClock))
+        }
+        ["scans", ref findings @ ..] => remainders::bring_scans(world, &name, findings),
+        ["ping"] => remainders::add_ping(world, &name),
+        ["pinged", ref problem @ ..] => remainders::note_ping(world, &name, problem.first().copied()),
         ["start"] => world.propose(ScheduleVerb::Start.on(&name)),
         ["remove"] => world.propose(ScheduleVerb::Remove.on(&name)),
         ["work"] => {
@@ -107,17 +123,24 @@ pub fn query(world: &World, query: &str) -> String {
             });
             Vec::from_iter(rows).join(", ")
         }
+        "first-detail" => format!("[{}]", schedule.results.last().unwrap().details()[0]),
+        "needs-person" => schedule.results.last().unwrap().needs_person.to_string(),
+        "ping" => if schedule.ping.as_ref().unwrap().due_since.is_some() { "due" } else { "idle" }.to_owned(),
         "next" => format!("[{}]", Millis(schedule.next_opening(world.wall_time()).unwrap().0 - MIDNIGHT)),
         "starter" => state.tasks()[&schedule.running.as_ref().unwrap().patch.unwrap()].started_by.0.clone(),
-        "preview" => [schedule_effects(state, schedule), schedule_obstacles(state, schedule, world.wall_time())]
-            .concat()
-            .join("; "),
+        "preview" => [
+            schedule_effects(state, schedule),
+            schedule_obstacles(state, schedule, world.wall_time()),
+            schedule_warnings(state, &nightly(), world.wall_time()),
+        ]
+        .concat()
+        .join("; "),
         _ => panic!("unknown query {query}"),
     }
 }
 
 pub fn logs() -> Vec<Log> {
-    [run_file("schedules"), super::scheduled_upgrades::logs()].concat()
+    [run_file("schedules"), run_file("remainders"), super::scheduled_upgrades::logs()].concat()
 }
 
 fn fleet_after(script: &str) -> Fleet {

@@ -112,7 +112,7 @@ fn naming_excess(refusal: Status, excess: Option<Excess>) -> Status {
         &info.reason,
         format!(
             "this upgrade {what}, so a patch's rights are not enough; let an admin run it once. {}",
-            refusal.message()
+            convert::for_people(&refusal)
         ),
     )
 }

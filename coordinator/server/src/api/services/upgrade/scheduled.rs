@@ -57,7 +57,9 @@ impl ScheduledUpgrade<'_> {
         };
         let verdict = match self.find(&host, false).boxed().await? {
             Finding::Upgrade(found) => {
-                let verdict = self.verdict(GroupOutcome::UpToDate, &found.0.next);
+                // A plan has `next` if a further hop must follow.
+                let outcome = if found.0.next.is_empty() { GroupOutcome::UpToDate } else { GroupOutcome::Waiting };
+                let verdict = self.verdict(outcome, &found.0.next);
                 return self.start(&host, *found, verdict).boxed().await;
             }
             Finding::NoUpgrade(outcome, why) => self.verdict(outcome, &why),
@@ -105,10 +107,7 @@ impl ScheduledUpgrade<'_> {
         if let Some(package) = group.and_then(|group| self.schedule.spec.excluded_package_of(self.state, group)) {
             return Finding::NoUpgrade(GroupOutcome::Withheld, format!("the schedule excludes {package}"));
         }
-        let why = Status::from(error)
-            .message()
-            .replace(Refusal::KEEP_VERSION_ADVICE, "exclude the package from the schedule");
-        Finding::NoUpgrade(GroupOutcome::Left, why)
+        Finding::NoUpgrade(GroupOutcome::Left, convert::for_people(&Status::from(error)))
     }
 
     fn is_patch_pending(&self) -> bool {

@@ -1,6 +1,9 @@
 //! The leader's part of an occurrence: it asks the machines as `TaskService` and `UpgradeService` do, and proposes the work.
+//! After the work, it brings their scans.
 //!
 //! `apply` begins and ends occurrences, so a new leader has nothing to recover.
+
+mod scans;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,6 +14,7 @@ use rollcall_ident::{GroupName, NodeId, Revision, UserName};
 use rollcall_rollout::{GroupVerdict, Proposal, ScheduleVerb, State, VersionSets};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Status};
 
@@ -23,6 +27,7 @@ use crate::consensus::proposals::propose;
 use crate::consensus::raft::Consensus;
 use crate::duties::sessions::Sessions;
 use crate::host::task::spawn;
+use crate::messages::convert;
 
 /// BOUND: the delay after a failed try doubles between these limits. Each try refreshes the machines' package lists.
 const FIRST_DELAY: Duration = Duration::from_secs(2);
@@ -34,13 +39,27 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// BOUND: how long a patch waits for the first plans of the upgrades, which it would disturb.
 const LONGEST_WAIT_FOR_GROUPS: Duration = Duration::from_secs(60);
 
-/// A part of an occurrence that needs a plan.
+/// A part of an occurrence that needs the leader.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct DuePart {
     name: UserName,
     occurrence: Revision,
-    /// The group to upgrade, and since when it is due. `None` for the patch.
-    group: Option<(GroupName, Revision)>,
+    kind: PartKind,
+}
+
+/// ORDER: the patch's planner starts after those of the groups, and waits for their first tries.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum PartKind {
+    /// The group, and since when it is due.
+    Upgrade(GroupName, Revision),
+    Patch,
+    Scans,
+}
+
+struct Planner {
+    _task: AbortOnDropHandle<()>,
+    /// Is cancelled when its first try has ended.
+    has_tried: CancellationToken,
 }
 
 /// Starts the patches and the upgrades of occurrences.
@@ -56,38 +75,53 @@ impl Scheduler {
     /// Runs while this peer is the leader. One occurrence's slow machines delay no other schedule.
     pub async fn run(self, consensus: Consensus) {
         let mut applied = consensus.applied();
-        let mut planners = BTreeMap::new();
+        let mut planners: BTreeMap<DuePart, Planner> = BTreeMap::new();
         let slots = Arc::new(Semaphore::new(MAX_PLANS));
         let mut view = Some(applied.current());
         while let Some(current) = view {
             let due = due_parts(&current.state);
             planners.retain(|part, _| due.contains(part));
             for part in due {
-                planners.entry(part).or_insert_with_key(|part| {
-                    AbortOnDropHandle::new(spawn(self.clone().decide(consensus.clone(), part.clone(), slots.clone())))
-                });
+                if planners.contains_key(&part) {
+                    continue;
+                }
+                let earlier =
+                    planners.iter().filter(|(other, _)| part.kind == PartKind::Patch && other.name == part.name);
+                let earlier: Vec<CancellationToken> = earlier.map(|(_, planner)| planner.has_tried.clone()).collect();
+                let has_tried = CancellationToken::new();
+                let first_try = has_tried.clone().drop_guard();
+                let task =
+                    spawn(self.clone().decide(consensus.clone(), part.clone(), slots.clone(), earlier, first_try));
+                planners.insert(part, Planner { _task: AbortOnDropHandle::new(task), has_tried });
             }
             view = applied.changed().await;
         }
     }
 
-    async fn decide(self, consensus: Consensus, part: DuePart, slots: Arc<Semaphore>) {
-        let DuePart { name, occurrence, group } = part.clone();
-        if group.is_none() {
-            let have_had_a_try = |state: &State| {
-                let mut parts =
-                    state.schedules().get(&name).into_iter().flat_map(|schedule| schedule.unplanned_groups(state));
-                parts.all(|part| !part.verdict.why.is_empty())
-            };
-            let _ = timeout(LONGEST_WAIT_FOR_GROUPS, consensus.applied().wait_until(have_had_a_try)).await;
-        }
+    /// Begins after the first tries of the `earlier` planners, and drops `first_try` after its own.
+    async fn decide(
+        self,
+        consensus: Consensus,
+        part: DuePart,
+        slots: Arc<Semaphore>,
+        earlier: Vec<CancellationToken>,
+        first_try: DropGuard,
+    ) {
+        let DuePart { name, occurrence, kind } = part.clone();
+        let _ = timeout(LONGEST_WAIT_FOR_GROUPS, async {
+            for has_tried in earlier {
+                has_tried.cancelled().await;
+            }
+        })
+        .await;
+        let mut first_try = Some(first_try);
         let mut delay = FIRST_DELAY;
         let mut logged_problem = String::new();
         while let Err(failure) = self.try_once(&consensus, &part, &slots).boxed().await {
-            let problem = for_the_log(failure.message());
-            let group = group.clone().map(|(group, _)| group);
-            tracing::warn!(schedule = %name, group = group.as_ref().map(GroupName::as_str), problem, "can't start the work yet");
-            if failure.code() != Code::Aborted && problem != logged_problem {
+            let problem = for_the_log(&convert::for_people(&failure));
+            let group = if let PartKind::Upgrade(group, _) = &kind { Some(group.clone()) } else { None };
+            tracing::warn!(schedule = %name, group = group.as_ref().map(GroupName::as_str), problem, "can't go on yet");
+            if failure.code() != Code::Aborted && problem != logged_problem && kind != PartKind::Scans {
                 logged_problem.clone_from(&problem);
                 let note = match group {
                     Some(group) => {
@@ -98,14 +132,19 @@ impl Scheduler {
                 };
                 propose(&consensus, note.on(&name)).await;
             }
+            drop(first_try.take());
             sleep(delay).await;
             delay = (delay * 2).min(LONGEST_DELAY);
         }
     }
 
     async fn try_once(&self, consensus: &Consensus, part: &DuePart, slots: &Arc<Semaphore>) -> Result<(), Status> {
-        let DuePart { name, occurrence, group } = part;
-        let Some((group, _)) = group else { return self.try_to_patch(consensus, name, *occurrence).await };
+        let DuePart { name, occurrence, kind } = part;
+        let group = match kind {
+            PartKind::Upgrade(group, _) => group,
+            PartKind::Patch => return self.try_to_patch(consensus, name, *occurrence).await,
+            PartKind::Scans => return self.try_to_scan(consensus, name, *occurrence).await,
+        };
         let slot = slots.clone().acquire_owned().await.expect("nothing closes the semaphore");
         let state = &consensus.state().state;
         let Some(schedule) = state.schedules().get(name) else { return Ok(()) };
@@ -137,9 +176,10 @@ fn due_parts(state: &State) -> BTreeSet<DuePart> {
     let mut due = BTreeSet::new();
     for (name, schedule) in state.schedules().iter() {
         let Some(running) = &schedule.running else { continue };
-        let groups = schedule.unplanned_groups(state).map(|part| Some((part.group.clone(), part.due_since)));
-        let parts = groups.chain(schedule.unplanned_occurrence(state).map(|_| None));
-        due.extend(parts.map(|group| DuePart { name: name.clone(), occurrence: running.revision, group }));
+        let groups = schedule.unplanned_groups(state).map(|part| PartKind::Upgrade(part.group.clone(), part.due_since));
+        let patch = schedule.unplanned_occurrence(state).map(|_| PartKind::Patch);
+        let kinds = groups.chain(patch).chain(schedule.occurrence_to_scan().map(|_| PartKind::Scans));
+        due.extend(kinds.map(|kind| DuePart { name: name.clone(), occurrence: running.revision, kind }));
     }
     due
 }

@@ -1,0 +1,248 @@
+//! What a machine still lacks when an occurrence ends: what its scan has found, and the record that `apply` makes of that.
+//! Since feature level 10.
+
+use std::fmt;
+
+use bincode::{Decode, Encode, record};
+use rollcall_ident::{GroupName, NodeName, WallTime};
+
+use super::LeftReason;
+use crate::model::answer::NameList;
+
+/// BOUND: the packages in the sentence of one remainder.
+const MAX_IN_SENTENCE: usize = 5;
+
+/// One machine's scan, after the occurrence's last installation and refresh there.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MachineScan {
+    /// Why the agent could not scan. The other fields are then empty.
+    pub problem: Option<String>,
+    /// The first updates that are or may be security updates.
+    pub updates: Vec<ScannedUpdate>,
+    /// The number of further security updates that are neither excluded nor phased.
+    pub more_security_count: u32,
+    /// The last refresh could not read a source.
+    pub has_dead_source: bool,
+    /// No source marks its security updates.
+    pub lacks_security_source: bool,
+    /// The package that owns `os-release`, if no source offers it.
+    pub unoffered_system_package: Option<String>,
+    /// Why a reboot is due.
+    pub reboot: Option<String>,
+    /// The first units that still use replaced files.
+    pub stale_units: Vec<String>,
+}
+
+/// An update that a machine lacks.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct ScannedUpdate {
+    /// Its package and its version.
+    pub update: LackedUpdate,
+    /// Otherwise its source does not say whether it is one.
+    pub is_security: bool,
+    /// What the machine itself knows to be in its way.
+    pub obstacle: Option<UpdateObstacle>,
+}
+
+/// What keeps every patch from an update.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub enum UpdateObstacle {
+    /// A hold, a version lock or a priority.
+    Held,
+    /// Its dependencies can't be met. The solver may have said why.
+    Blocked(Option<String>),
+    /// This group has adopted its package.
+    Adopted(GroupName),
+    /// The schedule excludes its package, or another package of its group.
+    Excluded,
+    /// The distribution's phased update has not reached the machine.
+    Phased,
+}
+
+/// A version that a machine's sources offer.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+pub struct LackedUpdate {
+    /// The package.
+    pub name: String,
+    /// The version.
+    pub version: String,
+}
+
+/// What remains, from worst to best. The names are part of the API.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
+#[strum(serialize_all = "snake_case")]
+pub enum RemainderKind {
+    /// The machine lacks security updates.
+    SecurityUpdates,
+    /// Nobody knows what it lacks.
+    Unknown,
+    /// The occurrence has not finished it, and no security update is known to wait for that.
+    Unfinished,
+    /// It lacks security updates that are excluded or phased.
+    DeferredUpdates,
+    /// It lacks updates whose sources do not say whether they are security updates.
+    UnmarkedUpdates,
+    /// It has its updates, and a person may want to know something.
+    Remark,
+}
+
+/// What remains on one machine for one reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Remainder {
+    /// What remains.
+    pub kind: RemainderKind,
+    /// Why.
+    pub reason: LeftReason,
+    /// The end of the first occurrence that has found it.
+    pub since: WallTime,
+    /// The first updates, by name.
+    pub updates: Vec<LackedUpdate>,
+    /// The number of further ones.
+    pub more_update_count: u32,
+    /// No later occurrence is expected to end it.
+    pub needs_person: bool,
+    /// The occurrence before has not found it.
+    pub is_new: bool,
+    /// It is from an earlier occurrence, and the last one could not see the machine.
+    pub(crate) is_unconfirmed: bool,
+}
+
+/// The machines of a result that have the same remainder. It prints as a sentence.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub struct SharedRemainder {
+    /// The first machines, by name.
+    pub nodes: Vec<NodeName>,
+    /// The number of further ones.
+    pub more_node_count: u32,
+    /// Its `since` is the earliest of theirs.
+    pub remainder: Remainder,
+}
+
+/// What the scans at the end of an occurrence have shown.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Remainders {
+    /// The first remainders: the new ones first, and among those the ones that need a person.
+    pub listed: Vec<SharedRemainder>,
+    /// The number of further ones.
+    pub more_count: u32,
+    /// The machines that lack security updates.
+    pub lacking_count: u32,
+    /// The machines of which that is unknown.
+    pub unknown_count: u32,
+    /// The machines for which a person must act.
+    pub needing_person_count: u32,
+}
+
+record! { MachineScan {
+    required: [],
+    optional: [
+        1 problem, 2 updates, 3 more_security_count, 4 has_dead_source, 5 lacks_security_source, 6 unoffered_system_package,
+        7 reboot, 8 stale_units,
+    ],
+}}
+
+record! { Remainder {
+    required: [kind, reason, since],
+    optional: [1 updates, 2 more_update_count, 3 needs_person, 4 is_new, 5 is_unconfirmed],
+}}
+
+record! { Remainders {
+    required: [],
+    optional: [1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count],
+}}
+
+impl ScannedUpdate {
+    /// The kind of the remainder that it belongs to.
+    #[must_use]
+    pub fn kind(&self) -> RemainderKind {
+        match self.obstacle {
+            Some(UpdateObstacle::Excluded | UpdateObstacle::Phased) => RemainderKind::DeferredUpdates,
+            _ if self.is_security => RemainderKind::SecurityUpdates,
+            _ => RemainderKind::UnmarkedUpdates,
+        }
+    }
+}
+
+impl RemainderKind {
+    /// Whether it keeps the machine from counting as patched.
+    #[must_use]
+    pub fn is_trouble(self) -> bool {
+        self <= Self::Unfinished
+    }
+
+    /// Whether it becomes overdue if it lasts.
+    pub(crate) fn can_be_overdue(self) -> bool {
+        self <= Self::Unknown
+    }
+}
+
+impl Remainder {
+    pub(crate) fn new(kind: RemainderKind, reason: LeftReason, since: WallTime) -> Self {
+        Self {
+            kind,
+            reason,
+            since,
+            updates: Vec::new(),
+            more_update_count: 0,
+            needs_person: false,
+            is_new: false,
+            is_unconfirmed: false,
+        }
+    }
+
+    fn updates_in_words(&self) -> String {
+        let named =
+            self.updates.iter().take(MAX_IN_SENTENCE).map(|update| format!("{} {}", update.name, update.version));
+        let named = Vec::from_iter(named).join(", ");
+        match self.updates.len().saturating_sub(MAX_IN_SENTENCE) + self.more_update_count as usize {
+            0 => named,
+            more => format!("{named} and {more} more"),
+        }
+    }
+}
+
+/// A sentence about its machine.
+impl fmt::Display for Remainder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, reason, .. } = self;
+        match kind {
+            RemainderKind::SecurityUpdates | RemainderKind::DeferredUpdates => {
+                write!(f, "security updates are pending ({}), because {reason}", self.updates_in_words())
+            }
+            RemainderKind::Unknown => write!(f, "it is unknown what it lacks, because {reason}"),
+            RemainderKind::UnmarkedUpdates => write!(
+                f,
+                "updates that may be security updates are pending ({}), because {reason}",
+                self.updates_in_words()
+            ),
+            RemainderKind::Unfinished | RemainderKind::Remark => reason.fmt(f),
+        }
+    }
+}
+
+impl fmt::Display for SharedRemainder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let nodes = NameList::of(&self.nodes, self.nodes.len() + self.more_node_count as usize);
+        write!(f, "{nodes}: {}", self.remainder)
+    }
+}
+
+impl Remainders {
+    /// Those that the receivers have not heard of.
+    pub fn news(&self) -> impl Iterator<Item = &SharedRemainder> {
+        self.listed.iter().filter(|shared| shared.remainder.is_new)
+    }
+
+    /// What leads the summary of a result, if anything remains.
+    pub(super) fn lead(&self) -> Option<String> {
+        let machines = |count: u32| if count == 1 { "1 machine".to_owned() } else { format!("{count} machines") };
+        let clauses = [
+            ("needs a person for", self.needing_person_count),
+            ("has left security updates on", self.lacking_count),
+            ("can't tell what is pending on", self.unknown_count),
+        ];
+        let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
+        let clauses: Vec<String> = clauses.map(|(words, count)| format!("{words} {}", machines(count))).collect();
+        (!clauses.is_empty()).then(|| clauses.join("; it "))
+    }
+}

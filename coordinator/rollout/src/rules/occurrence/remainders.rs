@@ -1,0 +1,319 @@
+//! Turns a machine's scan into what remains there, and compares that with the occurrence before.
+//!
+//! INVARIANT I-81: a machine counts as patched only by a scan that follows the occurrence's refresh and its installations.
+
+use std::mem::discriminant;
+
+use rollcall_ident::{GroupName, StableSort as _, WallTime};
+
+use crate::model::schedule::{
+    GroupOutcome, LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
+    SharedRemainder, UpdateObstacle,
+};
+use crate::model::state::{Node, SkipCause, State};
+use crate::model::task::PatchPlan;
+
+/// BOUND: the remainders of one result, the machines of each, and the updates of all. Each message stores them too.
+const MAX_LISTED: usize = 64;
+const MAX_NODES: usize = 100;
+const MAX_UPDATES: usize = 2_000;
+
+/// BOUND: the sources, files or scripts in one reason.
+const MAX_IN_REASON: usize = 8;
+
+/// What an occurrence knows of one machine at its end.
+pub(super) struct MachineFacts<'a> {
+    pub state: &'a State,
+    pub schedule: &'a Schedule,
+    pub occurrence: &'a Occurrence,
+    pub node: &'a Node,
+    /// The latest plan of its step in the patch.
+    pub plan: Option<&'a PatchPlan>,
+    /// Why the patch has not finished it.
+    pub left_by_patch: Option<LeftReason>,
+    /// Why the upgrades of its groups have not.
+    pub left_by_upgrades: Vec<(&'a GroupName, LeftReason)>,
+    /// It has refreshed its lists for this occurrence.
+    pub has_refreshed: bool,
+    /// A window or a freeze has kept it closed.
+    pub was_closed: bool,
+    /// What the occurrence before has left on it.
+    pub earlier: &'a [Remainder],
+}
+
+impl MachineFacts<'_> {
+    /// Worst first. An agent that can't scan has only those for the work that was not finished.
+    pub fn remainders(&self, is_scanned: bool) -> Vec<Remainder> {
+        let scan = self.occurrence.scans.get(&self.node.id).map(|scan| &**scan);
+        let mut found = Vec::new();
+        if is_scanned {
+            self.add_updates(scan, &mut found);
+            found.extend(self.why_unknown(scan).map(|reason| self.remainder(RemainderKind::Unknown, reason)));
+        }
+        let upgrades = self.left_by_upgrades.iter().map(|(_, reason)| reason);
+        for reason in self.left_by_patch.iter().chain(upgrades) {
+            if !found.iter().any(|other| other.kind.is_trouble() && other.reason == *reason) {
+                found.push(self.remainder(RemainderKind::Unfinished, reason.clone()));
+            }
+        }
+        found.extend(self.remarks(scan).map(|reason| self.remainder(RemainderKind::Remark, reason)));
+        found.iter_mut().for_each(|remainder| self.compare_with_earlier(remainder));
+        found.stable_sort_by_key(|remainder| remainder.kind);
+        if found.iter().any(|remainder| remainder.kind == RemainderKind::Unknown) {
+            let has_scan = scan.is_some_and(|scan| scan.problem.is_none());
+            // A source that fails may take its updates out of the scan, and they must keep their age.
+            let is_unseen = |earlier: &&Remainder| match earlier.kind {
+                RemainderKind::Unknown | RemainderKind::Unfinished => false,
+                RemainderKind::Remark => !has_scan,
+                _ => !found.iter().any(|remainder| shares_package(earlier, remainder)),
+            };
+            let unseen = self.earlier.iter().filter(is_unseen);
+            let unseen =
+                Vec::from_iter(unseen.map(|it| Remainder { is_unconfirmed: true, is_new: false, ..it.clone() }));
+            found.extend(unseen);
+        }
+        found
+    }
+
+    fn remainder(&self, kind: RemainderKind, reason: LeftReason) -> Remainder {
+        Remainder::new(kind, reason, self.state.now.wall_time)
+    }
+
+    /// One remainder for each kind and reason.
+    fn add_updates(&self, scan: Option<&MachineScan>, found: &mut Vec<Remainder>) {
+        let Some(scan) = scan else { return };
+        // Without any marks every update is unmarked, and the machine is unknown.
+        for update in scan.updates.iter().filter(|update| update.is_security || !self.lacks_marks(scan)) {
+            let kind = update.kind();
+            let reason = self.why_lacked(update, scan);
+            let place =
+                found.iter().position(|other| other.kind == kind && other.reason == reason).unwrap_or_else(|| {
+                    found.push(self.remainder(kind, reason));
+                    found.len() - 1
+                });
+            found[place].updates.push(update.update.clone());
+        }
+        // The remainder that tells of the machine itself says enough about its unmarked updates.
+        found.retain(|it| it.kind == RemainderKind::SecurityUpdates || Some(&it.reason) != self.left_by_patch.as_ref());
+        let of_security = found.iter_mut().filter(|remainder| remainder.kind == RemainderKind::SecurityUpdates);
+        if let Some(largest) = of_security.max_by_key(|remainder| remainder.updates.len()) {
+            largest.more_update_count = scan.more_security_count;
+        }
+    }
+
+    fn why_lacked(
+        &self,
+        ScannedUpdate { update, is_security, obstacle }: &ScannedUpdate,
+        scan: &MachineScan,
+    ) -> LeftReason {
+        let is_suspect =
+            || self.state.suspects_for(self.node).any(|(_, suspects)| suspects.contains(&update.name, &update.version));
+        match obstacle {
+            Some(UpdateObstacle::Held) => LeftReason::Held,
+            Some(UpdateObstacle::Excluded) => LeftReason::Excluded,
+            Some(UpdateObstacle::Phased) => LeftReason::Phased,
+            _ if is_suspect() => LeftReason::Suspect,
+            Some(UpdateObstacle::Adopted(group)) => {
+                let of_member = self.left_by_upgrades.iter().find(|(own, _)| *own == group).map(|(_, why)| why.clone());
+                let outcome = self.occurrence.groups.get(group).map(|part| part.outcome);
+                let of_machine = self.left_by_patch.clone().filter(|why| *why == LeftReason::Skipped(SkipCause::Out));
+                of_member.or(of_machine).unwrap_or_else(|| LeftReason::Adopted { group: group.clone(), outcome })
+            }
+            _ if !is_security && self.schedule.spec.patch.rules.is_security_only => LeftReason::Unmarked,
+            Some(UpdateObstacle::Blocked(cause)) => LeftReason::Blocked(cause.clone()),
+            None => {
+                self.left_by_patch.clone().or_else(|| self.dead_sources(Some(scan))).unwrap_or(LeftReason::Unplanned)
+            }
+        }
+    }
+
+    fn why_unknown(&self, scan: Option<&MachineScan>) -> Option<LeftReason> {
+        let no_scan = || LeftReason::NoScan(scan.and_then(|scan| scan.problem.clone()));
+        let Some(scan) = scan.filter(|scan| scan.problem.is_none()) else {
+            let of_absence =
+                self.left_by_patch.clone().filter(|_| self.node.session().is_none() || !self.has_refreshed);
+            return Some(of_absence.unwrap_or_else(no_scan));
+        };
+        if !self.has_refreshed {
+            return Some(self.left_by_patch.clone().unwrap_or(LeftReason::SelectedLater));
+        }
+        self.dead_sources(Some(scan))
+            .or_else(|| scan.unoffered_system_package.clone().map(LeftReason::NoSystemSource))
+            .or(self.lacks_marks(scan).then_some(LeftReason::NoSecuritySource))
+    }
+
+    fn lacks_marks(&self, scan: &MachineScan) -> bool {
+        scan.lacks_security_source && self.schedule.spec.patch.rules.is_security_only
+    }
+
+    fn dead_sources(&self, scan: Option<&MachineScan>) -> Option<LeftReason> {
+        let named = first_of(self.plan.map(|plan| &plan.dead_sources));
+        (named.is_some() || scan.is_some_and(|scan| scan.has_dead_source))
+            .then(|| LeftReason::DeadSources(named.unwrap_or_default()))
+    }
+
+    fn remarks(&self, scan: Option<&MachineScan>) -> impl Iterator<Item = LeftReason> {
+        [
+            scan.and_then(|scan| scan.reboot.clone()).map(LeftReason::RebootDue),
+            first_of(self.plan.map(|plan| &plan.failed_scripts)).map(LeftReason::FailedScripts),
+            first_of(self.plan.map(|plan| &plan.new_config_files)).map(LeftReason::NewConfigFiles),
+            first_of(scan.map(|scan| &scan.stale_units)).map(LeftReason::OldCode),
+        ]
+        .into_iter()
+        .flatten()
+    }
+
+    /// Sets since when it lasts, whether it needs a person, and whether it is news.
+    fn compare_with_earlier(&self, remainder: &mut Remainder) {
+        let goes_on = |earlier: &&Remainder| match remainder.kind {
+            RemainderKind::SecurityUpdates | RemainderKind::DeferredUpdates | RemainderKind::UnmarkedUpdates => {
+                earlier.kind == remainder.kind && shares_package(earlier, remainder)
+            }
+            RemainderKind::Unknown => earlier.kind == RemainderKind::Unknown,
+            RemainderKind::Unfinished => earlier.kind.is_trouble(),
+            RemainderKind::Remark => has_same_cause(&earlier.reason, &remainder.reason),
+        };
+        let first_found_at: Option<WallTime> = self.earlier.iter().filter(goes_on).map(|earlier| earlier.since).min();
+        let has_caught_up = self.left_by_patch.as_ref() == Some(&remainder.reason) && self.is_finished_elsewhere();
+        let first_found_at = first_found_at.filter(|_| !has_caught_up);
+        remainder.since = first_found_at.map_or(remainder.since, |at| at.min(remainder.since));
+        let is_overdue = remainder.kind.can_be_overdue()
+            && self.state.now.wall_time.0.saturating_sub(remainder.since.0) >= self.schedule.spec.overdue_after.0;
+        remainder.needs_person = is_overdue
+            || (remainder.kind.is_trouble() && self.needs_person(&remainder.reason, first_found_at.is_some()));
+        remainder.is_new = !self.earlier.iter().any(|earlier| {
+            earlier.kind == remainder.kind
+                && has_same_cause(&earlier.reason, &remainder.reason)
+                && earlier.needs_person >= remainder.needs_person
+                && earlier.more_update_count >= remainder.more_update_count
+                && remainder.updates.iter().all(|update| earlier.updates.contains(update))
+        });
+    }
+
+    fn is_finished_elsewhere(&self) -> bool {
+        self.schedule.is_finished_elsewhere(self.state, self.node)
+    }
+
+    /// Trouble that may pass needs a person once a second occurrence has had it.
+    fn needs_person(&self, reason: &LeftReason, is_repeated: bool) -> bool {
+        match reason {
+            LeftReason::Skipped(SkipCause::Out) => self.node.out.as_ref().is_some_and(|out| out.until.is_none()),
+            LeftReason::Skipped(SkipCause::Offline) => !self.is_finished_elsewhere(),
+            LeftReason::Skipped(SkipCause::AgentTooOld | SkipCause::Unmanaged)
+            | LeftReason::BeyondRights
+            | LeftReason::Failed
+            | LeftReason::Held
+            | LeftReason::Blocked(_)
+            | LeftReason::Suspect
+            | LeftReason::NoSecuritySource
+            | LeftReason::NoSystemSource(_) => true,
+            LeftReason::Adopted { outcome, .. } => match outcome {
+                Some(GroupOutcome::Waiting) => false,
+                Some(GroupOutcome::Incomplete | GroupOutcome::Upgraded | GroupOutcome::UpToDate) => is_repeated,
+                Some(_) | None => true,
+            },
+            LeftReason::LeftForLater(_) | LeftReason::NotUpgraded { .. } => match &self.node.hold {
+                Some(hold) => hold.until.is_none(),
+                None => is_repeated && !self.was_closed,
+            },
+            LeftReason::Skipped(_)
+            | LeftReason::Unfinished
+            | LeftReason::SelectedLater
+            | LeftReason::InOtherPatch(_)
+            | LeftReason::PatchNotStarted
+            | LeftReason::Unplanned
+            | LeftReason::NoScan(_)
+            | LeftReason::DeadSources(_) => is_repeated,
+            LeftReason::Unmarked
+            | LeftReason::Excluded
+            | LeftReason::Phased
+            | LeftReason::RebootDue(_)
+            | LeftReason::OldCode(_)
+            | LeftReason::NewConfigFiles(_)
+            | LeftReason::FailedScripts(_) => false,
+        }
+    }
+}
+
+fn shares_package(left: &Remainder, right: &Remainder) -> bool {
+    left.updates.iter().any(|update| right.updates.iter().any(|other| other.name == update.name))
+}
+
+/// The address in a package manager's message about a source, or else its first word.
+fn address_in(message: &str) -> Option<&str> {
+    message.split(' ').find(|word| word.contains(":/")).or_else(|| message.split(' ').next())
+}
+
+fn first_of(names: Option<&Vec<String>>) -> Option<Vec<String>> {
+    names.filter(|names| !names.is_empty()).map(|names| names.iter().take(MAX_IN_REASON).cloned().collect())
+}
+
+/// Whether `now` tells nothing that `earlier` has not. The words of an error may differ each night, and don't count.
+fn has_same_cause(earlier: &LeftReason, now: &LeftReason) -> bool {
+    match (earlier, now) {
+        (LeftReason::OldCode(earlier), LeftReason::OldCode(now)) => now.iter().all(|unit| earlier.contains(unit)),
+        (LeftReason::DeadSources(earlier), LeftReason::DeadSources(now)) => {
+            now.iter().all(|source| earlier.iter().any(|known| address_in(known) == address_in(source)))
+        }
+        (LeftReason::LeftForLater(earlier), LeftReason::LeftForLater(now)) => {
+            earlier.waited_on.name() == now.waited_on.name()
+        }
+        (LeftReason::Adopted { group, .. }, LeftReason::Adopted { group: now, .. })
+        | (LeftReason::NotUpgraded { group, .. }, LeftReason::NotUpgraded { group: now, .. }) => group == now,
+        (LeftReason::Skipped(_) | LeftReason::RebootDue(_), _) => earlier == now,
+        // Each installation that leaves them is news.
+        (LeftReason::NewConfigFiles(_) | LeftReason::FailedScripts(_), _) => false,
+        _ => discriminant(earlier) == discriminant(now),
+    }
+}
+
+/// Sums up the remainders of all machines, which are in the order of their names.
+pub(super) fn sum_up(machines: &[(&Node, Vec<Remainder>)]) -> Remainders {
+    let count = |holds: &dyn Fn(&Remainder) -> bool| {
+        let with_one = machines.iter().filter(|(_, own)| own.iter().any(holds));
+        u32::try_from(with_one.count()).unwrap_or(u32::MAX)
+    };
+    let mut all: Vec<(&Node, &Remainder)> = machines
+        .iter()
+        .flat_map(|(node, own)| own.iter().filter(|it| !it.is_unconfirmed).map(|it| (*node, it)))
+        .collect();
+    all.stable_sort_by_key(|(_, remainder)| (!remainder.is_new, !remainder.needs_person, remainder.kind));
+    let mut sum = Remainders {
+        lacking_count: count(&|it| it.kind == RemainderKind::SecurityUpdates && !it.is_unconfirmed),
+        unknown_count: count(&|remainder| remainder.kind == RemainderKind::Unknown),
+        // A night without a scan does not end the need for a person.
+        needing_person_count: count(&|remainder| remainder.needs_person),
+        ..Remainders::default()
+    };
+    let mut update_count = 0;
+    for (node, remainder) in all {
+        let has_room = sum.listed.len() < MAX_LISTED && update_count + remainder.updates.len() <= MAX_UPDATES;
+        match sum.listed.iter_mut().find(|shared| is_alike(&shared.remainder, remainder)) {
+            Some(shared) => {
+                shared.remainder.since = shared.remainder.since.min(remainder.since);
+                if shared.nodes.len() < MAX_NODES {
+                    shared.nodes.push(node.name.clone());
+                } else {
+                    shared.more_node_count += 1;
+                }
+            }
+            None if has_room => {
+                update_count += remainder.updates.len();
+                let nodes = vec![node.name.clone()];
+                sum.listed.push(SharedRemainder { nodes, more_node_count: 0, remainder: remainder.clone() });
+            }
+            None => sum.more_count += 1,
+        }
+    }
+    sum
+}
+
+fn is_alike(left: &Remainder, right: &Remainder) -> bool {
+    let is_same_reason = match (&left.reason, &right.reason) {
+        (LeftReason::LeftForLater(left), LeftReason::LeftForLater(right)) => left.is_like(right),
+        (left, right) => left == right,
+    };
+    is_same_reason
+        && (left.kind, left.is_new, left.needs_person) == (right.kind, right.is_new, right.needs_person)
+        && (&left.updates, left.more_update_count) == (&right.updates, right.more_update_count)
+}
