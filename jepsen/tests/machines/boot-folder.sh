@@ -57,10 +57,20 @@ kernel_without_an_initramfs_is_not_booted() {
 
 # The boot loader follows each installation, but that of this kernel has left its entry.
 default_entry_that_stays_fails_the_patch() {
+    ship_image 5
+    install_shipped m2 $kernel
     give_m2_a_kernel
     printf '%s\n' GRUB_DEFAULT=saved UPDATEDEFAULT=yes "saved_entry=$(uname -r)" | install -D -m 644 /dev/stdin "$SITE/m2/etc/default/grub"
-    ship_image 5
+    ship_image 6
     patch_pauses "would start kernel $(uname -r), not $release"
+    rollcall rollout stop "$patch"
+
+    start_with_library unbooted m2
+    library libunbooted 2
+    ship_image 7
+    start_patch --nodes m2 --reboot never
+    answers 1 "would start kernel $(uname -r), not $release" rollout status "$patch" --watch --fail-on-pause
+    expect_hooks unbooted m2 "start drain 1 start*"
     take_kernel_from_m2
 }
 

@@ -32,6 +32,9 @@ disabled_unit_is_left_to_pacemaker() {
     rollcall rollout stop managed
     expect_package m2 managed 1
 
+    # This site starts Pacemaker by hand after each boot.
+    install -D /dev/null "$SITE/m2/var/lib/pacemaker/cib/cib.xml"
+    on m2 systemctl --quiet disable pacemaker
     boot=$(boot_id m2)
     on m2 systemctl reboot || true
     eventually has_rebooted m2 "$boot"
@@ -40,7 +43,8 @@ disabled_unit_is_left_to_pacemaker() {
     answers 0 deleted group delete managed --unassign
     on m2 systemctl start managed
     eventually expect pacemaker proposal_for managed
-    on m2 systemctl --quiet disable --now pacemaker managed
+    on m2 systemctl stop managed
+    rm "$SITE/m2/var/lib/pacemaker/cib/cib.xml"
 }
 
 instances_of_a_template_get_no_groups_of_one() {

@@ -12,11 +12,11 @@
 # is_set_at_next_start NAME: whether the option files or the unit's MYSQLD_OPTS turn this option on.
 is_set_at_next_start() {
     { my_print_defaults --mysqld; systemctl show --value -p Environment "$unit" | sed 's/MYSQLD_OPTS=//' | tr ' "' '\n'; } |
-        awk -F = -v name="$1" '
+        awk -F = -v name="$1" -v major="${server_version%%.*}" '
             { $0 = tolower($0); gsub(/_/, "-"); sub(/^--(loose-)?(enable-)?/, "") }
             $1 == name { is_set = NF == 1 || $2 !~ /^(0|off|false|none)?$/ }
-            # The server takes any other word for OFF, also "yes".
-            $1 == name && name == "read-only" && NF > 1 { is_set = $2 ~ /^([1-3]|on|true|no-lock.*)$/ }
+            # The server takes any other word for OFF, also "yes". The levels exist from version 12 on.
+            $1 == name && name == "read-only" && NF > 1 { is_set = $2 ~ /^(1|on|true)$/ || (major >= 12 && $2 ~ /^([23]|no-lock.*)$/) }
             $1 == "skip-" name || $1 == "disable-" name { is_set = 0 }
             END { exit !is_set }'
 }

@@ -156,6 +156,11 @@ writable_at_next_start() {
     plan_names m2 writable
     without_restart expect_refusal writable rollcall patch --nodes m2 --reboot always --yes
     restore_config m2
+    if [[ $(as_admin m2 'SELECT @@version') != *12.[0-9]*-MariaDB* ]]; then
+        on m2 sed -i s/^read_only/read_only=NO_LOCK/ $config_file
+        without_restart expect_refusal writable restart_only m2 true
+        restore_config m2
+    fi
     check_now m2
     await_no_obstacle m2
 }

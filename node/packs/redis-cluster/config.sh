@@ -8,6 +8,8 @@ conf_tls='' conf_tls_port='' conf_ca='' conf_ca_dir='' conf_cert='' conf_key='' 
 conf_snapshot=dump.rdb conf_aof=appendonly.aof conf_aof_dir=appendonlydir conf_log='' unreadable_file=''
 conf_save=default conf_shutdown='' conf_appends='' conf_cluster='' conf_socket=''
 conf_primary='' quoted_primary_user='' quoted_primary_password='' conf_users='' conf_acl_file=''
+# CONFIG REWRITE copies an included user into the main file, and the server refuses to start with a user twice.
+has_included_user='' keep_setting='CONFIG REWRITE'
 
 # The folder in which the server starts.
 case ${unit:+unit:${ROLLCALL_UNIT_DIR:-/}} in
@@ -39,7 +41,10 @@ read_directives() {
             replicaof | slaveof) conf_primary=$value ;;
             masteruser | primaryuser) quoted_primary_user=${value:+$quoted} ;;
             masterauth | primaryauth) quoted_primary_password=${value:+$quoted} ;;
-            user) conf_users=$conf_users${newline?}$quoted ;;
+            user)
+                conf_users=$conf_users${newline?}$quoted
+                [ "$1" -le 1 ] || has_included_user=yes keep_setting='add that to its file'
+                ;;
             aclfile) conf_acl_file=$value ;;
             unixsocket) conf_socket=$value ;;
             logfile) conf_log=$value ;;

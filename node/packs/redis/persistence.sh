@@ -83,7 +83,7 @@ judge_persistence() {
         persistence=none
         case $(running shutdown-on-sigterm) in
             *nosave*) describe_loss "shutdown-on-sigterm is nosave" "change that with CONFIG SET" "remove that from its file, $restart" ;;
-            *) describe_loss "it saves nothing" 'run CONFIG SET save "3600 1" and CONFIG REWRITE' "add \"save 3600 1\" to its file, $restart" ;;
+            *) describe_loss "it saves nothing" "run CONFIG SET save \"3600 1\" and $keep_setting" "add \"save 3600 1\" to its file, $restart" ;;
         esac
     elif [ -n "$unreadable_file" ]; then
         loss="the hooks can't read $unreadable_file: let them, or set config_file"
@@ -94,6 +94,7 @@ judge_persistence() {
         describe_loss "only its file has appendonly" "run CONFIG SET appendonly yes" ''
     elif [ -z "$conf_appends" ] && ! saves_at_stop; then
         describe_loss "its file lacks appendonly" "run CONFIG REWRITE" 'add "appendonly yes"'
+        [ -z "$has_included_user" ] || loss='its file lacks appendonly: add "appendonly yes"'
     elif ! reads_the_files_that_it_writes; then
         loss="its file names other data files than it writes: correct dir and the file names"
     else

@@ -195,6 +195,12 @@ unsaved_user() {
     add_lines m1 'USER "shop" on >word ~* +@all'
     expect_no_obstacle m1
     restore_file m1
+    echo 'user retired off' >"$SITE/m1$acl_file"
+    add_lines m1 "include $acl_file"
+    expect_obstacle m1 '*the user shop*add its line*'
+    add_lines m1 'user retired off' 'user shop on >word ~* +@all'
+    expect_obstacle m1 '*the user retired twice*'
+    restore_file m1
     add_lines m1 "aclfile $acl_file"
     printf 'user shopping on nopass\r\n' >"$SITE/m1$acl_file"
     expect_obstacle m1 '*the user shop*ACL SAVE*'
@@ -203,6 +209,7 @@ unsaved_user() {
     restore_file m1
     primary acl setuser default '-acl|list'
     expect_no_obstacle m1
+    eventually expect '*/may-not-list-users' find "$SITE/m1/var/lib/rollcall-node" -name may-not-list-users
     primary acl deluser shop retired
     primary acl setuser default +@all
 }

@@ -41,7 +41,10 @@ impl TaskRunner {
         let planner = self.planner();
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
-        check_boot_loader(&check)?;
+        // Without a reboot, the services must get their new files in any case.
+        if job.rules.reboot != RebootRule::Never {
+            check_boot_loader(&check)?;
+        }
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
         let may_reboot = !plan.reboot.is_empty() && turn.is_whole_machine;
         let is_postponed = may_reboot && postpones_reboot(&order.job).await;
@@ -83,6 +86,7 @@ impl TaskRunner {
             );
         }
         self.soak_units(order).await?;
+        check_boot_loader(&check)?;
         Ok(self.success(order, PatchPlan { listed_units, ..plan }, &check))
     }
 
