@@ -9,7 +9,10 @@ use crate::support::{group, release, shared_machines};
 
 /// `a` has the only member of one group, and `b` that of the other. The window has just opened.
 fn two_groups_of_one(pack: &str) -> Fleet {
-    let mut fleet = Fleet::new();
+    two_groups_of_one_in(Fleet::new(), pack)
+}
+
+fn two_groups_of_one_in(mut fleet: Fleet, pack: &str) -> Fleet {
     fleet.expect(UPGRADE);
     for (name, kept) in [("a", Some(group())), ("b", Some(shared_machines::etcd())), ("c", None), ("d", None)] {
         fleet.world.machine(name).services.retain(|group, _| Some(group) == kept.as_ref());
@@ -54,6 +57,14 @@ fn upgrades_go_one_after_the_other_only_with_the_generic_pack() {
         assert_eq!(fleet.world.state.disruptions().len(), most_turns, "{pack}");
         fleet.expect("settle; ? release b => 5; ? schedule outcomes => [complete]");
     }
+}
+
+#[test]
+fn level_9_takes_both_members_down_at_once() {
+    let mut fleet = two_groups_of_one_in(Fleet::at_level(9), "generic");
+    start_upgrades(&mut fleet, "generic");
+    fleet.expect("run");
+    assert_eq!(fleet.world.state.disruptions().len(), 2);
 }
 
 #[test]

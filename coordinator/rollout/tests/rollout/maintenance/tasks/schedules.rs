@@ -1,6 +1,7 @@
 //! Schedules.
 
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -13,7 +14,7 @@ use rollcall_rollout::{
 
 use super::super::fleet::Fleet;
 use super::super::properties::{FAULTS, HARMLESS, history, perform as try_line};
-use super::super::{Log, UPGRADE};
+use super::super::{Log, SUBSCRIBED, UPGRADE};
 use super::keep_going::run_file;
 use super::{TASK_FAULTS, remainders};
 use crate::level_change::restored;
@@ -152,6 +153,23 @@ fn fleet_after(script: &str) -> Fleet {
 #[test]
 fn scenarios_with_schedules_hold() {
     run_file("schedules");
+}
+
+/// Level 9 decides as version 0.6, so this shows that the scenarios test what is new.
+#[test]
+fn scenarios_of_level_10_fail_at_level_9() {
+    let mut fresh = Fleet::at_level(9);
+    fresh.expect(&format!("{SUBSCRIBED}; needs abcd redis.default"));
+    let scenarios =
+        [include_str!("../../../maintenance/keep_going.txt"), include_str!("../../../maintenance/schedules.txt")];
+    for heading in [
+        "# A reboot that only the installation asks for",
+        "# A patch that a clock has begun too early",
+        "# The result names who has stopped or paused the patch",
+    ] {
+        let script = scenarios.iter().flat_map(|file| file.split("\n\n")).find(|it| it.starts_with(heading)).unwrap();
+        assert!(catch_unwind(AssertUnwindSafe(|| fresh.clone().expect(script))).is_err(), "{heading}");
+    }
 }
 
 #[test]
