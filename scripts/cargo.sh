@@ -70,7 +70,7 @@ build_minutes() {
     case $1 in
         dev | edit) echo 11 ;;
         light) echo 14 ;;
-        *) echo 22 ;;
+        *) echo 34 ;;
     esac
 }
 
