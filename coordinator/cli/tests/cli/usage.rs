@@ -24,7 +24,7 @@ fn usage_errors_exit_with_2_and_name_the_cause() {
         ("package promote a/b/1/20261130101500 a/c stable", "origin/name/version/release"),
         ("window add redis.default --start 2 --length 2h", "like 03:00"),
         ("window add redis.default --start 02:00 --length 25h", "--length: 1d1h is too long"),
-        ("window add redis.default --start 02:00 --length 2h --days monday", "expected mon, tue"),
+        ("window add redis.default --start 02:00 --length 2h --days someday", "expected mon, tue"),
         ("window add redis.default --start 02:00 --length 2h --days mon,mon", "--days: names mon twice"),
         ("window remove redis.default 1", "looks like w1"),
         ("freeze create --from 2h --until 1h", "--until"),

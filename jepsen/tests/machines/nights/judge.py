@@ -174,7 +174,8 @@ def judge_messages(nights: list[Night]) -> Iterator[str]:
     counted = by_night if previous and previous.bad_update else messages
     results = [message for message in counted if message["type"] == "rollcall.finished"]
     is_newly_behind = any(
-        night.differences(machine) - (previous.differences(machine) if previous and machine in previous.morning else set())
+        night.differences(machine)
+        - (previous.differences(machine) if previous and machine in previous.morning else set())
         for machine in night.morning
     )
     has_news = night.evening != night.morning or is_newly_behind
@@ -209,7 +210,8 @@ def judge_security_updates(nights: list[Night]) -> Iterator[str]:
             ):
                 yield f"{machine} lacks the security update {update}, and no message has said so"
     for machine, kind, updates in remainders_told(nights, len(nights) - 1):
-        if kind == "security_updates" and (surplus := updates - night.lacked_security_updates(machine)):
+        surplus = updates - night.lacked_security_updates(machine)
+        if kind == "security_updates" and surplus:
             yield f"a message names {sorted(surplus)} for {machine}, which lacks no such security update"
 
 
