@@ -266,12 +266,6 @@ pub(crate) fn times_left(state: &State, schedule: &Schedule, node: &Node) -> u32
 
 /// Whether a person must act after this result. A frozen occurrence has the remainders of the one before.
 pub(crate) fn needs_person(schedule: &Schedule, result: &OccurrenceResult) -> bool {
-    let is_stuck = |part: &GroupPart| match part.outcome {
-        GroupOutcome::Left | GroupOutcome::Incomplete => {
-            schedule.group_left_counts.get(&part.group).is_some_and(|count| *count > 1)
-        }
-        outcome => outcome.is_trouble(),
-    };
     // The counts of older agents include the excluded packages.
     let has_trouble_by_counts = |run: &OccurrenceResult| {
         let lacking = Some(&run.with_security_updates).filter(|_| schedule.spec.patch.rules.excluded.is_empty());
@@ -282,7 +276,7 @@ pub(crate) fn needs_person(schedule: &Schedule, result: &OccurrenceResult) -> bo
             result.remainders.needing_person_count > 0
                 || (has_trouble_by_counts(result) && schedule.last_run().is_some_and(has_trouble_by_counts))
                 || result.machine_count == 0
-                || result.groups.iter().any(is_stuck)
+                || has_stuck_group(schedule, result)
         }
         OccurrenceOutcome::Frozen => schedule.last_run().is_some_and(|run| run.needs_person),
         OccurrenceOutcome::Paused
@@ -290,6 +284,15 @@ pub(crate) fn needs_person(schedule: &Schedule, result: &OccurrenceResult) -> bo
         | OccurrenceOutcome::Missed
         | OccurrenceOutcome::Halted => true,
     }
+}
+
+fn has_stuck_group(schedule: &Schedule, result: &OccurrenceResult) -> bool {
+    result.groups.iter().any(|part| match part.outcome {
+        GroupOutcome::Left | GroupOutcome::Incomplete => {
+            schedule.group_left_counts.get(&part.group).is_some_and(|count| *count > 1)
+        }
+        outcome => outcome.is_trouble(),
+    })
 }
 
 /// Whether receivers hear of a result. They hear once of what remains. A miss or a halt is a concern instead.
@@ -304,7 +307,7 @@ pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceRes
             && run.groups_to_upgrade == result.groups_to_upgrade
     });
     let has_trouble = if state.has(Feature::Remainders) {
-        result.outcome.has_run() && has_new_trouble(last_run, result)
+        result.outcome.has_run() && has_new_trouble(schedule, result)
     } else {
         legacy::has_trouble(result)
     };
@@ -312,14 +315,17 @@ pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceRes
     has_trouble || has_upgrade || result.patched_count > 0 || (is_pending && !is_known)
 }
 
-fn has_new_trouble(last_run: Option<&OccurrenceResult>, result: &OccurrenceResult) -> bool {
+fn has_new_trouble(schedule: &Schedule, result: &OccurrenceResult) -> bool {
+    let last_run = schedule.last_run();
+    // What the counts of older agents show was told when it appeared.
+    let is_stuck = result.remainders.needing_person_count > 0 || has_stuck_group(schedule, result);
     let is_known = |part: &GroupPart| {
         let mut earlier = last_run.iter().flat_map(|run| &run.groups);
         earlier.any(|earlier| earlier.group == part.group && earlier.outcome == part.outcome)
     };
     matches!(result.outcome, OccurrenceOutcome::Paused | OccurrenceOutcome::Stopped)
         || result.remainders.news().next().is_some()
-        || (result.needs_person && last_run.is_none_or(|run| !run.needs_person))
+        || (is_stuck && last_run.is_none_or(|run| !run.needs_person))
         || result.groups.iter().any(|part| part.outcome.is_trouble() && !is_known(part))
         || (result.machine_count == 0 && last_run.is_none_or(|run| run.machine_count > 0))
         || (!result.with_dead_source.named().is_empty()
