@@ -23,7 +23,7 @@ start_three_peers() {
 }
 
 replace_machine_with_peer() {
-    local lost old_ca line
+    local lost old_ca earlier_line line
     start_three_peers
     publish_sleeper 1:2.0-1
     install_from_debian "m1 m2 m3 m4" sleeper
@@ -44,8 +44,11 @@ replace_machine_with_peer() {
     answers 1 "may only be rebooting*--force" node replace m3 --with-peer
     answers 0 "Peer $lost on m3 is removed*export-ca-key*turn of m3 is revoked" node replace m3 --with-peer --force
     rollcall rollout stop "$(rollcall rollout list --limit 1 -o json | jq -r '.items[0].rollout_id')"
-    # The first line was lost, so the operator asks again.
+    # The operator asks again, which voids each earlier line.
+    earlier_line=$(rollcall node replace m3 --with-peer)
     line=$(rollcall node replace m3 --with-peer)
+    fails invitation on m4 bash -e <<<"$earlier_line"
+    expect '' peer_on m4
     expect 1 grep -c '' <<<"$line"
     on m4 bash -e <<<"$line"
 

@@ -118,7 +118,7 @@ fn not_a_day(text: &str) -> ParseError {
     ParseError::new(
         "day",
         text,
-        "mon, tue, wed, thu, fri, sat or sun, a range like mon-fri, or 1st-tue to 4th-tue or last-tue",
+        "expected mon, tue, wed, thu, fri, sat or sun, a range like mon-fri, or 1st-tue to 4th-tue or last-tue",
     )
 }
 

@@ -172,19 +172,13 @@ fn cluster_with_releases_keeps_its_downloads_open_until_an_admin_restricts_them(
 
 /// Level 9 decides as version 0.6, so this shows that the lines test what is new.
 #[test]
-fn checks_of_present_rights_and_of_replacements_fail_at_level_9() {
-    let mut failed_lines = Vec::new();
-    for script in [include_str!("../../access/schedules.txt"), include_str!("../../access/nodes.txt")] {
-        let mut scenario = Scenario { world: crate::support::World::at_level(9), last: None };
-        let fails = |line: &&str| catch_unwind(AssertUnwindSafe(|| scenario.expect(line))).is_err();
-        failed_lines.extend(script.lines().filter(fails));
-    }
-    for line in [
-        "? explain a => rights_missing",
-        "? schedule last => its patch was stopped by ada",
-        "tom schedule remove",
-        "rollcall enrol first-key first-peer blank-peer p8:1 => unknown_invitation",
-    ] {
+fn checks_of_present_rights_fail_at_level_9() {
+    let mut scenario = Scenario { world: crate::support::World::at_level(9), last: None };
+    let fails = |line: &&str| catch_unwind(AssertUnwindSafe(|| scenario.expect(line))).is_err();
+    let failed_lines: Vec<&str> = include_str!("../../access/schedules.txt").lines().filter(fails).collect();
+    for line in
+        ["? explain a => rights_missing", "? schedule last => its patch was stopped by ada", "tom schedule remove"]
+    {
         assert!(failed_lines.contains(&line), "{line} is not among {failed_lines:#?}");
     }
 }

@@ -121,16 +121,17 @@ fn fault_that_no_check_has_seen_yet_does_not_count_against_the_version() {
 
 #[test]
 fn security_update_from_before_the_upgrade_is_unknown_if_it_may_be_excluded() {
-    for (option, expected) in
-        [("", "not security"), (" exclude=linux-*", "unknown whether security updates remain on a")]
-    {
+    for (option, check) in [
+        ("", "? schedule last => not security"),
+        (" exclude=linux-*", "? schedule last => unknown whether security updates remain on a"),
+    ] {
         let mut fleet = Fleet::new();
         fleet.expect(&format!("{SUBSCRIBED}; {EVENING}; schedule set daily 03:00 3h{option}; clock 1d"));
         let groups_with_updates = vec![fleet.world.group.clone()];
         let pending = PendingUpdates { security_count: 1, groups_with_updates, ..PendingUpdates::default() };
         fleet.world.report("a", Report::Pending(pending.into())).unwrap();
         fleet.expect("schedule no-work; schedule upgrade 1 4; settle; ? schedule last => has upgraded 1 group");
-        fleet.expect(&format!("? schedule last => {expected}"));
+        fleet.expect(check);
     }
 }
 
