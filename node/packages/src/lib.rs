@@ -37,6 +37,7 @@ mod unit_guard;
 mod units;
 mod updates;
 mod versions;
+mod workload;
 
 pub use error::{Error, retry_while_busy};
 pub use evidence::Installation;
@@ -53,6 +54,7 @@ pub use platform::platform;
 pub use processes::{StaleUnit, has_pidfds, watch_exit};
 pub use running_services::{RunningService, is_unit_among, owner_of_unit_file, running_services};
 pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, find_stale, survey};
-pub use systemd::was_killed_at_end_of_boot;
+pub use systemd::{has_quit_after_new_start, was_killed_at_end_of_boot};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
+pub use workload::{Container, Runtime, SteadyUnit, Workload, container_problems, workload};

@@ -14,6 +14,10 @@ const HOLD_EXPLANATION: &str = "# Written by rollcall-node, which is changing th
 const ENDED_CLEANLY: &str = "7ad2d189f7e94e70a38c781354912448";
 const ENDED_BADLY: &str = "d9b373ed55a64feb8242e02dbe79a49c";
 
+/// Those about the end of a start job and of a stop job.
+const STARTED: &str = "39f53479d3a045ac8e11786248231fbf";
+const STOPPED: &str = "9d1aaa27d60140bd96365438aad20286";
+
 /// systemd's message when `RuntimeMaxSec=` ends a run. It has no id, and the run's result is `timeout`, as for a start that hangs.
 const EXPIRED: &str = "Service reached runtime time limit";
 
@@ -176,6 +180,14 @@ pub fn was_killed_at_end_of_boot(boot_id: &str, unit: &str) -> Option<bool> {
     is_kill(&last_end(unit, &format!("_BOOT_ID={}", boot_id.replace('-', ""))).ok()?)
 }
 
+/// For a unit that is down: whether it has started anew after the run `invocation`, and nobody has stopped it since.
+/// False if the journal can't tell.
+#[must_use]
+pub fn has_quit_after_new_start(unit: &str, invocation: &str) -> bool {
+    let entry = last_entry(unit, "--boot", [STARTED, STOPPED]);
+    entry.is_ok_and(|entry| entry.contains(STARTED) && !entry.contains(invocation))
+}
+
 fn is_kill(entry: &str) -> Option<bool> {
     let is_end = entry.contains(ENDED_CLEANLY) || entry.contains(ENDED_BADLY);
     is_end.then(|| entry.lines().any(|field| field == "UNIT_RESULT=timeout"))
@@ -183,7 +195,11 @@ fn is_kill(entry: &str) -> Option<bool> {
 
 /// The journal's last entry about the end of a run, within the boot that this argument selects.
 fn last_end(unit: &str, boot: &str) -> Result<String> {
-    let matches = [format!("UNIT={unit}"), format!("MESSAGE_ID={ENDED_CLEANLY}"), format!("MESSAGE_ID={ENDED_BADLY}")];
+    last_entry(unit, boot, [ENDED_CLEANLY, ENDED_BADLY])
+}
+
+fn last_entry(unit: &str, boot: &str, message_ids: [&str; 2]) -> Result<String> {
+    let matches = [format!("UNIT={unit}")].into_iter().chain(message_ids.map(|id| format!("MESSAGE_ID={id}")));
     read(&mut tool("journalctl", ["--sync"]))?;
     read(tool("journalctl", [boot, "--quiet", "--lines=1", "--output=export"]).args(matches))
 }

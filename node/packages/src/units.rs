@@ -129,6 +129,10 @@ impl Units {
         self.known.get(unit).and_then(|properties| properties.get(property)).map_or("", String::as_str)
     }
 
+    pub fn main_pid(&self, unit: &str) -> Option<u32> {
+        self.get(unit, "MainPID").parse().ok().filter(|pid| *pid != 0)
+    }
+
     pub fn is_up(&self, unit: &str) -> bool {
         matches!(self.get(unit, "ActiveState"), "active" | "activating" | "reloading")
     }

@@ -12,6 +12,7 @@ mod reader;
 mod redis;
 mod remainders;
 mod repositories;
+mod serving;
 mod sites;
 mod slow_table;
 mod systemd_machines;

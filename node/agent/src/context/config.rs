@@ -44,6 +44,8 @@ pub struct Config {
     reboot_patience: Millis,
     /// How long a reboot waits for a lock of `systemd-inhibit`.
     inhibitor_timeout: Millis,
+    /// How long a patch or an upgrade waits for the containers, ports and sites that the machine has served.
+    pub serving_deadline: Millis,
     /// Shell patterns of the units that no package and no patch restarts or stops.
     pub no_restart: Vec<String>,
     /// The HTTP listen address. `None` disables HTTP.
@@ -169,6 +171,8 @@ struct File {
     reboot_patience: Millis,
     #[serde(default = "default_inhibitor_timeout", deserialize_with = "parsed")]
     inhibitor_timeout: Millis,
+    #[serde(default = "default_serving_deadline", deserialize_with = "parsed")]
+    serving_deadline: Millis,
     #[serde(default)]
     no_restart: Vec<String>,
     http: Option<SocketAddr>,
@@ -191,6 +195,10 @@ fn default_reboot_command() -> Vec<String> {
 /// Longer than the 90 s that systemd gives a service to shut down.
 fn default_reboot_patience() -> Millis {
     Millis::from_secs(120)
+}
+
+fn default_serving_deadline() -> Millis {
+    Millis::from_secs(240)
 }
 
 /// Shorter than the default of `ready_timeout`, so that a failure names the lock.
@@ -271,6 +279,7 @@ impl Config {
             reboot_command: file.reboot_command,
             reboot_patience: file.reboot_patience,
             inhibitor_timeout: file.inhibitor_timeout,
+            serving_deadline: file.serving_deadline,
             no_restart: file.no_restart,
             http: overrides.http.or(file.http),
             http_names: file.http_names.iter().map(|name| name.trim_end_matches('.').to_owned()).collect(),

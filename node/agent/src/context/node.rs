@@ -1,7 +1,9 @@
 //! The context that all services of a node share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use rollcall_ident::{BootId, Fence, GroupName, MachineId, NodeId, NodeName, ReleaseIdent};
 use rollcall_steps::Fences;
@@ -37,6 +39,10 @@ pub struct NodeContext {
     pub units: Mutex<Vec<(UnitName, GroupName)>>,
     /// The config's `no_restart`.
     pub spared_units: Vec<String>,
+    /// The config's `serving_deadline`.
+    pub serving_deadline: Duration,
+    /// Where a built-in script can run. The services' users can enter it.
+    pub script_folder: PathBuf,
     /// Reboots the machine.
     pub rebooter: Rebooter,
     /// Reports waiting for the coordinator's reply.

@@ -166,6 +166,8 @@ pub(crate) fn node_context(
         labels: config.labels.clone(),
         units: Mutex::new(config.services.iter().filter_map(|it| Some((it.unit.clone()?, it.group.clone()))).collect()),
         spared_units: config.no_restart.clone(),
+        serving_deadline: Duration::from_millis(config.serving_deadline.0),
+        script_folder: layout.packages(),
         rebooter: config.rebooter(),
         outbox: Outbox::default(),
         fence: FenceFloor::new(journalled, memory.fence()),

@@ -3,28 +3,23 @@
 //! Only code that is built into the agent runs, so a question needs no approval.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::fs::chown;
-use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
 use rollcall_ident::{StableSort as _, is_machine_daemon, mask_secrets};
 use rollcall_packages::{RunningService, is_unit_among};
-use rollcall_release::{UnpackedPack, built_in_packs, built_in_text};
+use rollcall_release::{built_in_packs, built_in_text};
 use rollcall_steps::Hook;
 use serde::Deserialize;
 
+use super::built_in_script::{Script, run_for_unit};
 use crate::context::node::NodeContext;
-use crate::context::service::new_token;
 use crate::host::process::{Account, Exit, listening_addresses};
 use crate::host::systemd::{Bus, UnitState};
-use crate::tools::hooks::{HookEnvironment, HookReason, HookRun};
 use crate::tools::package_worker::{Question, ask};
-use crate::tools::releases::HookConfig;
 
-/// BOUND: one question to the package worker, and one run of `detect`.
+/// BOUND: one question to the package worker.
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// The units that every machine has. A patch checks them like all units of no group.
@@ -118,15 +113,11 @@ pub fn may_hold_data(unit: &str) -> bool {
     PACKS.iter().any(|(_, rules)| rules.holds_data && is_unit_among(unit, &rules.units))
 }
 
-/// Those of the wanted units that a pack knows by name, or that listen for other machines. The hooks run below `scratch`.
+/// Those of the wanted units that a pack knows by name, or that listen for other machines.
 ///
 /// # Errors
 /// systemd or the package manager can't be asked.
-pub async fn discover(
-    node: &NodeContext,
-    scratch: &Path,
-    is_wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<Discovered>, String> {
+pub async fn discover(node: &NodeContext, is_wanted: impl Fn(&str) -> bool) -> Result<Vec<Discovered>, String> {
     let services: Vec<RunningService> = ask(Question::RunningServices(node.spared_units.clone()), LIMIT).await?;
     let runs_here = |rules: &&Rules| services.iter().any(|service| is_unit_among(&service.name, &rules.units));
     let helpers: Vec<&String> =
@@ -159,7 +150,7 @@ pub async fn discover(
             if rules.yields_to.contains(&found.pack) {
                 continue;
             }
-            match detect(pack, node, scratch, &service, &state).await {
+            match detect(pack, node, &service, &state).await {
                 Ok(None) => {}
                 Ok(Some(detection)) => {
                     let (problem, missing_settings) = Default::default();
@@ -196,7 +187,6 @@ fn listens_at_any<'a>(listening: impl IntoIterator<Item = &'a SocketAddr>, float
 async fn detect(
     pack: &str,
     node: &NodeContext,
-    scratch: &Path,
     service: &RunningService,
     state: &UnitState,
 ) -> Result<Option<Detection>, Doubt> {
@@ -204,34 +194,7 @@ async fn detect(
     let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
     let of_unit = || Account::find_by_name_or_id(&service.user).filter(|account| account.uid != 0);
     let user = usual_user.map(|usual| of_unit().map_or_else(|| Account::find(usual), Ok)).transpose()?;
-    let unpack = || {
-        let unpacked = UnpackedPack::write(pack, scratch)?;
-        fs::create_dir(unpacked.path().join("data"))?;
-        fs::write(unpacked.path().join("config"), "")?;
-        user.iter().try_for_each(|it| chown(unpacked.path().join("data"), Some(it.uid), Some(it.gid)))?;
-        Ok::<_, std::io::Error>(unpacked)
-    };
-    let unpacked = unpack().map_err(|error| format!("can't write the pack into {}: {error}", scratch.display()))?;
-    let folder = unpacked.path();
-    let environment = HookEnvironment {
-        group: "discovered.default".parse().expect("this is a group's name"),
-        node: node.name.clone(),
-        data_dir: folder.join("data"),
-        config: HookConfig { file: folder.join("config"), table: toml::Table::new() },
-        config_types: Default::default(),
-        status_file: folder.join("data/status"),
-        package_path: folder.to_owned(),
-        release: rollcall_ident::ReleaseIdent::PLACEHOLDER.to_owned(),
-        unit: service.name.parse().ok(),
-        unit_command: state.command.clone(),
-        pid: Some(state.main_pid),
-        reason: HookReason::Start,
-        step: None,
-        is_in_turn: false,
-    };
-    let (path, log, user) = (folder.join("hooks/detect"), folder.join("log"), Ok(user));
-    let (hook, folder, token) = (Hook::Detect, folder.to_owned(), new_token());
-    let end = HookRun { hook, path, folder, environment, timeout: LIMIT, user, log, token, worker: None }.run().await;
+    let end = run_for_unit(node, pack, Script::Detect, state, user).await?;
     let words = |key: &str| {
         let all = end.output.status_lines.get(key).unwrap_or_default().split_whitespace();
         all.take(MAX_WORDS).map(|word| word.chars().take(MAX_WORD_LENGTH).collect()).collect()
@@ -245,7 +208,7 @@ async fn detect(
         })),
         Exit::Code(OTHER_SERVICE) => Ok(None),
         _ => Err(Doubt {
-            problem: end.last_line().map_or_else(|| end.summary(hook), str::to_owned),
+            problem: end.last_line().map_or_else(|| end.summary(Hook::Detect), str::to_owned),
             missing_settings: words("settings"),
         }),
     }

@@ -5,6 +5,7 @@
 
 pub(crate) mod adoption;
 pub(crate) mod borrowed_hooks;
+mod built_in_script;
 pub(crate) mod discovery;
 pub(crate) mod download_reports;
 pub mod driver;
@@ -19,6 +20,7 @@ pub(crate) mod preflight;
 pub(crate) mod release_use;
 pub(crate) mod removal;
 pub(crate) mod sample;
+pub(crate) mod served;
 pub(crate) mod sites;
 mod started_units;
 pub(crate) mod status;

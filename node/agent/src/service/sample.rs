@@ -80,7 +80,9 @@ pub(super) async fn take_sample(
     let detail = detail.join("; ").chars().take(DETAIL_BYTES).collect();
     let words = check.as_ref().and_then(|end| end.output.status_lines.get("sites")).unwrap_or_default();
     let sites: Vec<Site> = words.split_whitespace().filter_map(Site::parse).collect();
-    let facts = ServiceFacts { safeguards: read_safeguards(&release, can_ask_any(&sites)), ..facts };
+    context.node.sites.note_release(&context.group, release.path.clone());
+    let has_sites = can_ask_any(&sites) && !context.node.sites.gives_no_page(&context.group);
+    let facts = ServiceFacts { safeguards: read_safeguards(&release, has_sites), ..facts };
     Sample { health, detail, primary: is_primary, priority, facts, sites }
 }
 

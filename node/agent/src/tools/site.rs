@@ -1,21 +1,26 @@
 //! Asks one of the machine's own HTTP listeners for a site's first page.
 //!
 //! # Invariants
-//! - A request goes only to an address that the machine has now. No name is looked up, and no proxy or redirect is used.
-//! - A request carries no secret, and only the status of the answer is read. So any certificate is accepted.
+//! - A request goes only to an address that the machine has now. No name is looked up, and no proxy is used.
+//! - A redirect leads only to a listener that the caller knows to speak HTTP.
+//! - A request carries no secret, and only the head of the answer is read. So any certificate is accepted.
 
 use std::error::Error;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use reqwest::Url;
+use reqwest::header::LOCATION;
 use reqwest::redirect::Policy;
+use reqwest::{Response, Url};
 use rustls::crypto::CryptoProvider;
 use serde::{Deserialize, Serialize};
 
 /// BOUND: the sites of one service that a turn asks for a first answer.
 pub const MAX_SITES: usize = 20;
+
+/// BOUND: the redirects that one question follows.
+const MAX_REDIRECTS: usize = 3;
 
 /// A site at one listener.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -56,21 +61,53 @@ impl Site {
         is_local(self.address.ip()) == Ok(true)
     }
 
-    /// Sends `GET /`, and waits up to `limit` for the head of the answer.
-    pub async fn ask(&self, limit: Duration) -> Answer {
+    /// Sends `GET /`, and waits up to `limit` for the head of the last answer. It follows redirects to the `known` sites.
+    pub async fn ask(&self, limit: Duration, known: &[Site]) -> Answer {
         match is_local(self.address.ip()) {
             Ok(true) => {}
             Ok(false) => return Answer::NotLocal,
             Err(error) => return Answer::Missing(format!("can't list the machine's addresses: {error}")),
         }
-        match tokio::time::timeout(limit, self.request()).await {
+        match tokio::time::timeout(limit, self.last_status(known)).await {
             Ok(Ok(status)) => Answer::Status(status),
             Ok(Err(error)) => Answer::Missing(root_cause(&error)),
             Err(_) => Answer::Missing(format!("timed out after {limit:?}")),
         }
     }
 
-    async fn request(&self) -> reqwest::Result<u16> {
+    async fn last_status(&self, known: &[Site]) -> reqwest::Result<u16> {
+        let mut site = self.clone();
+        let mut response = site.request("/").await?;
+        for _ in 0..MAX_REDIRECTS {
+            let location = response.headers().get(LOCATION).filter(|_| response.status().is_redirection());
+            let target = location.and_then(|location| response.url().join(location.to_str().ok()?).ok());
+            let Some((next, target)) = target.and_then(|it| Some((site.serving(&it, known)?, it))) else { break };
+            let query = target.query().map(|query| format!("?{query}")).unwrap_or_default();
+            response = next.request(&format!("{}{query}", target.path())).await?;
+            site = next;
+        }
+        Ok(response.status().as_u16())
+    }
+
+    /// The local site to which this one redirects with that URL.
+    fn serving(&self, target: &Url, known: &[Site]) -> Option<Site> {
+        let host = target.host_str()?;
+        let is_named = |site: &Site| site.name.as_deref().is_some_and(|name| name.eq_ignore_ascii_case(host));
+        let listeners = known.iter().filter(|site| {
+            site.scheme() == target.scheme()
+                && Some(site.address.port()) == target.port_or_known_default()
+                && site.is_local()
+        });
+        let own_listener = Some(self).filter(|_| listeners.clone().any(|site| site.address == self.address));
+        if is_named(self) || host.trim_matches(['[', ']']) == self.address.ip().to_string() {
+            let at_own_address = || listeners.clone().find(|site| site.address.ip() == self.address.ip());
+            let listener = own_listener.or_else(|| listeners.clone().find(|it| is_named(it))).or_else(at_own_address);
+            return Some(Site { name: self.name.clone(), ..listener?.clone() });
+        }
+        listeners.clone().find(|site| is_named(site)).cloned()
+    }
+
+    async fn request(&self, resource: &str) -> reqwest::Result<Response> {
         // reqwest takes the provider of the process. Only the first call sets it.
         let _ = CryptoProvider::clone(&rollcall_tls::provider()).install_default();
         let mut client = reqwest::Client::builder()
@@ -83,11 +120,11 @@ impl Site {
             client = client.resolve(&domain, self.address);
             authority = format!("{domain}:{}", self.address.port());
         }
-        let mut request = client.build()?.get(format!("{}://{authority}/", self.scheme()));
+        let mut request = client.build()?.get(format!("{}://{authority}{resource}", self.scheme()));
         if let Some(name) = &self.name {
             request = request.header("host", name);
         }
-        Ok(request.send().await?.status().as_u16())
+        request.send().await
     }
 
     /// The name, unless a URL would take it for an address, and thus lead elsewhere.
@@ -176,8 +213,49 @@ mod tests {
                 stream.write_all(b"HTTP/1.1 302 Found\r\nlocation: /next\r\n\r\n").await.unwrap();
                 head
             });
-            assert_eq!(site.ask(LIMIT).await, Answer::Status(302), "{name}");
+            assert_eq!(site.ask(LIMIT, &[]).await, Answer::Status(302), "{name}");
             assert!(server.await.unwrap().contains(&format!("\r\nhost: {name}\r\n")), "{name}");
+        }
+    }
+
+    #[test]
+    fn redirect_leads_only_to_a_known_listener_of_this_machine() {
+        let words = "http://shop.example@127.0.0.1:80 https://www.shop.example@127.0.0.1:443 https://far.example@203.0.113.77:443";
+        let known: Vec<Site> = words.split(' ').filter_map(Site::parse).collect();
+        for (target, expected) in [
+            ("http://shop.example/login", Some("http://shop.example/ at 127.0.0.1:80")),
+            ("https://shop.example/", Some("https://shop.example/ at 127.0.0.1:443")),
+            ("https://WWW.shop.example/", Some("https://www.shop.example/ at 127.0.0.1:443")),
+            ("https://login.example/", None),
+            ("https://far.example/", None),
+            ("http://shop.example:443/", None),
+            ("http://127.0.0.1:6379/", None),
+        ] {
+            let site = known[0].serving(&target.parse().unwrap(), &known);
+            assert_eq!(site.map(|site| site.to_string()).as_deref(), expected, "{target}");
+        }
+    }
+
+    #[tokio::test]
+    async fn question_follows_three_redirects() {
+        for (redirect_count, expected) in [(3, 500), (4, 302)] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let known = [Site::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap()];
+            let server = tokio::spawn(async move {
+                let mut first_lines = Vec::new();
+                for number in 0..=MAX_REDIRECTS {
+                    let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+                    let mut head = String::new();
+                    while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
+                    first_lines.push(head.lines().next().unwrap().to_owned());
+                    let status = if number < redirect_count { 302 } else { 500 };
+                    let answer = format!("HTTP/1.1 {status} X\r\nlocation: /next?n={number}\r\n\r\n");
+                    stream.write_all(answer.as_bytes()).await.unwrap();
+                }
+                first_lines
+            });
+            assert_eq!(known[0].ask(LIMIT, &known).await, Answer::Status(expected));
+            assert_eq!(server.await.unwrap()[MAX_REDIRECTS], "GET /next?n=2 HTTP/1.1");
         }
     }
 
@@ -185,6 +263,6 @@ mod tests {
     async fn silent_listener_gives_no_answer() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let site = Site::parse(&format!("https://{}", listener.local_addr().unwrap())).unwrap();
-        assert_eq!(site.ask(Duration::from_millis(50)).await, Answer::Missing("timed out after 50ms".to_owned()));
+        assert_eq!(site.ask(Duration::from_millis(50), &[]).await, Answer::Missing("timed out after 50ms".to_owned()));
     }
 }

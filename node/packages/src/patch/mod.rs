@@ -44,6 +44,7 @@ pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency
 pub(crate) use owed::Owed;
 pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};
 pub use running::{CheckTime, UnitVerdict};
+pub(crate) use running::{RunningServices, SOAK, STABLE_AFTER};
 pub use scan_basis::{Obstacle, ScanBasis, ScanContext, scan_context};
 pub use updater_block::UpdaterBlock;
 pub use updaters::Updater;

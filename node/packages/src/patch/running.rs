@@ -17,8 +17,8 @@ use crate::units::Units;
 
 const FILE: &str = "running.json";
 
-/// How long a unit must have run before it passes.
-const SOAK: Duration = Duration::from_secs(5);
+/// How long a unit or a container must have run before it passes.
+pub(crate) const SOAK: Duration = Duration::from_secs(5);
 
 /// BOUND: how long after the soak's begin a unit may still be starting or stopping. systemd's own default is 90 s.
 const SETTLE_LIMIT: Duration = Duration::from_secs(120);
@@ -29,8 +29,8 @@ const SETTLE_DELAY: Duration = Duration::from_secs(1);
 /// BOUND: how long a unit may wait for its restart after a crash on a finished machine.
 const RESTART_PATIENCE: Duration = Duration::from_secs(10);
 
-/// A unit that has run for this long has got over its crashes.
-const STABLE_AFTER: Duration = Duration::from_secs(300);
+/// A unit or a container that has run for this long has got over its crashes.
+pub(crate) const STABLE_AFTER: Duration = Duration::from_secs(300);
 
 /// When a patch checks the units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,11 +105,12 @@ fn boot_id() -> Result<String> {
 }
 
 /// The services that run steadily now, without jobs, sessions and those that start on demand.
-pub(super) struct RunningServices {
+pub(crate) struct RunningServices {
     /// Each with its count of crashes.
     pub units: BTreeMap<String, u32>,
     /// Those of them that a boot does not start.
     pub not_enabled: Vec<String>,
+    pub details: Units,
 }
 
 impl RunningServices {
@@ -127,7 +128,7 @@ impl RunningServices {
         });
         let not_enabled = names.iter().filter(|unit| !booted.contains(*unit)).cloned().collect();
         let counted = names.into_iter().map(|unit| (crash_count(&units, &unit), unit));
-        Ok(Self { units: counted.map(|(count, unit)| (unit, count)).collect(), not_enabled })
+        Ok(Self { units: counted.map(|(count, unit)| (unit, count)).collect(), not_enabled, details: units })
     }
 }
 

@@ -16,6 +16,7 @@ use interpreters::Interpreter;
 use owned::OwnedFiles;
 use rollcall_ident::StableSort as _;
 use rustix::event::{PollFd, PollFlags, poll};
+use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
@@ -147,6 +148,22 @@ impl Process {
     }
 }
 
+fn all_pids() -> Result<Vec<u32>> {
+    Ok(entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()).collect())
+}
+
+/// The processes of each service, by ascending id.
+pub(crate) fn processes_by_unit() -> Result<BTreeMap<String, Vec<u32>>> {
+    let mut by_unit: BTreeMap<String, Vec<u32>> = BTreeMap::new();
+    for pid in BTreeSet::from_iter(all_pids()?) {
+        let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+        if let Some(unit) = unit_of(&cgroups) {
+            by_unit.entry(unit.to_owned()).or_default().push(pid);
+        }
+    }
+    Ok(by_unit)
+}
+
 fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
@@ -163,7 +180,7 @@ impl Processes {
     pub fn scan() -> Result<Self> {
         let own = Surroundings::of("self").map_err(Error::at("/proc/self".as_ref()))?;
         let mut processes = Vec::new();
-        for pid in entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()) {
+        for pid in all_pids()? {
             processes.extend(unless_gone(pid, Process::read(pid, &own))?.flatten());
         }
         processes.stable_sort_by_key(|process| process.pid);
@@ -330,6 +347,22 @@ pub(crate) fn ancestors() -> Vec<u32> {
 /// How long after the boot the process started.
 pub(crate) fn started_after_boot(pid: u32) -> Option<Duration> {
     Some(Duration::from_millis(stat_field(pid, 19)? * 1000 / rustix::param::clock_ticks_per_second()))
+}
+
+/// How long the process has run.
+pub(crate) fn age_of(pid: u32) -> Option<Duration> {
+    let uptime: Duration = clock_gettime(ClockId::Boottime).try_into().ok()?;
+    Some(uptime.saturating_sub(started_after_boot(pid)?))
+}
+
+/// The first 15 bytes of the name of its program. `None` if the process has ended.
+pub(crate) fn name_of(pid: u32) -> Option<String> {
+    Some(fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim_end().to_owned())
+}
+
+/// Its arguments, separated by spaces. Empty if the process has ended.
+pub(crate) fn command_of(pid: u32) -> String {
+    String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default()).replace('\0', " ")
 }
 
 /// When the process started, by today's wall clock.

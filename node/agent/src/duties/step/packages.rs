@@ -15,10 +15,11 @@ use crate::host::process::Exit;
 use crate::host::task::spawn_blocking;
 use crate::service::prefetch::{Fetched, report_readiness};
 use crate::service::preflight::Readiness;
+use crate::service::served::{MachineCheck, note_served};
 use crate::tools::hooks::{HookReason, HookRun, StepFacts};
 use crate::tools::package_worker::{LOCK_PATIENCE, Task};
 use crate::tools::releases::Release;
-use crate::tools::unit_check::{UnitsFailure, begin_soak, check_units};
+use crate::tools::unit_check::{UnitsFailure, begin_soak};
 
 /// BOUND: the least time for taking an installation back, however short the limit of `install` is.
 const LEAST_WAY_BACK_LIMIT: Duration = Duration::from_secs(600);
@@ -87,10 +88,31 @@ impl Engine {
             );
             return Some(failure(FailureReason::PackageUnavailable, detail));
         }
-        match self.effects().await {
+        let refusal = match self.effects().await {
             Ok(effects) => self.group_outside_scope(&effects).await,
             Err(failure) => Some(failure),
+        };
+        if refusal.is_some() { refusal } else { self.note_served().await.err() }
+    }
+
+    /// Notes what the machine serves, if this step is about to install packages.
+    async fn note_served(&self) -> Result<(), Failure> {
+        let installs_packages = self.package_plan().is_some_and(|plan| !plan.changes.is_empty());
+        if !installs_packages || !self.checks_units() || self.is_unit_blocked() {
+            return Ok(());
         }
+        let (opened, context) = (self.step().opened, &self.context);
+        let mut unchecked = context.started_units();
+        // A new configuration may move the service's ports on purpose.
+        if opened.from.as_ref().is_none_or(|from| from.config() != opened.to.config()) {
+            unchecked.extend(context.unit.as_ref().map(ToString::to_string));
+        }
+        let folders = context.package_folders();
+        let noted = note_served(&context.node, &folders, opened.rollout.to_string(), &unchecked).await;
+        for unknown in noted.map_err(|why| failure(FailureReason::UnitFailed, why))? {
+            tracing::warn!(group = %context.group, "{unknown}");
+        }
+        Ok(())
     }
 
     /// Returns whether the plan is current. The engine then has the lock, if the plan needs it.
@@ -119,7 +141,7 @@ impl Engine {
         matches!(self.step().opened.reason, Reason::Update | Reason::CatchUp)
     }
 
-    /// Checks the units that ran before this rollout's installation. A retry checks them too, although it installs nothing.
+    /// Checks what the machine served before this rollout's installation. A retry checks it too, although it installs nothing.
     pub(super) async fn check_other_units(&self) -> Result<(), Failure> {
         let (folders, rollout) = (self.context.package_folders(), self.step().opened.rollout.to_string());
         if !self.checks_units() || self.package_plan().is_none() || !folders.has_running_units_of(&rollout) {
@@ -127,10 +149,11 @@ impl Engine {
         }
         let stops = folders.expect_no_ignored_stop(StopsAtRisk::OfChangedPackages);
         stops.map_err(|error| failure(FailureReason::UnitFailed, error))?;
-        let of_groups = [self.context.units_of_groups(), self.context.started_units()].concat();
+        let units_of_groups = [self.context.units_of_groups(), self.context.started_units()].concat();
+        let (node, time) = (&*self.context.node, CheckTime::InTurn);
         let check = async {
-            begin_soak(folders.clone(), rollout).await?;
-            check_units(folders, CheckTime::InTurn, of_groups).await
+            begin_soak(folders.clone(), rollout.clone()).await?;
+            MachineCheck { node, folders, rollout, time, units_of_groups }.run(node.serving_deadline).await
         };
         check.await.map_err(|UnitsFailure { detail, output }| Failure {
             reason: FailureReason::UnitFailed,

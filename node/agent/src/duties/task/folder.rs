@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 
 use crate::duties::lock::LockFolder;
 use crate::host::disk::{
-    DiskError, Layout, PATCH_RECORDS, append_private, create_dir, protect, read_optional, read_sealed_text,
-    releases_folder, seal_text, tasks_folder, write_private,
+    DiskError, Layout, PATCH_RECORDS, append_private, create_dir, protect, read_optional, read_sealed_text, seal_text,
+    tasks_folder, write_private,
 };
 
 /// BOUND: the tries whose output is kept, beside those in use. Each has at most 16 MiB.
@@ -90,11 +90,6 @@ impl TaskFolder {
     /// The records of the patches' transactions.
     pub fn packages(&self) -> Folders {
         Folders::for_patches(self.0.join(PATCH_RECORDS))
-    }
-
-    /// The agent's folder of releases, which the services' users can enter.
-    pub(super) fn of_releases(&self) -> PathBuf {
-        releases_folder(self.0.parent().expect("it is in the data folder"))
     }
 
     pub(super) fn of_try(&self, id: TaskId) -> TryFolder {

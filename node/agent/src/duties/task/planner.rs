@@ -1,7 +1,6 @@
 //! Plans a patch with the package worker, and works out what it means for the node's services.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,13 +29,11 @@ pub(crate) struct Planner {
     node: Arc<NodeContext>,
     services: Services,
     pub(super) folders: Folders,
-    /// Where a pack's `detect` can run.
-    scratch: PathBuf,
 }
 
 impl Planner {
     pub fn new(node: Arc<NodeContext>, services: Services, folder: &TaskFolder) -> Self {
-        Self { node, services, folders: folder.packages(), scratch: folder.of_releases() }
+        Self { node, services, folders: folder.packages() }
     }
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
@@ -192,7 +189,7 @@ impl Planner {
                 found.unit
             )
         };
-        match discover(&self.node, &self.scratch, is_at_risk).await {
+        match discover(&self.node, is_at_risk).await {
             Ok(found) => found.into_iter().filter(|it| it.group.is_empty()).map(warning).collect(),
             Err(why) => vec![format!("it is unknown whether a database without a group restarts: {why}")],
         }

@@ -43,12 +43,6 @@ use rollcall_ident::GroupName;
 use super::private::protect;
 use super::{DiskError, create_dir, remove_temporaries};
 
-/// The folder of the releases.
-#[must_use]
-pub fn releases_folder(data_dir: &Path) -> PathBuf {
-    data_dir.join("pkgs")
-}
-
 /// The folder of the tasks that take a turn.
 #[must_use]
 pub fn tasks_folder(data_dir: &Path) -> PathBuf {
@@ -109,7 +103,7 @@ impl Layout {
     /// The folder of releases.
     #[must_use]
     pub fn packages(&self) -> PathBuf {
-        releases_folder(&self.root)
+        self.root.join("pkgs")
     }
 
     /// The folder of services.

@@ -25,7 +25,7 @@ pub use files::{
 };
 pub use identity::{Identity, boot_id, machine_id};
 pub use journal::{Journal, JournalError, highest_fence, keep_highest_fence, read_state};
-pub use layout::{Layout, PATCH_RECORDS, ServiceLayout, patch_records, releases_folder, tasks_folder};
+pub use layout::{Layout, PATCH_RECORDS, ServiceLayout, patch_records, tasks_folder};
 pub use lock::{DataDirLock, LockError};
 pub use place::Place;
 pub use private::{append_private, protect, protect_service_files};

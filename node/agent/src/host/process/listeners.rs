@@ -36,11 +36,43 @@ pub fn listens(pid: u32) -> bool {
 /// `sockets` are in the network namespace of process `main`.
 fn listeners_among(main: u32, sockets: &BTreeMap<u64, PathBuf>) -> BTreeSet<SocketAddr> {
     let tables = TABLES.into_iter().filter(|(_, protocol)| sockets.values().any(|link| may_speak(link, protocol)));
-    let tables = tables.filter_map(|(table, _)| File::open(format!("/proc/{main}/net/{table}")).ok());
-    // The kernel lists all listeners before the connections, which may be many.
-    let rows = |table| BufReader::with_capacity(ROW_BYTES, table).lines().skip(1);
-    let listeners = tables.flat_map(|table| rows(table).map_while(|row| parse_listener(&row.ok()?)));
+    let listeners = tables.flat_map(|(table, _)| listeners_in(&format!("/proc/{main}/net/{table}")));
     listeners.filter(|(_, inode)| sockets.contains_key(inode)).map(|(address, _)| address).collect()
+}
+
+/// The address and the inode of each listener in a table. Without IPv6, the kernel has no table for it.
+fn listeners_in(table: &str) -> Vec<(SocketAddr, u64)> {
+    let Ok(table) = File::open(table) else { return Vec::new() };
+    // The kernel lists all listeners before the connections, which may be many.
+    BufReader::with_capacity(ROW_BYTES, table).lines().skip(1).map_while(|row| parse_listener(&row.ok()?)).collect()
+}
+
+/// The machine's listening TCP ports at one moment, without those in other network namespaces.
+#[derive(Debug)]
+pub struct ListeningPorts {
+    by_inode: BTreeMap<u64, u16>,
+}
+
+impl ListeningPorts {
+    /// Reads the kernel's tables. It connects to nothing.
+    #[must_use]
+    pub fn read() -> Self {
+        let listeners = TABLES.into_iter().flat_map(|(table, _)| listeners_in(&format!("/proc/self/net/{table}")));
+        Self { by_inode: listeners.map(|(address, inode)| (inode, address.port())).collect() }
+    }
+
+    /// Those of all processes.
+    #[must_use]
+    pub fn all(&self) -> BTreeSet<u16> {
+        self.by_inode.values().copied().collect()
+    }
+
+    /// Those of these processes.
+    #[must_use]
+    pub fn of(&self, pids: &[u32]) -> BTreeSet<u16> {
+        let sockets = pids.iter().copied().flat_map(sockets_of);
+        sockets.filter_map(|(inode, _)| self.by_inode.get(&inode).copied()).collect()
+    }
 }
 
 /// Whether the socket's protocol ends like this, as that of `MPTCPv6` does, or is unknown.
@@ -115,9 +147,13 @@ mod tests {
             std::thread::yield_now();
         }
         let found = listening_addresses(server.id());
+        let ports = ListeningPorts::read();
+        let ports_of_server = ports.of(&[server.id()]);
         server.kill().unwrap();
         server.wait().unwrap();
         assert_eq!(found, [address].into());
+        assert_eq!(ports_of_server, [address.port()].into());
+        assert!(ports.all().contains(&foreign.local_addr().unwrap().port()));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use crate::host::disk::Layout;
 use crate::host::task::spawn;
 use crate::program::pending::Looks;
 use crate::service::discovery::{Discovered, discover};
+use crate::service::sites::probe_sites;
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
 #[derive(Debug, Clone)]
@@ -65,9 +66,14 @@ impl Inspector {
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
         let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
         let node = Arc::clone(&self.node);
+        let contexts: Vec<_> = services.managed.values().map(|service| Arc::clone(service.context())).collect();
         spawn(async move {
+            if query.patch.is_some() || !query.packages.is_empty() {
+                // ORDER: first, so that the cluster has the new status when it shows the plan.
+                probe_sites(&contexts).await;
+            }
             if query.discover && inventory.managed {
-                match discover(&node, &layout.packages(), |_| true).await {
+                match discover(&node, |_| true).await {
                     Ok(found) => {
                         inventory.discovery =
                             Some(Discovery { services: found.into_iter().map(to_wire).collect(), has_links: true })

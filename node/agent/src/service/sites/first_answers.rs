@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::host::disk::{DiskError, read_sealed_text, seal_text, write_atomic};
 use crate::tools::site::{Answer, Site};
 
-/// The lowest status that means a fault of the server.
+/// The lowest status that is no success, that is an error, and that means a fault of the server.
+pub(super) const REDIRECT: u16 = 300;
+const ERROR: u16 = 400;
 const SERVER_ERROR: u16 = 500;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,10 +21,13 @@ pub(super) struct FirstAnswers {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct FirstAnswer {
+pub(crate) struct FirstAnswer {
     pub site: Site,
     status: u16,
-    pub verdict: Verdict,
+    pub(super) verdict: Verdict,
+    /// The turn installs packages. Its requests follow redirects, and a success must not become an error.
+    #[serde(default)]
+    is_strict: bool,
 }
 
 /// What the last request since the first one has found.
@@ -62,19 +67,55 @@ impl FirstAnswers {
         self.fence = fence.0;
         self.entries.retain(|entry| entry.verdict != Verdict::Passed);
         for (site, answer) in answers {
-            if let Answer::Status(status @ ..SERVER_ERROR) = *answer {
+            let is_required = self.entries.iter().any(|entry| entry.site == *site && entry.is_strict);
+            if let Some(first) = FirstAnswer::new(site, answer).filter(|_| !is_required) {
                 self.entries.retain(|entry| entry.site != *site);
-                self.entries.push(FirstAnswer { site: site.clone(), status, verdict: Verdict::NotAsked });
+                self.entries.push(first);
+            }
+        }
+    }
+
+    /// The sites whose answer is a redirect that no request has followed.
+    pub fn redirecting(&self) -> Vec<Site> {
+        let redirects = |entry: &&FirstAnswer| !entry.is_strict && (REDIRECT..ERROR).contains(&entry.status);
+        self.entries.iter().filter(redirects).map(|entry| entry.site.clone()).collect()
+    }
+
+    /// Makes the entries strict. `followed` are the answers behind the redirects.
+    pub fn make_strict(&mut self, followed: &[(Site, Answer)]) {
+        for entry in self.entries.iter_mut().filter(|entry| !entry.is_strict) {
+            match followed.iter().find(|(site, _)| *site == entry.site) {
+                Some((_, Answer::Status(status @ ..SERVER_ERROR))) => (entry.status, entry.is_strict) = (*status, true),
+                // The page behind the redirect is broken already.
+                Some(_) => {}
+                None => entry.is_strict = true,
             }
         }
     }
 }
 
 impl FirstAnswer {
+    /// `None` if the site is broken already.
+    fn new(site: &Site, answer: &Answer) -> Option<Self> {
+        let Answer::Status(status @ ..SERVER_ERROR) = *answer else { return None };
+        Some(Self { site: site.clone(), status, verdict: Verdict::NotAsked, is_strict: false })
+    }
+
+    /// For an answer behind the site's redirects.
+    pub fn strict(site: &Site, answer: &Answer) -> Option<Self> {
+        Some(Self { is_strict: true, ..Self::new(site, answer)? })
+    }
+
+    pub fn is_strict(&self) -> bool {
+        self.is_strict
+    }
+
     /// Sets the verdict, and describes a failure.
     pub fn compare(&mut self, answer: &Answer) -> Option<String> {
+        let limit = if self.is_strict && self.status < REDIRECT { ERROR } else { SERVER_ERROR };
         let failure = match answer {
-            Answer::Status(..SERVER_ERROR) | Answer::NotLocal => None,
+            Answer::Status(status) if *status < limit => None,
+            Answer::NotLocal => None,
             Answer::Status(status) => Some(format!("answers {status}")),
             Answer::Missing(why) => Some(format!("gives no answer: {why}")),
         };
@@ -108,6 +149,19 @@ mod tests {
         );
         first.begin_turn(Fence(2), &answers(&[502, 502, 502, 204]));
         assert_eq!(statuses(&first), [301, 499, 204]);
+    }
+
+    #[test]
+    fn success_must_not_become_an_error_in_a_turn_that_installs_packages() {
+        let mut first = FirstAnswers::default();
+        first.begin_turn(Fence(1), &answers(&[301, 302, 200, 401]));
+        assert_eq!(first.redirecting().len(), 2);
+        first.make_strict(&answers(&[200, 500]));
+        assert_eq!(statuses(&first), [200, 302, 200, 401]);
+        let fails = |entry: &mut FirstAnswer| entry.compare(&Answer::Status(404)).is_some();
+        assert_eq!(first.entries.iter_mut().map(fails).collect::<Vec<_>>(), [true, false, true, false]);
+        first.begin_turn(Fence(2), &answers(&[301, 404, 404, 404]));
+        assert_eq!(statuses(&first), [200, 200, 404, 404], "a retry requires the answers from before the damage");
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //!
 //! Each turn of the machine takes the first answers of all its services, between the drains and the work. The
 //! verification comes before the `undrain`, so it finds the sites in the same condition. A site that has stopped
-//! answering makes the health check critical. The cluster learns nothing else.
+//! answering makes the health check critical. The cluster learns nothing else. A turn that installs packages asks for
+//! more: see [`super::served`].
 //!
 //! # Invariants
 //! - The first answers are on disk before the turn's work begins.
@@ -11,6 +12,8 @@
 mod first_answers;
 
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::{Fence, GroupName, StableSort as _};
@@ -24,7 +27,8 @@ use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
 use crate::service::sample::{DETAIL_BYTES, Sample};
 use crate::tools::site::{Answer, MAX_SITES, Site};
-use first_answers::{FirstAnswer, FirstAnswers, Verdict};
+pub(crate) use first_answers::FirstAnswer;
+use first_answers::{FirstAnswers, REDIRECT, Verdict};
 
 /// BOUND: the wait for a first answer. A slower site is not judged.
 const FIRST_LIMIT: Duration = Duration::from_secs(5);
@@ -38,22 +42,66 @@ const GOOD_FOR: Duration = Duration::from_secs(5);
 /// Stores the first answers of all the node's services, once for each grant. It waits for a full disk, as the journal does.
 pub(crate) async fn store_first_answers(node: &NodeContext, fence: Fence) {
     let _asking = node.sites.asking.lock().await;
-    let services: Vec<ServiceSites> = node
-        .sequencer
-        .read(|sequence| sequence.members.iter().filter_map(|member| node.sites.of(&member.group)).collect());
-    for ServiceSites { sites, file } in services {
+    for ServiceSites { sites, file } in sites_of_services(node) {
         if FirstAnswers::load(&file).fence() == fence {
             continue;
         }
-        let answers = ask_all(sites, FIRST_LIMIT).await;
+        let answers = ask_all(sites.into_iter().take(MAX_SITES), &[], FIRST_LIMIT).await;
         for (site, answer) in &answers {
             tracing::info!(%fence, %site, ?answer, "first answer");
         }
-        let mut backoff = Backoff::standard();
-        while let Err(error) = FirstAnswers::update(&file, |first| first.begin_turn(fence, &answers)) {
-            tracing::error!(%error, "the turn waits for the disk");
-            tokio::time::sleep(backoff.next_delay()).await;
+        update_durably(&file, |first| first.begin_turn(fence, &answers)).await;
+    }
+}
+
+/// Makes the stored first answers of all the node's services strict.
+pub(super) async fn make_first_answers_strict(node: &NodeContext) {
+    let _asking = node.sites.asking.lock().await;
+    for ServiceSites { sites, file } in sites_of_services(node) {
+        let followed = ask_all(FirstAnswers::load(&file).redirecting(), &sites, FIRST_LIMIT).await;
+        update_durably(&file, |first| first.make_strict(&followed)).await;
+    }
+}
+
+/// The strict first answers of a proxy that no health check covers.
+pub(super) async fn strict_first_answers(sites: &[Site]) -> Vec<FirstAnswer> {
+    let answers = ask_all(sites.iter().take(MAX_SITES).cloned(), sites, FIRST_LIMIT).await;
+    for (site, answer) in &answers {
+        tracing::info!(%site, ?answer, "first answer");
+    }
+    answers.iter().filter_map(|(site, answer)| FirstAnswer::strict(site, answer)).collect()
+}
+
+/// Asks the sites again. `known` are all that the proxy has.
+pub(super) async fn later_answers(entries: &[FirstAnswer], known: &[Site]) -> Vec<(Site, Answer)> {
+    let sites = |is_strict| entries.iter().filter(move |it| it.is_strict() == is_strict).map(|it| it.site.clone());
+    let (strict, others): (Vec<Site>, Vec<Site>) = (sites(true).collect(), sites(false).collect());
+    let (strict, others) = tokio::join!(ask_all(strict, known, LATER_LIMIT), ask_all(others, &[], LATER_LIMIT));
+    [strict, others].concat()
+}
+
+/// Finds out for a plan whether any site of each service gives a page. An error or a demand for a password proves little.
+pub(crate) async fn probe_sites(services: &[Arc<ServiceContext>]) {
+    for context in services {
+        let Some(ServiceSites { sites, .. }) = context.node.sites.of(&context.group) else { continue };
+        let answers = ask_all(sites.iter().take(MAX_SITES).cloned(), &sites, FIRST_LIMIT).await;
+        let gives_a_page = answers.iter().any(|(_, answer)| matches!(answer, Answer::Status(..REDIRECT)));
+        if context.node.sites.note_probe(&context.group, gives_a_page) {
+            // A check that hangs only delays the new status.
+            let _ = tokio::time::timeout(FIRST_LIMIT, context.fresh_checks.take()).await;
         }
+    }
+}
+
+fn sites_of_services(node: &NodeContext) -> Vec<ServiceSites> {
+    node.sequencer.read(|sequence| sequence.members.iter().filter_map(|it| node.sites.of(&it.group)).collect())
+}
+
+async fn update_durably(file: &Path, change: impl Fn(&mut FirstAnswers)) {
+    let mut backoff = Backoff::standard();
+    while let Err(error) = FirstAnswers::update(file, &change) {
+        tracing::error!(%error, "the turn waits for the disk");
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 
@@ -69,7 +117,7 @@ impl SiteChecks {
         if !matches!(sample.health, Health::Healthy | Health::Warning) {
             return;
         }
-        let sites = sample.sites.iter().take(MAX_SITES).cloned().collect();
+        let sites = sample.sites.clone();
         context.node.sites.set(&context.group, ServiceSites { sites, file: context.layout.site_answers() });
         let failures = loop {
             if let Some(failures) = self.find_failures(&sample.sites, context).await {
@@ -102,8 +150,8 @@ impl SiteChecks {
         };
         let is_asked =
             |entry: &&FirstAnswer| is_kept(entry) && named.contains(&entry.site) && self.is_due(entry, period);
-        let due: Vec<Site> = stored.entries.iter().filter(is_asked).map(|entry| entry.site.clone()).collect();
-        let answers = ask_all(due, LATER_LIMIT).await;
+        let due: Vec<FirstAnswer> = stored.entries.iter().filter(is_asked).cloned().collect();
+        let answers = later_answers(&due, named).await;
         if period_now() != period || FirstAnswers::load(&file) != stored {
             return None;
         }
@@ -168,12 +216,13 @@ impl Period {
     }
 }
 
-/// Asks the sites side by side, and sorts the answers by site.
-async fn ask_all(sites: Vec<Site>, limit: Duration) -> Vec<(Site, Answer)> {
-    let mut requests = JoinSet::new();
+/// Asks the sites side by side, and sorts the answers by site. It follows redirects to the `known` sites.
+async fn ask_all(sites: impl IntoIterator<Item = Site>, known: &[Site], limit: Duration) -> Vec<(Site, Answer)> {
+    let (mut requests, known) = (JoinSet::new(), Arc::<[Site]>::from(known));
     for site in sites {
+        let known = Arc::clone(&known);
         requests.spawn(async move {
-            let answer = site.ask(limit).await;
+            let answer = site.ask(limit, &known).await;
             (site, answer)
         });
     }

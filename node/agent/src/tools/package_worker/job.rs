@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use rollcall_packages::{
-    CheckTime, Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish,
+    CheckTime, Container, Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish,
 };
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +61,10 @@ pub enum Question {
     CheckPatch(Folders, RestartRules),
     /// Gives a [`rollcall_packages::UnitVerdict`] on the units that ran before a patch, except these.
     CheckUnits(Folders, CheckTime, Vec<String>),
+    /// Gives a [`rollcall_packages::Workload`].
+    Workload,
+    /// Gives what is wrong with each of these containers, if anything.
+    CheckContainers(Vec<Container>, CheckTime),
     /// Removes the downloads, and gives `()`.
     DiscardPatch(Folders),
     /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches,

@@ -73,6 +73,10 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::CheckUnits(folders, time, of_groups)) => {
             print_json(&folders.check_running_units(time, &of_groups)?)
         }
+        Job::Answer(Question::Workload) => print_json(&rollcall_packages::workload()?),
+        Job::Answer(Question::CheckContainers(noted, time)) => {
+            print_json(&rollcall_packages::container_problems(&noted, time))
+        }
         Job::Answer(Question::DiscardPatch(folders)) => print_json(&Transactions::open(folders)?.discard_patch()?),
         Job::Patch { folders, occasion, units } => install_patch(folders, &occasion, &units),
         Job::Answer(Question::Pending(folders, spared)) => {

@@ -76,7 +76,9 @@ impl TaskRunner {
             self.say(order.id, "the packages are installed, and the rest needs a turn that covers more");
             let groups = planner.with_dependents(stale.groups).into_iter().collect();
             let rest = PatchPlan { groups, restarted_units: Vec::new(), ..plan };
-            return self.ask_for_further_turn(order, rest).await;
+            let event = self.ask_for_further_turn(order, rest).await?;
+            self.await_served_before_further_turn(order).await;
+            return Ok(event);
         }
         let plan = plan.with_kernels(check.wanted_kernel.as_deref(), &check.running_kernel);
         if !listed_units.is_empty() {

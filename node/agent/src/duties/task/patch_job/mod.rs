@@ -117,6 +117,9 @@ impl TaskRunner {
             }
             return Some(self.ask_for_further_turn(order, plan).await.unwrap_or_else(failed));
         }
+        if let Err(why) = self.unless_outdated(action, self.note_served(order)).await? {
+            return Some(failed(not_prepared(why)));
+        }
         if let Err(error) = self.prepare_installation(order, job) {
             return Some(failed(not_prepared(error)));
         }

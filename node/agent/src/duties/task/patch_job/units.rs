@@ -1,10 +1,17 @@
-//! Checks that the units which ran before a patch still run, for the cluster or before the patch reports its end.
+//! Checks that the machine serves what it served before a patch, for the cluster or before the patch reports its end.
 
+use std::time::Duration;
+
+use rollcall_ident::RolloutId;
 use rollcall_packages::CheckTime;
 use rollcall_steps::{TaskFailure, TaskFault, TaskOrder};
 
 use crate::duties::task::TaskRunner;
-use crate::tools::unit_check::{UnitsFailure, begin_soak, check_units};
+use crate::service::served::{MachineCheck, note_served};
+use crate::tools::unit_check::{UnitsFailure, begin_soak};
+
+/// BOUND: the wait within one request of the cluster, which gives up after five minutes.
+const LONGEST_ANSWER: Duration = Duration::from_secs(240);
 
 fn task_failure(UnitsFailure { detail, output }: UnitsFailure) -> TaskFailure {
     TaskFailure { output, ..TaskFailure::new(TaskFault::UnitFailed, detail) }
@@ -23,7 +30,8 @@ impl TaskRunner {
                 if check.is_in_turn && self.has_left_updates_out() {
                     self.node.look_timing.until_reported().await;
                 }
-                self.check_units(time).await
+                let limit = self.node.serving_deadline.min(LONGEST_ANSWER);
+                self.machine_check(check.id.rollout, time).run(limit).await.map_err(task_failure)
             };
             tokio::select! {
                 () = withdrawn => {}
@@ -36,15 +44,35 @@ impl TaskRunner {
         self.planner().folders.prepared_patch().is_ok_and(|patch| patch.is_some_and(|it| !it.left_out.is_empty()))
     }
 
+    /// Call it after the drains, and before the installation.
+    pub(super) async fn note_served(&self, order: &TaskOrder) -> Result<(), String> {
+        let (planner, rollout) = (self.planner(), order.id.rollout.to_string());
+        for unknown in note_served(&self.node, &planner.folders, rollout, &planner.started_units()).await? {
+            self.say(order.id, &unknown);
+        }
+        Ok(())
+    }
+
     /// Begins the units' soak, after the restarts or the reboot. A cluster that asks for no check gets its result now.
     pub(super) async fn soak_units(&self, order: &TaskOrder) -> Result<(), TaskFailure> {
         begin_soak(self.folder.packages(), order.id.rollout.to_string()).await.map_err(task_failure)?;
-        if order.checks_units { Ok(()) } else { self.check_units(CheckTime::InTurn).await }
+        let (check, deadline) = (self.machine_check(order.id.rollout, CheckTime::InTurn), self.node.serving_deadline);
+        if !order.checks_units {
+            return check.run(deadline).await.map_err(task_failure);
+        }
+        check.give_time(deadline.saturating_sub(LONGEST_ANSWER)).await;
+        Ok(())
     }
 
-    async fn check_units(&self, time: CheckTime) -> Result<(), TaskFailure> {
+    /// Keeps the turn while a container, a port or a site is missing. The cluster may check only after the further turn.
+    pub(super) async fn await_served_before_further_turn(&self, order: &TaskOrder) {
+        let check = self.machine_check(order.id.rollout, CheckTime::InTurn);
+        check.give_time(self.node.serving_deadline.min(LONGEST_ANSWER)).await;
+    }
+
+    fn machine_check(&self, rollout: RolloutId, time: CheckTime) -> MachineCheck<'_> {
         let planner = self.planner();
-        let of_groups = [planner.units(), planner.started_units()].concat();
-        check_units(self.folder.packages(), time, of_groups).await.map_err(task_failure)
+        let units_of_groups = [planner.units(), planner.started_units()].concat();
+        MachineCheck { node: &self.node, folders: planner.folders, rollout: rollout.to_string(), time, units_of_groups }
     }
 }

@@ -34,6 +34,8 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
         labels: BTreeMap::new(),
         units: Default::default(),
         spared_units: Vec::new(),
+        serving_deadline: LIMIT,
+        script_folder: layout.packages(),
         rebooter: Rebooter::new(Vec::new(), Millis(0), Millis(0)),
         outbox: Outbox::default(),
         fence: FenceFloor::default(),

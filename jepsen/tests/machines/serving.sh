@@ -1,0 +1,214 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
+# A turn ends when the machine serves what it served, as cases for `run_cases` on m1 and m2. `shorten_deadline` comes first.
+# shellcheck source=/dev/null
+. whole-machine.sh
+SERVED_FILE=/var/lib/rollcall-node/tasks/packages/served.json
+PORT_CASES="shorten_deadline next_machine_waits_for_a_late_port lost_port_fails_the_patch_and_its_retry
+    lost_port_fails_the_upgrade_of_a_neighbour moving_ports_and_drained_units_are_no_failure"
+SITE_CASES="shorten_deadline apache_with_a_broken_php_fails_the_patch nginx_must_keep_its_pages_with_and_without_a_group
+    plan_claims_no_check_of_a_site_that_wants_a_password"
+CONTAINER_CASES="shorten_deadline start_containers containers_that_come_and_go_are_no_failure
+    container_must_get_its_health_back broken_runtime_stops_the_patch_at_the_first_reboot"
+
+shorten_deadline() {
+    local machine
+    cp serving/listen.pl "$SITE/shared"
+    for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
+}
+
+# add_listener MACHINE NAME LIBRARY SCRIPT: the unit loads the library, and its script may call `listen PORT`.
+add_listener() {
+    printf '%s\n' 'listen() { exec perl /mnt/listen.pl "$@"; }' "$4" >"$SITE/shared/$2.sh"
+    add_unit "$1" "$2" "Environment=LD_PRELOAD=/usr/lib/$3.so" "ExecStart=/bin/sh /mnt/$2.sh"
+}
+
+listens() { grep -qE ":$(printf %04X $2) 0+:0000 0A" <(on "$1" cat /proc/net/tcp); }
+
+# patch_fails PATTERN ARGUMENT…
+patch_fails() {
+    start_patch "${@:2}"
+    answers 1 "$1" rollout status "$patch" --watch --fail-on-pause
+}
+
+# withdraw_patch LIBRARY: ends the failed patch, and takes its version off the source.
+withdraw_patch() {
+    rollcall rollout stop "$patch"
+    withdraw "$1" 2
+}
+
+next_machine_waits_for_a_late_port() {
+    local machine
+    pending_library liblate "$MEMBERS"
+    for machine in $MEMBERS; do
+        add_listener $machine late liblate '[ ! -e /mnt/late ] || { echo down >>/mnt/late; sleep 14; echo up >>/mnt/late; }; listen 8001'
+        eventually listens $machine 8001
+    done
+    touch "$SITE/shared/late"
+    answers 0 succeeded patch --yes
+    expect 'down up down up' xargs -a "$SITE/shared/late"
+    is_false test -e "$SITE/shared/connections"
+    for machine in $MEMBERS; do remove_unit $machine late; done
+}
+
+lost_port_fails_the_patch_and_its_retry() {
+    local failure='deaf.service listened on port 8002 before the turn*quitter.service listened on port 8003*serving_deadline of 20s'
+    pending_library libdeaf m2 '[ -z "$2" ] || touch /mnt/deaf'
+    add_listener m2 deaf libdeaf '[ ! -e /mnt/deaf ] || exec sleep infinity; listen 8002'
+    add_listener m2 quitter libdeaf '[ ! -e /mnt/deaf ] || exit 0; listen 8003'
+    eventually listens m2 8002
+    eventually listens m2 8003
+    patch_fails "$failure"
+    cut_power m2
+    boot m2
+    expect_nodes 2
+    rollcall rollout retry "$patch"
+    answers 1 "$failure*rm $SERVED_FILE" rollout status "$patch" --watch --fail-on-pause
+    on m2 rm $SERVED_FILE
+    rollcall rollout retry "$patch"
+    answers 0 succeeded rollout status "$patch" --watch --fail-on-pause
+    remove_unit m2 deaf quitter
+}
+
+lost_port_fails_the_upgrade_of_a_neighbour() {
+    daemon shop 1
+    library libshop 1
+    install_shipped m2 shop libshop
+    adopt_unit shop m2 shop shop
+    add_listener m2 admin libshop 'perl /mnt/listen.pl 8004 & echo $! >/run/admin.pid; exec sleep infinity'
+    eventually listens m2 8004
+    daemon shop 2 'kill "$(cat /run/admin.pid)" || :'
+    answers 1 "admin.service listened on port 8004 before the turn" upgrade shop --yes
+    rollcall rollback shop --yes
+    withdraw shop 2
+    remove_unit m2 admin
+}
+
+moving_ports_and_drained_units_are_no_failure() {
+    daemon front 1
+    pending_library libmoving m2 '[ -z "$2" ] || touch /run/reboot-required'
+    install_shipped m2 front
+    on m2 systemctl --quiet enable --now front
+    add_listener m2 moving libmoving 'listen 0'
+    add_listener m2 guest libmoving '[ -e /mnt/drained ] || perl /mnt/listen.pl 8005 & exec sleep infinity'
+    add_listener m2 manual libmoving 'listen 8006'
+    on m2 systemctl --quiet disable manual
+    answers 0 healthy adopt front --nodes m2 --package front --unit front.service --yes \
+        --drain 'touch /mnt/drained; systemctl restart guest' --undrain 'rm /mnt/drained; systemctl restart guest'
+    hurry front
+    eventually listens m2 8005
+    answers 0 succeeded patch --yes
+    eventually listens m2 8005
+    is_false listens m2 8006
+    remove_unit m2 moving guest
+}
+
+status_of() { curl -sL --noproxy '*' -o /dev/null -w '%{http_code}' "http://10.0.0.${1#m}:$2/"; }
+
+apache_with_a_broken_php_fails_the_patch() {
+    local machine version extension=php8.4-mbstring
+    install_from_debian "$MEMBERS" apache2 php8.4-fpm $extension
+    for machine in $MEMBERS; do
+        mkdir "$SITE/$machine/var/www/shop"
+        echo '<?php echo mb_strlen("shop");' >"$SITE/$machine/var/www/shop/index.php"
+        printf '%s\n' '<VirtualHost *:80>' 'ServerName shop.example' 'DocumentRoot /var/www/shop' '</VirtualHost>' \
+            '<VirtualHost *:80>' 'ServerName broken.example' 'Redirect 503 /' '</VirtualHost>' \
+            >"$SITE/$machine/etc/apache2/sites-enabled/shop.conf"
+    done
+    on_each "$MEMBERS" sh -ec 'a2enmod -q proxy_fcgi; a2enconf -q php8.4-fpm; systemctl restart php8.4-fpm apache2' >/dev/null
+    answers 0 succeeded patch --nodes m2 --reboot always --yes
+    version=$(installed_version m2 $extension)
+    publish_copies "$version+1" "sed -i '/^Depends:/s/+1)/)/g' DEBIAN/control; truncate -s 0 usr/lib/php/*/mbstring.so" $extension
+    patch_fails 'apache2.service: http://shop.example/ at 127.0.0.1:80 answered 200 before the turn, and now answers 500'
+    expect "$version" installed_version m1 $extension
+    rollcall rollout stop "$patch"
+    rm "$SITE/apt/$extension"_*+1_*
+    index_packages
+    on_each "$MEMBERS" systemctl --quiet disable --now apache2 php8.4-fpm
+}
+
+# breaks_site NAME PATTERN: an update makes the file /run/NAME, which nginx reads at each request.
+breaks_site() {
+    pending_library "lib$1$round" m2 "[ -z \"\$2\" ] || touch /run/$1"
+    patch_fails "$2"
+    on m2 rm "/run/$1"
+    withdraw_patch "lib$1$round"
+}
+
+nginx_must_keep_its_pages_with_and_without_a_group() {
+    local round
+    install_from_debian m2 nginx
+    cat >"$SITE/m2/etc/nginx/sites-available/default" <<'CONFIG'
+server { listen 8081; if (-f /run/gone) { return 404; } return 200; }
+server { listen 8082; return 302 http://$host:8083/login; }
+server { listen 8083; location = /login { if (-f /run/crash) { return 500; } return 200; } location / { return 403; } }
+CONFIG
+    on m2 systemctl restart nginx
+    for round in alone grouped; do
+        breaks_site gone 'http://127.0.0.1:8081/ answered 200 before the turn, and now answers 404'
+        breaks_site crash 'http://127.0.0.1:8082/ answered 200 before the turn, and now answers 500'
+        [ $round = alone ] || break
+        answers 0 healthy adopt nginx --nodes m2 --pack nginx --yes
+        printf '%s\n' '[group]' 'name = "nginx.default"' '[policy]' 'min_healthy_time = "1s"' 'healthy_deadline = "20s"' | rollcall group apply -f -
+    done
+    eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list
+    answers 0 succeeded run --group nginx --yes -- touch /run/gone
+    on m2 rm /run/gone
+}
+
+plan_claims_no_check_of_a_site_that_wants_a_password() {
+    local plan=(patch --dry-run --nodes m2 --reboot always)
+    answers 0 "nginx.default: *verified by the sites" "${plan[@]}"
+    echo 'server { listen 8081; return 401; }' >"$SITE/m2/etc/nginx/sites-available/default"
+    on m2 systemctl restart nginx
+    expect_not '*verified by the sites*' rollcall "${plan[@]}"
+}
+
+# run_container MACHINE NAME OPTION…: it runs the machine's own `sleep`.
+run_container() { on "$1" podman run --quiet --detach --name "$2" "${@:3}" --rootfs /srv/image /usr/bin/sleep infinity >/dev/null; }
+
+start_containers() {
+    local machine
+    install_from_debian "$MEMBERS" podman crun
+    for machine in $MEMBERS; do
+        mkdir -p "$SITE/$machine"/srv/image/{usr,mnt}
+        ln -s usr/bin usr/lib usr/lib64 "$SITE/$machine/srv/image"
+        printf '%s\n' '[storage]' 'driver = "vfs"' 'runroot = "/run/containers/storage"' 'graphroot = "/var/lib/containers/storage"' \
+            >"$SITE/$machine/etc/containers/storage.conf"
+        printf '%s\n' '[containers]' 'keyring = false' 'pids_limit = 0' 'netns = "host"' 'default_sysctls = []' 'default_ulimits = []' \
+            'volumes = ["/usr:/usr:ro", "/mnt:/mnt:ro"]' '[engine]' 'stop_timeout = 1' >"$SITE/$machine/etc/containers/containers.conf"
+        on $machine systemctl --quiet enable podman-restart
+        run_container $machine shop --restart always --health-cmd '[ ! -e /mnt/sick ]' --health-interval 1s --health-retries 1
+        add_unit $machine worker Environment=PODMAN_SYSTEMD_UNIT=%n \
+            'ExecStart=/usr/bin/podman run --replace --name worker --rootfs /srv/image /usr/bin/sleep infinity' 'ExecStop=/usr/bin/podman stop worker' \
+            SuccessExitStatus=137
+    done
+    for machine in $MEMBERS; do eventually expect healthy on $machine podman inspect --format '{{.State.Health.Status}}' shop; done
+}
+
+containers_that_come_and_go_are_no_failure() {
+    run_container m2 passing --rm
+    run_container m2 pod --restart unless-stopped --label io.kubernetes.pod.name=pod
+    pending_library libboot m2 '[ -z "$2" ] || { podman rm --force pod; touch /run/reboot-required; }'
+    answers 0 succeeded patch --yes
+    expect 'shop worker' eval "on m2 podman ps --format '{{.Names}}' | sort | xargs"
+    expect 'shop:true worker:false' eval "jq -r '.containers[] | \"\(.name):\(.is_healthy)\"' $SITE/m2$SERVED_FILE | sort | xargs"
+}
+
+container_must_get_its_health_back() {
+    pending_library libsick m2 '[ -z "$2" ] || { touch /mnt/sick; podman healthcheck run shop || :; }'
+    patch_fails 'the podman container shop ran before the turn, and now its health is unhealthy'
+    rm "$SITE/shared/sick"
+    rollcall rollout retry "$patch"
+    answers 0 succeeded rollout status "$patch" --watch --fail-on-pause
+}
+
+broken_runtime_stops_the_patch_at_the_first_reboot() {
+    local boot machine
+    for machine in $MEMBERS; do remove_unit $machine worker; done
+    boot=$(boot_id m1)
+    pending_library libruntime "$MEMBERS" '[ -z "$2" ] || { ln -sf false /usr/bin/crun; touch /run/reboot-required; }'
+    patch_fails 'the podman container shop ran before the turn, and now'
+    expect "$boot" boot_id m1
+    expect shop on m1 podman ps --format '{{.Names}}'
+}

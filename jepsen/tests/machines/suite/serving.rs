@@ -1,0 +1,23 @@
+//! A turn ends when the machine serves what it served. The cases are in `serving.sh`.
+
+use super::systemd_machines::SystemdMachines;
+use super::tasks::machines_offering;
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn turn_waits_for_the_fixed_ports() {
+    SystemdMachines::start().run(". serving.sh; run_cases apt 'm1 m2' $PORT_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn turn_waits_for_the_sites_of_apache_and_nginx() {
+    machines_offering(&["apache2", "nginx", "php8.4-fpm", "php8.4-mbstring"])
+        .run(". serving.sh; run_cases apt 'm1 m2' $SITE_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn turn_waits_for_the_containers_of_podman() {
+    machines_offering(&["podman", "crun"]).run(". serving.sh; run_cases apt 'm1 m2' $CONTAINER_CASES");
+}

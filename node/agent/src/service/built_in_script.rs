@@ -1,0 +1,74 @@
+//! Runs code that is built into the agent for a unit that may have no group, with the environment of a pack's hooks.
+
+use std::fs;
+use std::os::unix::fs::chown;
+use std::time::Duration;
+
+use rollcall_release::UnpackedPack;
+use rollcall_steps::Hook;
+
+use crate::context::node::NodeContext;
+use crate::context::service::new_token;
+use crate::host::process::Account;
+use crate::host::systemd::UnitState;
+use crate::tools::hooks::{HookEnd, HookEnvironment, HookReason, HookRun, Worker};
+use crate::tools::releases::HookConfig;
+
+/// BOUND: one run.
+const LIMIT: Duration = Duration::from_secs(20);
+
+/// What runs.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Script {
+    /// The pack's hook `detect`.
+    Detect,
+    /// This text for `sh`, which may load the pack's files.
+    Text(&'static str),
+}
+
+/// Unpacks the pack, and runs the script as `user`, or else as the agent's user.
+///
+/// # Errors
+/// The pack can't be written.
+pub(super) async fn run_for_unit(
+    node: &NodeContext,
+    pack: &str,
+    script: Script,
+    unit: &UnitState,
+    user: Option<Account>,
+) -> Result<HookEnd, String> {
+    let unpack = || {
+        let unpacked = UnpackedPack::write(pack, &node.script_folder)?;
+        fs::create_dir(unpacked.path().join("data"))?;
+        fs::write(unpacked.path().join("config"), "")?;
+        user.iter().try_for_each(|it| chown(unpacked.path().join("data"), Some(it.uid), Some(it.gid)))?;
+        Ok::<_, std::io::Error>(unpacked)
+    };
+    let unpacked =
+        unpack().map_err(|error| format!("can't write the pack into {}: {error}", node.script_folder.display()))?;
+    let folder = unpacked.path();
+    let environment = HookEnvironment {
+        group: "discovered.default".parse().expect("this is a group's name"),
+        node: node.name.clone(),
+        data_dir: folder.join("data"),
+        config: HookConfig { file: folder.join("config"), table: toml::Table::new() },
+        config_types: Default::default(),
+        status_file: folder.join("data/status"),
+        package_path: folder.to_owned(),
+        release: rollcall_ident::ReleaseIdent::PLACEHOLDER.to_owned(),
+        unit: unit.id.parse().ok(),
+        unit_command: unit.command.clone(),
+        pid: Some(unit.main_pid),
+        reason: HookReason::Start,
+        step: None,
+        is_in_turn: false,
+    };
+    let (path, worker) = match script {
+        Script::Detect => (folder.join("hooks/detect"), None),
+        Script::Text(text) => {
+            ("/bin/sh".into(), Some(Worker { arguments: vec!["-c".to_owned(), text.to_owned()], input: None }))
+        }
+    };
+    let (hook, log, folder, token) = (Hook::Detect, folder.join("log"), folder.to_owned(), new_token());
+    Ok(HookRun { hook, path, folder, environment, timeout: LIMIT, user: Ok(user), log, token, worker }.run().await)
+}

@@ -1,0 +1,214 @@
+//! Notes what the machine serves before a patch or a package upgrade, and checks that all of it is back: its units, its
+//! containers, its fixed ports and its sites. The sites of a group are judged by its health check, with the same rule.
+//!
+//! # Invariants
+//! - The note is on disk after the drains and before the installation, so what a drain has ended does not count.
+//! - What has not come back stays required in each retry of the rollout.
+//! - Nothing connects to a port, unless a proxy's configuration declares it as HTTP.
+
+mod ports;
+mod proxies;
+mod record;
+
+use std::path::Path;
+use std::time::Duration;
+
+use rollcall_ident::Millis;
+use rollcall_packages::{CheckTime, Folders, Workload, has_quit_after_new_start};
+use tokio::time::Instant;
+
+use super::sites::{later_answers, make_first_answers_strict, strict_first_answers};
+use crate::context::node::NodeContext;
+use crate::host::backoff::Backoff;
+use crate::host::process::ListeningPorts;
+use crate::host::systemd::{Bus, is_running, until_booted};
+use crate::host::task::spawn_blocking;
+use crate::tools::package_worker::{Question, ask};
+use crate::tools::unit_check::{UnitsFailure, check_units};
+use ports::FixedPorts;
+use record::{Proxy, Served, file_in};
+
+/// BOUND: one look at the units and the containers.
+const LOOK_LIMIT: Duration = Duration::from_secs(120);
+
+/// BOUND: the wait for the containers of a finished machine, which may be restarting for another cause.
+const LATER_LIMIT: Duration = Duration::from_secs(60);
+
+/// The kernel announces no new listener, and a site no recovery. So the agent looks again after these delays.
+const FIRST_DELAY: Duration = Duration::from_millis(250);
+const LONGEST_DELAY: Duration = Duration::from_secs(2);
+
+/// BOUND: the missing things that a failure names.
+const MAX_NAMED: usize = 3;
+
+/// Notes what the machine serves now, without the `unchecked` units. Returns what stays unknown, and is thus not checked.
+///
+/// # Errors
+/// systemd can't be asked, or the note can't be stored.
+pub(crate) async fn note_served(
+    node: &NodeContext,
+    folders: &Folders,
+    rollout: String,
+    unchecked: &[String],
+) -> Result<Vec<String>, String> {
+    make_first_answers_strict(node).await;
+    if !is_running() {
+        return Ok(Vec::new());
+    }
+    let failed = |why: String| format!("can't note what the machine serves: {why}");
+    let Workload { units, mut containers, mut unknown } = ask(Question::Workload, LOOK_LIMIT).await.map_err(failed)?;
+    containers.retain(|container| container.unit.as_ref().is_none_or(|unit| !unchecked.contains(unit)));
+    let mut served = Served { rollout, containers, ..Served::default() };
+    let (fixed_ports, mut bus) = (FixedPorts::read(), Bus::default());
+    for unit in units.iter().filter(|unit| !unchecked.contains(&unit.name)) {
+        served.invocations.insert(unit.name.clone(), unit.invocation.clone());
+        let ports = fixed_ports.of(unit);
+        if !ports.is_empty() {
+            served.ports.insert(unit.name.clone(), ports);
+        }
+        match proxies::sites_of(node, &mut bus, unit).await {
+            Ok(sites) if sites.is_empty() => {}
+            Ok(sites) => {
+                let first_answers = strict_first_answers(&sites).await;
+                served.proxies.insert(unit.name.clone(), Proxy { sites, first_answers });
+            }
+            Err(why) => unknown.push(format!("the sites of {} are unknown: {why}", unit.name)),
+        }
+    }
+    let file = file_in(folders);
+    // A damaged note has failed the earlier try, and this one replaces it.
+    served.inherit(Served::load(&file).unwrap_or_default().unwrap_or_default());
+    served.store(&file).map_err(failed)?;
+    Ok(unknown)
+}
+
+/// One check of a machine, after the restarts or the reboot of a rollout.
+pub(crate) struct MachineCheck<'a> {
+    pub node: &'a NodeContext,
+    pub folders: Folders,
+    pub rollout: String,
+    pub time: CheckTime,
+    /// The units that have health checks. Their ports and containers count all the same.
+    pub units_of_groups: Vec<String>,
+}
+
+impl MachineCheck<'_> {
+    /// Waits up to `limit` until everything is back. A broken unit ends the wait at once.
+    ///
+    /// # Errors
+    /// Something is not back, or the check has no result.
+    pub async fn run(&self, limit: Duration) -> Result<(), UnitsFailure> {
+        let limit = if self.time == CheckTime::Later { limit.min(LATER_LIMIT) } else { limit };
+        let units = || check_units(self.folders.clone(), self.time, self.units_of_groups.clone());
+        let ((), has_waited) = tokio::try_join!(units(), self.await_served(limit))?;
+        // A unit may have crashed meanwhile.
+        if has_waited { units().await } else { Ok(()) }
+    }
+
+    /// Waits up to `limit` for the containers, ports and sites, and leaves the verdict to a later [`Self::run`].
+    pub async fn give_time(&self, limit: Duration) {
+        if !limit.is_zero() {
+            let _ = self.await_served(limit).await;
+        }
+    }
+
+    /// Returns whether anything was missing at first.
+    async fn await_served(&self, limit: Duration) -> Result<bool, UnitsFailure> {
+        let (file, deadline) = (file_in(&self.folders), Instant::now() + limit);
+        let unknown = |why: String| failure(&format!("can't compare the machine with {}: {why}", file.display()));
+        let Some(mut served) = Served::load(&file).map_err(unknown)?.filter(|it| it.rollout == self.rollout) else {
+            return Ok(false);
+        };
+        until_booted().await;
+        let (mut open, mut backoff) = (served.clone(), Backoff::new(FIRST_DELAY, LONGEST_DELAY));
+        if self.time == CheckTime::Later {
+            // By now, somebody may have changed a port or a site on purpose.
+            open = Served { containers: open.containers, ..Served::default() };
+        }
+        let mut has_waited = false;
+        loop {
+            let missing = self.find_missing(&mut open).await.map_err(unknown)?;
+            // A person who removes the note accepts what is missing.
+            if !file.exists() {
+                return Ok(has_waited);
+            } else if missing.is_empty() {
+                break;
+            } else if Instant::now() >= deadline {
+                return Err(self.describe(&missing, &file));
+            } else if !std::mem::replace(&mut has_waited, true) {
+                tracing::info!(rollout = self.rollout, "waiting, because {}", missing[0]);
+            }
+            tokio::time::sleep_until(deadline.min(Instant::now() + backoff.next_delay())).await;
+        }
+        if self.time == CheckTime::InTurn && !std::mem::replace(&mut served.was_back, true) {
+            served.store(&file).map_err(unknown)?;
+        }
+        Ok(has_waited)
+    }
+
+    /// Describes each thing that is not back. It removes the sites that have answered, so that they get no further request.
+    async fn find_missing(&self, open: &mut Served) -> Result<Vec<String>, String> {
+        let mut missing: Vec<(Option<&String>, String)> = Vec::new();
+        if !open.containers.is_empty() {
+            let question = Question::CheckContainers(open.containers.clone(), self.time);
+            let problems: Vec<Option<String>> = ask(question, LOOK_LIMIT).await?;
+            for (container, problem) in open.containers.iter().zip(problems) {
+                let before = format!("the {} container {} ran before the turn", container.runtime, container.name);
+                missing.extend(problem.map(|now| (container.unit.as_ref(), format!("{before}, and now {now}"))));
+            }
+        }
+        let listening = if open.ports.is_empty() { Default::default() } else { ListeningPorts::read().all() };
+        for (unit, ports) in &open.ports {
+            let lost = |port| format!("{unit} listened on port {port} before the turn, and now nothing does");
+            missing.extend(ports.difference(&listening).map(|port| (Some(unit), lost(port))));
+        }
+        for (unit, Proxy { sites, first_answers }) in &mut open.proxies {
+            let answers = later_answers(first_answers, sites).await;
+            first_answers.retain_mut(|first| {
+                let answer = answers.iter().find(|(site, _)| *site == first.site);
+                let problem = answer.and_then(|(_, answer)| first.compare(answer));
+                problem.map(|problem| missing.push((Some(unit), format!("{unit}: {problem}")))).is_some()
+            });
+        }
+        let (mut bus, mut required) = (Bus::default(), Vec::new());
+        for (unit, text) in missing {
+            match unit {
+                Some(unit) if is_switched_off(&mut bus, unit, open.invocations.get(unit)).await => {}
+                _ => required.push(text),
+            }
+        }
+        Ok(required)
+    }
+
+    fn describe(&self, missing: &[String], file: &Path) -> UnitsFailure {
+        let mut named = missing[..missing.len().min(MAX_NAMED)].join("; ");
+        if missing.len() > MAX_NAMED {
+            named = format!("{named}; {} more are missing", missing.len() - MAX_NAMED);
+        }
+        let waited = match self.time {
+            CheckTime::InTurn => {
+                let millis = self.node.serving_deadline.as_millis().try_into().unwrap_or(u64::MAX);
+                format!(" The agent's serving_deadline of {} has passed.", Millis(millis))
+            }
+            CheckTime::Later => String::new(),
+        };
+        failure(&format!("{named}.{waited} To accept the loss, run `rm {}` there", file.display()))
+    }
+}
+
+/// Whether the unit is removed or stopped, has finished its noted run, or was left off by the boot. The check of the
+/// units decides if that may be.
+async fn is_switched_off(bus: &mut Bus, unit: &str, noted_run: Option<&String>) -> bool {
+    match bus.peek(unit).await {
+        Ok(state) if state.is_removed() => true,
+        Ok(state) if state.is_at_rest() && !state.has_failed() => {
+            let (unit, run) = (unit.to_owned(), noted_run.cloned().unwrap_or_default());
+            !spawn_blocking(move || has_quit_after_new_start(&unit, &run)).await.unwrap_or_default()
+        }
+        Ok(_) | Err(_) => false,
+    }
+}
+
+fn failure(detail: &str) -> UnitsFailure {
+    UnitsFailure { detail: detail.to_owned(), output: String::new() }
+}

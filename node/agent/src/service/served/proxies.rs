@@ -1,0 +1,49 @@
+//! Finds the sites of the web servers and proxies whose sites no health check names.
+
+use rollcall_packages::SteadyUnit;
+use rollcall_release::recipes::Recipe;
+
+use crate::context::node::NodeContext;
+use crate::host::process::{Account, Exit};
+use crate::host::systemd::{Bus, UnitState};
+use crate::service::built_in_script::{Script, run_for_unit};
+use crate::tools::site::Site;
+
+const BY_PACK: &str = r#". "$ROLLCALL_PKG_PATH/lib.sh" && report_sites"#;
+const OF_APACHE: &str = include_str!("apache-sites.sh");
+
+/// By the name of the main process: the pack whose files the script needs, and the script that prints the sites.
+const READERS: [(&str, &str, &str); 4] = [
+    ("nginx", "nginx", BY_PACK),
+    ("haproxy", "haproxy", BY_PACK),
+    ("apache2", "nginx", OF_APACHE),
+    ("httpd", "nginx", OF_APACHE),
+];
+
+/// The sites that the unit's configuration declares. Empty for another program, and if its group decides on them.
+///
+/// # Errors
+/// Why they are unknown.
+pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &SteadyUnit) -> Result<Vec<Site>, String> {
+    let Some((_, pack, script)) = READERS.iter().find(|(program, ..)| *program == unit.program) else {
+        return Ok(Vec::new());
+    };
+    let state = bus.peek(&unit.name).await.map_err(|error| error.to_string())?;
+    if is_left_to_group(node, &state) {
+        return Ok(Vec::new());
+    }
+    // The script runs the server's program, so it gets no more rights than the server has.
+    let user = Account::of_process(state.main_pid).ok_or("the user of its main process is unknown")?;
+    let end = run_for_unit(node, pack, Script::Text(script), &state, Some(user).filter(|it| !it.is_own())).await?;
+    if end.exit != Exit::Code(0) {
+        return Err(end.last_line().map_or_else(|| format!("the script that reads them {}", end.exit), str::to_owned));
+    }
+    Ok(end.output.status_lines.get("sites").unwrap_or_default().split_whitespace().filter_map(Site::parse).collect())
+}
+
+/// Whether the health check of the unit's group names its sites, or the group has `check_sites = false`.
+fn is_left_to_group(node: &NodeContext, unit: &UnitState) -> bool {
+    let Some(group) = node.group_of(unit) else { return false };
+    let recipe = || Recipe::read(&node.sites.release_of(&group)?, "").ok();
+    node.sites.of(&group).is_some() || recipe().is_some_and(|recipe| recipe.settings.get("check_sites") == "false")
+}

@@ -1,0 +1,91 @@
+//! The file `served.json` beside a rollout's package records: what must be back at the end of its turn.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use rollcall_packages::{Container, Folders};
+use serde::{Deserialize, Serialize};
+
+use crate::host::disk::{read_optional, write_atomic};
+use crate::service::sites::FirstAnswer;
+use crate::tools::site::Site;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Served {
+    pub rollout: String,
+    /// All of it has been back once, so the rollout's next turn notes afresh.
+    pub was_back: bool,
+    pub containers: Vec<Container>,
+    /// By unit.
+    pub ports: BTreeMap<String, BTreeSet<u16>>,
+    /// By unit.
+    pub proxies: BTreeMap<String, Proxy>,
+    /// The id of each unit's run at the time of the note.
+    pub invocations: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Proxy {
+    /// All its sites. A redirect may lead to any of them.
+    pub sites: Vec<Site>,
+    pub first_answers: Vec<FirstAnswer>,
+}
+
+pub(super) fn file_in(folders: &Folders) -> PathBuf {
+    folders.records.join("served.json")
+}
+
+impl Served {
+    /// `None` if an older agent has begun the turn, or a person has removed the file.
+    ///
+    /// # Errors
+    /// It is damaged, or can't be read.
+    pub fn load(file: &Path) -> Result<Option<Self>, String> {
+        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes).map_err(|error| format!("it is damaged: {error}"));
+        read_optional(file).map_err(|error| error.to_string())?.map(parse).transpose()
+    }
+
+    /// # Errors
+    /// It can't be written.
+    pub fn store(&self, file: &Path) -> Result<(), String> {
+        let text = serde_json::to_vec(self).expect("strings and numbers always serialise");
+        write_atomic(file, &text).map_err(|error| error.to_string())
+    }
+
+    /// Keeps what an earlier try of the rollout has noted and not got back, because that try may have broken it.
+    pub fn inherit(&mut self, earlier: Self) {
+        if earlier.rollout != self.rollout || earlier.was_back {
+            return;
+        }
+        let is_same = |left: &Container, right: &Container| (left.runtime, &left.name) == (right.runtime, &right.name);
+        self.containers.retain(|own| !earlier.containers.iter().any(|other| is_same(own, other)));
+        self.containers.extend(earlier.containers);
+        for (unit, ports) in earlier.ports {
+            self.ports.entry(unit).or_default().extend(ports);
+        }
+        self.proxies.extend(earlier.proxies);
+        self.invocations.extend(earlier.invocations);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_retry_inherits_what_is_not_back() {
+        let with_port = |rollout: &str, port: u16| Served {
+            rollout: rollout.to_owned(),
+            ports: [("app.service".to_owned(), [port].into())].into(),
+            ..Served::default()
+        };
+        let ports_after = |earlier: Served| {
+            let mut served = with_port("r1", 80);
+            served.inherit(earlier);
+            Vec::from_iter(served.ports["app.service"].clone())
+        };
+        assert_eq!(ports_after(with_port("r1", 443)), [80, 443]);
+        assert_eq!(ports_after(with_port("r0", 443)), [80]);
+        assert_eq!(ports_after(Served { was_back: true, ..with_port("r1", 443) }), [80]);
+    }
+}
