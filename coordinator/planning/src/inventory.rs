@@ -63,6 +63,7 @@ impl Inspected {
             name: unit.name,
             group: unless_empty(unit.group),
             user: unless_empty(unit.user),
+            owner: if unit.unpackaged { Some(String::new()) } else { unless_empty(unit.package) },
         });
         Ok(Inventory {
             platform: inventory.platform,
@@ -85,6 +86,7 @@ impl Inspected {
             // An older agent does not say.
             is_only_listed: found.only_listed || rollcall_ident::is_only_listed(&found.unit),
             is_left_to_pacemaker: found.left_to_pacemaker,
+            is_enabled: found.enabled,
             unit: found.unit,
             group: found.group,
             package: found.package,

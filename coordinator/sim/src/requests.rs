@@ -51,7 +51,7 @@ pub(crate) async fn ask(
         }
         Verb::StartTask(TaskRequest { job, node, parallel }) => {
             let nodes = node.into_iter().map(node_name).collect();
-            let request = v1::TaskRequest { nodes, parallel, options, ..request_for(job, at_ms) };
+            let request = v1::TaskRequest { nodes, parallel, options, ..request_for(job, parallel, at_ms) };
             TaskServiceClient::new(channel).start(request).await.map(|answer| answer.into_inner().revision)
         }
         Verb::Undo => {
@@ -102,8 +102,13 @@ pub(crate) async fn ask(
     }
 }
 
-fn request_for(job: Job, at_ms: u64) -> v1::TaskRequest {
-    match (job, job_kind(job, at_ms)) {
+/// A patch of four machines at a time also allows two without a group.
+fn request_for(job: Job, parallel: u32, at_ms: u64) -> v1::TaskRequest {
+    let mut kind = job_kind(job, at_ms);
+    if let (v1::job::Kind::Patch(patch), 4) = (&mut kind, parallel) {
+        patch.rules.get_or_insert_default().ungrouped_parallel = 2;
+    }
+    match (job, kind) {
         (Job::Patch { terms, .. }, v1::job::Kind::Patch(patch)) if terms != Terms::default() => {
             let until_ms = terms.for_ms.map(|for_ms| EPOCH_MS + at_ms + for_ms);
             let terms = Some(v1::PatchTerms { keep_going: terms.keeps_going, until_ms });

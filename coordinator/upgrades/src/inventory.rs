@@ -66,6 +66,8 @@ pub struct Unit {
     pub group: Option<String>,
     /// Its `User=`, if the agent names one.
     pub user: Option<String>,
+    /// The package with its unit file, or an empty name. `None` if the agent has not looked.
+    pub owner: Option<String>,
 }
 
 impl Inventory {

@@ -130,7 +130,7 @@ change_packs() {
     local before group warning='pair.default is a database under the generic pack*rollcall upgrade pair.default --pack auto'
     before=$(process_of redis-server $MEMBERS)
     answers 0 "$warning" patch --reboot always --nodes m2 --dry-run
-    answers 0 "$warning" upgrade pair --check 'redis-cli ping' --dry-run
+    answers 0 "$warning" upgrade pair --validate true --dry-run
     answers 0 "$warning" run --group pair --restart --dry-run -- true
     plan_says m2 "$warning"
 

@@ -55,7 +55,7 @@ lost_port_fails_the_patch_and_its_retry() {
     local failure='deaf.service listened on port 8002 before the turn*quitter.service listened on port 8003*serving_deadline of 20s'
     pending_library libdeaf m2 '[ -z "$2" ] || touch /mnt/deaf'
     add_listener m2 deaf libdeaf '[ ! -e /mnt/deaf ] || exec sleep infinity; listen 8002'
-    add_listener m2 quitter libdeaf '[ ! -e /mnt/deaf ] || exit 0; listen 8003'
+    add_listener m2 quitter libdeaf '[ ! -e /mnt/deaf ] || exec sleep 3; listen 8003'
     eventually listens m2 8002
     eventually listens m2 8003
     patch_fails "$failure"
@@ -103,7 +103,7 @@ moving_ports_and_drained_units_are_no_failure() {
     remove_unit m2 moving guest
 }
 
-status_of() { curl -sL --noproxy '*' -o /dev/null -w '%{http_code}' "http://10.0.0.${1#m}:$2/"; }
+shop_status() { curl -s --noproxy '*' -H 'Host: shop.example' -o /dev/null -w '%{http_code}\n' "http://10.0.0.${1#m}/"; }
 
 apache_with_a_broken_php_fails_the_patch() {
     local machine version extension=php8.4-mbstring
@@ -120,7 +120,7 @@ apache_with_a_broken_php_fails_the_patch() {
     version=$(installed_version m2 $extension)
     publish_copies "$version+1" "sed -i '/^Depends:/s/+1)/)/g' DEBIAN/control; truncate -s 0 usr/lib/php/*/mbstring.so" $extension
     patch_fails 'apache2.service: http://shop.example/ at 127.0.0.1:80 answered 200 before the turn, and now answers 500'
-    expect "$version" installed_version m1 $extension
+    expect '200 500' eval "for machine in $MEMBERS; do shop_status \$machine; done | sort | xargs"
     rollcall rollout stop "$patch"
     rm "$SITE/apt/$extension"_*+1_*
     index_packages
@@ -164,8 +164,12 @@ plan_claims_no_check_of_a_site_that_wants_a_password() {
     expect_not '*verified by the sites*' rollcall "${plan[@]}"
 }
 
-# run_container MACHINE NAME OPTION…: it runs the machine's own `sleep`.
-run_container() { on "$1" podman run --quiet --detach --name "$2" "${@:3}" --rootfs /srv/image /usr/bin/sleep infinity >/dev/null; }
+# run_container MACHINE NAME OPTION…: it runs the machine's own `sleep`. The machine may not load the device filter of
+# an unprivileged container. systemd creates it, so that it gets no capability which a later start would lack.
+run_container() {
+    on "$1" systemd-run --quiet --wait --property KillMode=process \
+        podman run --detach --privileged --name "$2" "${@:3}" --rootfs /srv/image /usr/bin/sleep infinity
+}
 
 start_containers() {
     local machine
@@ -180,7 +184,7 @@ start_containers() {
         on $machine systemctl --quiet enable podman-restart
         run_container $machine shop --restart always --health-cmd '[ ! -e /mnt/sick ]' --health-interval 1s --health-retries 1
         add_unit $machine worker Environment=PODMAN_SYSTEMD_UNIT=%n \
-            'ExecStart=/usr/bin/podman run --replace --name worker --rootfs /srv/image /usr/bin/sleep infinity' 'ExecStop=/usr/bin/podman stop worker' \
+            'ExecStart=/usr/bin/podman run --privileged --replace --name worker --rootfs /srv/image /usr/bin/sleep infinity' 'ExecStop=/usr/bin/podman stop worker' \
             SuccessExitStatus=137
     done
     for machine in $MEMBERS; do eventually expect healthy on $machine podman inspect --format '{{.State.Health.Status}}' shop; done
@@ -189,6 +193,7 @@ start_containers() {
 containers_that_come_and_go_are_no_failure() {
     run_container m2 passing --rm
     run_container m2 pod --restart unless-stopped --label io.kubernetes.pod.name=pod
+    answers 0 "except those below*waits until these containers*shop (podman) on m1, m2*does not check*passing (podman) on m2" discover
     pending_library libboot m2 '[ -z "$2" ] || { podman rm --force pod; touch /run/reboot-required; }'
     answers 0 succeeded patch --yes
     expect 'shop worker' eval "on m2 podman ps --format '{{.Names}}' | sort | xargs"
@@ -204,11 +209,12 @@ container_must_get_its_health_back() {
 }
 
 broken_runtime_stops_the_patch_at_the_first_reboot() {
-    local boot machine
+    local machine
     for machine in $MEMBERS; do remove_unit $machine worker; done
-    boot=$(boot_id m1)
     pending_library libruntime "$MEMBERS" '[ -z "$2" ] || { ln -sf false /usr/bin/crun; touch /run/reboot-required; }'
-    patch_fails 'the podman container shop ran before the turn, and now'
-    expect "$boot" boot_id m1
-    expect shop on m1 podman ps --format '{{.Names}}'
+    start_patch
+    # The machine with the CLI may reboot.
+    EVENTUALLY_SECONDS=200 eventually answers 1 'the podman container shop ran before the turn, and now' \
+        rollout status "$patch" --watch --fail-on-pause
+    expect 1 eval "for machine in $MEMBERS; do on \$machine pgrep -xf '/usr/bin/sleep infinity' || :; done | wc -l"
 }

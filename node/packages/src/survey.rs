@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result, retry_while_busy};
 use crate::manager::{Installed, Manager, Offer, detect, detect_if_any};
 use crate::processes::{START_TIME_ERROR, StaleUnit, mapped_by, stale_units, started_at, without_usr};
+use crate::running_services::owner_of_unit_file;
 use crate::systemd;
 
 /// What to look for.
@@ -43,6 +44,8 @@ pub struct FoundService {
     pub state: String,
     /// Its `User=`, which is a name or a number. Empty if it has none, or if that user exists only while it runs.
     pub user: String,
+    /// The package with its unit file, or an empty name. `None` if one of the wanted packages is installed.
+    pub owner: Option<String>,
 }
 
 /// What was found.
@@ -89,6 +92,10 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
         Some(first) => find_units(&shipped_units(manager, first, &installed)?, &mut survey)?,
         None => find_units(&request.units, &mut survey)?,
     }
+    if names.is_empty() {
+        find_owners(&mut survey.units)?;
+        return Ok(survey);
+    }
     // A service that is being adopted has no unit of its own yet.
     let only_unit = if let [unit] = &survey.units[..] { Some(&unit.name) } else { None };
     let unit = request.own_unit.as_ref().or(only_unit);
@@ -106,6 +113,15 @@ pub fn survey(request: &SurveyRequest) -> Result<Survey> {
     survey.packages = found(&names);
     survey.unit_packages = found(&holders);
     Ok(survey)
+}
+
+fn find_owners(units: &mut [FoundService]) -> Result<()> {
+    for unit in units {
+        let mut properties = systemd::show("FragmentPath", std::slice::from_ref(&unit.name))?.pop().unwrap_or_default();
+        let file = properties.remove("FragmentPath").unwrap_or_default();
+        unit.owner = Some(owner_of_unit_file(&file)?.unwrap_or_default());
+    }
+    Ok(())
 }
 
 fn refresh(manager: &dyn Manager, patience: Duration) -> Result<Vec<String>> {
@@ -178,7 +194,7 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
             oneshot = Some(id);
         } else if property("LoadState") != "not-found" && !survey.units.iter().any(|known| known.name == id) {
             let user = if property("DynamicUser") == "yes" { String::new() } else { property("User") };
-            survey.units.push(FoundService { name: id, state: property("ActiveState"), user });
+            survey.units.push(FoundService { name: id, state: property("ActiveState"), user, owner: None });
         }
     }
     if let Some(id) = oneshot.filter(|_| survey.units.is_empty()) {

@@ -277,6 +277,8 @@ features! {
         MailAndPings,
         /// A window can open on the nth or the last such weekday of a month.
         MonthlyCalendars,
+        /// A patch can take several machines without a group down at once.
+        UngroupedParallel,
     }
 }
 

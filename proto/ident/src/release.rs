@@ -70,6 +70,15 @@ impl ReleaseIdent {
     /// The release of a unit that was adopted without one. It has no files.
     pub const PLACEHOLDER: &str = "adopted/unit/unknown/19700101000000";
 
+    /// The version of a release for an adopted unit that no package ships.
+    pub const UNPACKAGED: &str = "unpackaged";
+
+    /// Whether it has that version. Its group only guards the unit.
+    #[must_use]
+    pub fn is_unpackaged(&self) -> bool {
+        self.version() == Self::UNPACKAGED
+    }
+
     /// Whether this is [`Self::PLACEHOLDER`], with any configuration.
     #[must_use]
     pub fn is_placeholder(&self) -> bool {

@@ -112,13 +112,14 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     if args.overdue_after.0.0 == 0 {
         return Err(Failure::Usage("--overdue-after 0s: expected a duration above zero, like 14d".to_owned()));
     }
+    args.rules.expect_support(app).await?;
     let (nodes, labels) = args.machines.selector.to_wire();
     let spec = Some(v1::ScheduleSpec {
         window: Some(window.into_wire()),
         nodes,
         labels,
         patch: Some(args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app)),
-        parallel: args.machines.parallel.unwrap_or(1),
+        parallel: args.machines.parallel.or(args.rules.ungrouped_parallel).unwrap_or(1),
         overdue_after_ms: args.overdue_after.0.0,
         exclusive: args.exclusive,
     });

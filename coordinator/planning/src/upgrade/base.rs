@@ -1,7 +1,7 @@
 //! Finds the release that an upgrade builds on.
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_proto::v1::Health;
+use rollcall_proto::v1::{self, Health, UpgradeVerdict};
 use rollcall_upgrades::upgrade::{Record, Status, UnfinishedTarget};
 
 use super::{Subject, history};
@@ -51,6 +51,18 @@ impl Base {
             base.abandoned_rollout = Some(rollout.id);
         }
         Ok(base)
+    }
+
+    /// The whole plan, if no package ships the group's unit. It has no pins.
+    pub fn plan_without_packages(&self) -> Option<v1::UpgradePlan> {
+        self.release.ident.is_unpackaged().then(|| v1::UpgradePlan {
+            revision: self.subject.revision,
+            group: self.subject.name.to_string(),
+            verdict: UpgradeVerdict::UpToDate.into(),
+            target: self.release.ident.to_string(),
+            summary: "no package ships its unit, so the group only guards it".to_owned(),
+            ..v1::UpgradePlan::default()
+        })
     }
 }
 

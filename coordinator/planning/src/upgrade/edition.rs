@@ -11,6 +11,8 @@ pub struct Edits {
     pub pack: Option<Pack>,
     /// A swap has brought that code, or would, so it is no reason for a rollout.
     pub is_pack_swapped: bool,
+    /// The same holds for the values.
+    pub are_values_swapped: bool,
     /// New values of settings.
     pub values: Values,
     /// The packages that replace the release's, the service's own first.

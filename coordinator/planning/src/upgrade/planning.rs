@@ -56,7 +56,8 @@ impl Planning {
         let is_version_named = intent.to.is_some();
         let mut recipe = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
         recipe.set(&edits.values)?;
-        let is_edited = !edits.values.is_empty() || (!edits.is_pack_swapped && recipe.pack() != present.pack());
+        let is_edited = (!edits.values.is_empty() && !edits.are_values_swapped)
+            || (!edits.is_pack_swapped && recipe.pack() != present.pack());
 
         let query = query_for(&base, &edits.packages);
         let (answers, group) = members::ask(subject, &query, lists, is_version_named, cluster).await?;
@@ -65,7 +66,8 @@ impl Planning {
         survey.notes.iter().for_each(|note| cluster.note(note));
         let current = present.settings.pins(survey.first_package_beside(&present.settings.extra_packages()));
         let package = edits.packages.first().unwrap_or(&current.own.package);
-        let wish = wish::resolve(intent, subject, is_edited, (package, survey.manager()), cluster).await?;
+        let changes_settings = is_edited || edits.are_values_swapped;
+        let wish = wish::resolve(intent, subject, changes_settings, (package, survey.manager()), cluster).await?;
         let mut versions = wish::version_settings(&wish, &recipe, survey.manager(), cluster).await?;
         versions.retain(|key, _| !edits.values.contains_key(key));
         recipe.set(&versions)?;

@@ -69,6 +69,9 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     let machines = schedule.machines_in(state).map(|node| (node, None));
     sentences.extend(parallel_limits(state, &patch, schedule.spec.parallel, machines));
     let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
+    let only_guards =
+        |group: &Group| group.assignment.iter().flat_map(|it| it.adopted.values()).any(|it| it.release.is_unpackaged());
+    let upgraded = upgraded.filter(|group| !only_guards(group));
     let upgraded: Vec<&str> = upgraded.map(|group| group.name.as_str()).collect();
     if !upgraded.is_empty() {
         sentences.push(format!("it upgrades {}", upgraded.join(", ")));

@@ -48,6 +48,8 @@ pub(super) struct Permit {
     pub is_return: bool,
     /// If the turn continues earlier ones, from which this group's member had not come back: the first one's fence.
     pub continues_turn: Option<Fence>,
+    /// How many nodes without a group the operator has let this work take down, if the work is a task.
+    pub ungrouped_parallel: Option<usize>,
     /// The members whose reports are known for sure, by name.
     pub members: BTreeMap<String, Known>,
     /// The members that an operator had taken out with `node drain`.
@@ -110,7 +112,9 @@ impl Permits {
             let was_involved = earlier_turns.any(|fence| (open.first_fence..open.fence).contains(fence));
             let drained = [&before, state].into_iter().flat_map(|it| it.nodes().values());
             let drained = drained.filter(|node| node.is_drained());
+            let task = if let Work::Task(task) = &open.work { state.tasks().get(task) } else { None };
             let permit = Permit {
+                ungrouped_parallel: task.map(|task| task.target.ungrouped_parallel() as usize),
                 drained: drained.map(|it| (it.name.to_string(), self.absence(it.id, [&before, state]))).collect(),
                 is_return: [&before, state].iter().any(|it| it.nodes().get(id).is_some_and(Node::is_returning)),
                 knew_up_to: before.revision(),

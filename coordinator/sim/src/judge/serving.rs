@@ -189,7 +189,7 @@ impl Serving {
         let missing = self.missing_beside(node, standing, permit, agreed_at_ms.filter(|_| is_healthy));
         let is_repair =
             permit.continues_turn.is_some_and(|first| !is_healthy || member.undrain_failed_under >= Some(first));
-        match self.shortage(&member.position, own.is_voter, &missing, permit.knew_up_to) {
+        match self.shortage(&member.position, own.is_voter, &missing, permit) {
             Some(_) if permit.is_return => Verdict::Allowed("outages of drained members beside a short budget"),
             Some(_) if is_repair => Verdict::Allowed("repairs that left a budget short"),
             Some((rule, what)) => {
@@ -233,8 +233,10 @@ impl Serving {
         own: &Position,
         is_voter: bool,
         missing: &[Missing<'_>],
-        revision: Revision,
+        permit: &Permit,
     ) -> Option<(&'static str, String)> {
+        let revision = permit.knew_up_to;
+        let allowed = permit.ungrouped_parallel.filter(|_| self.group.is_none());
         let check = |rule, of: &str, may_miss: usize, counts: &dyn Fn(&Missing<'_>) -> bool| {
             let names: Vec<_> = missing.iter().filter(|other| counts(other)).map(|other| other.name).collect();
             (names.len() >= may_miss.max(1)).then(|| (rule, format!("{of} misses {names:?}")))
@@ -255,7 +257,7 @@ impl Serving {
         };
         let is_elsewhere = |other: &Missing<'_>| is_counted(other) && other.position.is_in_another_zone_than(own);
         let size = self.members.len();
-        check("R1", "its group", self.limits.max_unavailable, &is_counted)
+        check("R1", "its group", allowed.unwrap_or(self.limits.max_unavailable), &is_counted)
             .or_else(|| check("R1", "the majority of the voters", minority_of(size), &|_| is_voter))
             .or_else(|| check("I-44", "another zone", 1, &is_elsewhere))
             .or_else(|| majority_beside_out("the majority of its group", size, &|_| true))

@@ -160,7 +160,9 @@ impl<'a> Estate<'a> {
         match (&group, first.pack.as_str()) {
             (Some(_), _) => {}
             (None, "") => {
-                add("--package", &first.package);
+                if !first.package.is_empty() {
+                    add("--package", &first.package);
+                }
                 lasting_port(members).into_iter().for_each(|port| add("--set", &format!("listen_port={port}")));
             }
             (None, pack) => add("--pack", pack),
@@ -202,8 +204,10 @@ impl<'a> Estate<'a> {
             Err(NotAdopted::Unknown("it may have a partner with a pack; upgrade its agent to 0.6 first".to_owned()))
         } else if members.iter().map(|member| &member.node).collect::<BTreeSet<_>>().len() < members.len() {
             unsupported("a machine has several of its members, but a group has one on each machine")
-        } else if first.pack.is_empty() && first.package.is_empty() {
-            unsupported("no package has its unit; see `rollcall deploy --help`")
+        } else if first.pack.is_empty() && first.package.is_empty() && !members.iter().all(|member| member.is_enabled) {
+            unsupported(
+                "no package has its unit, which is not known to be enabled; enable it, or see `rollcall deploy --help`",
+            )
         } else {
             Ok(())
         }

@@ -10,12 +10,12 @@ use crate::{Pin, Pins};
 /// A rollout has one target. A group can thus return from its first upgrade only if its members began with one release.
 #[must_use]
 pub fn pins_across_platforms(nodes: &[Adoptee<'_>]) -> Option<Pins> {
-    let first = &nodes.first()?.finding.pins;
+    let first = nodes.first()?.finding.pins.as_ref()?;
     let mut by_platform = BTreeMap::new();
     for node in nodes {
-        let (platform, pins) = (&node.inventory.platform, &node.finding.pins);
+        let (platform, pins) = (&node.inventory.platform, node.finding.pins.as_ref()?);
         let has_same_packages = pins.all().map(|pin| &pin.package).eq(first.all().map(|pin| &pin.package));
-        let is_like_platform = by_platform.entry(platform).or_insert(node).finding.pins == *pins;
+        let is_like_platform = by_platform.entry(platform).or_insert(node).finding.pins.as_ref() == Some(pins);
         if platform.is_empty() || !has_same_packages || !is_like_platform {
             return None;
         }

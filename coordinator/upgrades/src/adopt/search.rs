@@ -15,13 +15,15 @@ pub struct Search {
     pub units: Vec<String>,
     /// The unit of the group's members, unless the command names one. It wins over a node's other units.
     pub usual_unit: Option<String>,
+    /// A node without any of the packages may have a unit that no package ships.
+    pub takes_unpackaged: bool,
 }
 
 /// The service on one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// What is installed.
-    pub pins: Pins,
+    /// What is installed. `None` if no package ships the unit.
+    pub pins: Option<Pins>,
     /// The unit that runs it.
     pub unit: String,
 }
@@ -49,16 +51,40 @@ impl Search {
         let mut findings = Vec::new();
         let mut problems = NodeTexts::default();
         for (node, answer) in nodes {
-            match answer.and_then(|inventory| Ok(Finding { pins: self.pins(inventory)?, unit: self.unit(inventory)? }))
-            {
-                Ok(finding) => findings.push(finding),
+            match answer.and_then(|inventory| self.finding(inventory)) {
+                Ok(finding) => findings.push((node, finding)),
                 Err(problem) => problems.add(node, problem),
             }
         }
+        // An upgrade of the group would install the package on all of them.
+        if let Some((other, _)) = findings.iter().find(|(_, finding)| finding.pins.is_some()) {
+            for (node, Finding { unit, .. }) in findings.iter().filter(|(_, finding)| finding.pins.is_none()) {
+                problems
+                    .add(node, format!("no package ships its {unit}, unlike that of {other}; a group can't have both"));
+            }
+        }
         if problems.is_empty() {
-            Ok(findings)
+            Ok(findings.into_iter().map(|(_, finding)| finding).collect())
         } else {
             Err(Refusal::NotAdoptable { group: self.group.clone(), problems })
+        }
+    }
+
+    fn finding(&self, inventory: &Inventory) -> Result<Finding, String> {
+        let missing_package = match self.pins(inventory) {
+            Ok(pins) => return Ok(Finding { pins: Some(pins), unit: self.unit(inventory)? }),
+            Err(problem) if !self.takes_unpackaged || !inventory.packages.is_empty() => return Err(problem),
+            Err(problem) => problem,
+        };
+        if inventory.units.is_empty() && !self.packages.is_empty() {
+            return Err(missing_package);
+        }
+        let unit = self.unit(inventory)?;
+        match inventory.units.iter().find(|found| found.name == unit).and_then(|found| found.owner.as_deref()) {
+            Some("") => Ok(Finding { pins: None, unit }),
+            Some(owner) => Err(format!("the package {owner} ships {unit}; pass --package {owner}")),
+            None if self.packages.is_empty() => Err("its agent or its peer is older than 0.7".to_owned()),
+            None => Err(missing_package),
         }
     }
 

@@ -18,7 +18,13 @@ fn search() -> Search {
 fn node(packages: &str, units: &[&str]) -> Inventory {
     let units = units.iter().map(|text| {
         let words = words(text);
-        Unit { name: words[0].clone(), is_active: words[1] == "active", group: words.get(2).cloned(), user: None }
+        Unit {
+            name: words[0].clone(),
+            is_active: words[1] == "active",
+            group: words.get(2).cloned(),
+            user: None,
+            owner: None,
+        }
     });
     Inventory { units: units.collect(), ..inventory(packages) }
 }
@@ -53,7 +59,24 @@ fn omitted_unit_is_that_of_the_member_or_of_the_group() {
 fn packages_behind_a_meta_package_are_pinned_once() {
     let node =
         Inventory { unit_packages: vec![package("webd 3"), package("mod 2")], ..node("web 1, mod 2", &["a active"]) };
-    assert_eq!(find(&search(), &node).unwrap().pins, pins("web=1 mod=2 webd=3"));
+    assert_eq!(find(&search(), &node).unwrap().pins, Some(pins("web=1 mod=2 webd=3")));
+}
+
+#[test]
+fn unit_that_no_package_ships_is_adopted_without_pins_and_only_beside_its_kind() {
+    let owned_by = |owner: Option<&str>| {
+        let mut node = Inventory { packages: Vec::new(), ..node("web 1", &["a active"]) };
+        node.units[0].owner = owner.map(str::to_owned);
+        node
+    };
+    let (tarball, lenient) = (owned_by(Some("")), Search { takes_unpackaged: true, ..search() });
+    assert_eq!(find(&lenient, &tarball).unwrap(), Finding { pins: None, unit: "a".to_owned() });
+    assert_eq!(find(&search(), &tarball).unwrap_err(), "web is not installed");
+    assert_eq!(find(&lenient, &owned_by(None)).unwrap_err(), "web is not installed");
+    assert_eq!(find(&lenient, &owned_by(Some("www"))).unwrap_err(), "the package www ships a; pass --package www");
+    let packaged = node("web 1, mod 1", &["a active"]);
+    let refusal = lenient.find_on([("m1", Ok(&tarball)), ("m2", Ok(&packaged))]).unwrap_err().to_string();
+    assert!(refusal.contains("m1: no package ships its a, unlike that of m2"), "{refusal}");
 }
 
 #[test]

@@ -225,3 +225,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn unit_without_a_package_is_proposed_if_it_is_enabled() {
+    let command = |is_enabled| {
+        let unpackaged = |sighting| Sighting { package: String::new(), is_enabled, ..sighting };
+        commands(&Vec::from_iter(sightings(&["a vault", "b vault"]).into_iter().map(unpackaged))).remove(0)
+    };
+    assert_eq!(command(true), "vault --nodes a,b --set listen_port=80 --unit vault");
+    assert_eq!(command(false), "no package has its unit, which is not known to be enabled");
+}

@@ -1,4 +1,4 @@
-//! A turn ends when the machine serves what it served. The cases are in `serving.sh`.
+//! What a turn keeps of a machine that runs more than packaged services. The cases are in `serving.sh` and `any-unit.sh`.
 
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
@@ -20,4 +20,10 @@ fn turn_waits_for_the_sites_of_apache_and_nginx() {
 #[ignore = "needs root and machines with systemd"]
 fn turn_waits_for_the_containers_of_podman() {
     machines_offering(&["podman", "crun"]).run(". serving.sh; run_cases apt 'm1 m2' $CONTAINER_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn any_unit_gets_a_budget_a_check_and_a_drain() {
+    machines_offering(&["etcd-server", "etcd-client"]).run(". any-unit.sh; run_cases apt 'm1 m2 m3' $ANY_UNIT_CASES");
 }

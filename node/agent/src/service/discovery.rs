@@ -80,6 +80,8 @@ pub struct Discovered {
     pub is_only_listed: bool,
     /// It is disabled on a machine with Pacemaker.
     pub is_left_to_pacemaker: bool,
+    /// A person has told systemd to start it at boot.
+    pub is_enabled: bool,
 }
 
 /// Why a `detect` can't tell.
@@ -143,9 +145,17 @@ pub async fn discover(node: &NodeContext, is_wanted: impl Fn(&str) -> bool) -> R
         let package: Option<String> = ask(Question::OwnerOf(service.unit_file.clone()), LIMIT).await?;
         let ports = addresses.iter().map(SocketAddr::port).collect();
         let (unit, package) = (service.name.clone(), package.unwrap_or_default());
-        let is_only_listed = service.is_only_listed;
-        let mut found =
-            Discovered { unit, group, package, ports, is_only_listed, is_left_to_pacemaker, ..Discovered::default() };
+        let (is_only_listed, is_enabled) = (service.is_only_listed, state.is_enabled());
+        let mut found = Discovered {
+            unit,
+            group,
+            package,
+            ports,
+            is_only_listed,
+            is_left_to_pacemaker,
+            is_enabled,
+            ..Discovered::default()
+        };
         for (pack, rules) in packs {
             if rules.yields_to.contains(&found.pack) {
                 continue;

@@ -13,16 +13,18 @@ use crate::tools::package_worker::pins_of;
 use crate::tools::releases::{FetchError, Release, Source};
 
 /// Whether the unit can keep running: `target` has the packages and the configuration of its release, and another state
-/// of the same pack, or another built-in pack. A machine that differs from its release needs a step.
+/// of the same pack, or another built-in pack. For a unit without a package, any other
+/// release of a pack will do. A machine that differs from its release needs a step.
 pub(super) fn is_swap(context: &ServiceContext, status: &ServiceStatus, target: &Release) -> bool {
     let current = status.release.as_ref().filter(|it| context.unit.is_some() && !it.is_placeholder());
     let Some(current) = current.and_then(|current| context.load(current).ok()) else { return false };
     let has_other_hooks = current.pack().zip(target.pack()).is_some_and(|(old, new)| {
         if old.pack == new.pack { old.revision != new.revision } else { !new.pack.starts_with("./") }
     });
-    has_other_hooks
+    let only_guards = |release: &Release| release.ident.is_unpackaged() && release.pack().is_some();
+    let is_other_guard = only_guards(&current) && only_guards(target) && current.ident != target.ident;
+    (is_other_guard || (has_other_hooks && !pins_of(target).is_empty()))
         && current.ident.config() == target.ident.config()
-        && !pins_of(target).is_empty()
         && pins_of(&current) == pins_of(target)
         && status.facts.drift.is_empty()
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::Workload;
 use crate::error::{Error, Result};
 use crate::patch::{CheckTime, SOAK, STABLE_AFTER};
 use crate::processes::{age_of, command_of, name_of, processes_by_unit};
@@ -170,12 +171,19 @@ impl Runtime {
         parsed.map(Option::unwrap_or_default).map_err(|error| Error::Failed(format!("{self} prints no list: {error}")))
     }
 
-    pub(super) fn kept_containers(self) -> Result<Vec<Container>> {
+    pub(super) fn add_containers(self, workload: &mut Workload) -> Result<()> {
         let ids = self.ask(self.command().args(["ps", "--quiet", "--no-trunc"]))?;
-        let mut running = self.inspect(&ids.split_whitespace().collect::<Vec<_>>())?;
-        running.retain(|container| container.is_steady(age_of(container.state.pid)));
-        let starters = if running.iter().all(Inspected::has_policy) { Vec::new() } else { starters()? };
-        Ok(running.iter().filter_map(|container| container.kept_by(self, &starters)).collect())
+        let running = self.inspect(&ids.split_whitespace().collect::<Vec<_>>())?;
+        let is_steady = |container: &&Inspected| container.is_steady(age_of(container.state.pid));
+        let have_policies = running.iter().filter(is_steady).all(Inspected::has_policy);
+        let starters = if have_policies { Vec::new() } else { starters()? };
+        for container in running.iter().filter(|container| !container.is_infra) {
+            match Some(container).filter(is_steady).and_then(|it| it.kept_by(self, &starters)) {
+                Some(kept) => workload.containers.push(kept),
+                None => workload.other_containers.push((self, container.name().to_owned())),
+            }
+        }
+        Ok(())
     }
 
     /// Like [`Self::inspect`], but it never starts Docker.
@@ -243,7 +251,7 @@ impl Inspected {
         let keeps_ending = self.restart_count > 0 && age.is_none_or(|age| age < STABLE_AFTER);
         let is_of_orchestrator = ORCHESTRATOR_LABELS.iter().any(|key| self.label(key).is_some());
         let is_job = self.label("com.docker.compose.oneoff") == Some("True");
-        self.state.status == "running" && !(keeps_ending || is_of_orchestrator || is_job || self.is_infra)
+        self.state.status == "running" && !(keeps_ending || is_of_orchestrator || is_job)
     }
 
     fn kept_by(&self, runtime: Runtime, starters: &[Starter]) -> Option<Container> {

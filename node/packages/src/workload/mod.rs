@@ -29,6 +29,8 @@ pub struct Workload {
     pub units: Vec<SteadyUnit>,
     /// The containers that a restart policy or a unit keeps running.
     pub containers: Vec<Container>,
+    /// The names of the other running containers.
+    pub other_containers: Vec<(Runtime, String)>,
     /// Why the containers of a runtime are unknown.
     pub unknown: Vec<String>,
 }
@@ -66,9 +68,8 @@ pub fn workload() -> Result<Workload> {
     let units = running.units.keys().filter(|name| Some(*name) != own.as_ref()).map(describe).collect();
     let mut workload = Workload { units, ..Workload::default() };
     for runtime in Runtime::in_use(&processes) {
-        match runtime.kept_containers() {
-            Ok(containers) => workload.containers.extend(containers),
-            Err(error) => workload.unknown.push(format!("the containers of {runtime} are unknown: {error}")),
+        if let Err(error) = runtime.add_containers(&mut workload) {
+            workload.unknown.push(format!("the containers of {runtime} are unknown: {error}"));
         }
     }
     Ok(workload)

@@ -30,6 +30,11 @@ impl PackDraft {
         Self::write(recipe, &format!("{package}/{}", ident_version(&pins.own.version)), form)
     }
 
+    /// The release of `recipe` for a unit that no package ships.
+    pub fn without_packages(recipe: &Recipe, package: &PackageName, form: &Form) -> Result<Self, RecipeError> {
+        Self::write(recipe.clone(), &format!("{package}/{}", ReleaseIdent::UNPACKAGED), form)
+    }
+
     /// The release of `recipe` with the pins that it has, under the version of `earlier`.
     pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent, form: &Form) -> Result<Self, RecipeError> {
         Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()), form)

@@ -18,6 +18,10 @@ pub const PLATFORM_CASE: &str = "case ${ROLLCALL_PLATFORM:-} in";
 const HEADING: &str =
     "# The settings of this release. `rollcall pack --renew` and `rollcall upgrade` write settings.sh from them.\n";
 
+/// The settings that say how a service is checked and drained. A swap brings a change of them, without a restart.
+const GUARD_SETTINGS: [&str; 7] =
+    ["check_url", "check_host", "check_port", "listen_port", "check_command", "drain_command", "undrain_command"];
+
 /// Settings by name.
 pub type Values = BTreeMap<String, String>;
 
@@ -103,13 +107,26 @@ impl Settings {
         let script: String = lines.iter().chain(&self.shell).flat_map(|line| [line.as_str(), "\n"]).collect();
         let stored = Stored {
             pack: self.pack.name.clone(),
-            revision: self.pack.state_of_code(),
+            revision: self.state_of_hooks(),
             script_digest: digest_of(&script),
             shell: self.shell.clone(),
             settings,
             platforms: self.platforms.clone(),
         };
         Ok((format!("{HEADING}{}", toml::to_string(&stored).map_err(RecipeError::failed)?), script))
+    }
+
+    /// The check and the drain of a built-in pack, as far as they are set.
+    pub fn guards(&self) -> Vec<(&'static str, &str)> {
+        let values = GUARD_SETTINGS.into_iter().map(|key| (key, self.get(key)));
+        values.filter(|(_, value)| self.pack.is_built_in() && !value.is_empty()).collect()
+    }
+
+    /// Differs between two releases whose hooks have other code, another check or another drain.
+    fn state_of_hooks(&self) -> String {
+        let guards: String = self.guards().into_iter().flat_map(|(key, value)| [key, "=", value, "\0"]).collect();
+        let code = self.pack.state_of_code();
+        if guards.is_empty() { code } else { format!("{code} {}", &digest_of(&guards)[..16]) }
     }
 
     /// The lines of `settings.sh` that give each platform its versions.

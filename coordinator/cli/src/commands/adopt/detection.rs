@@ -11,7 +11,7 @@ use super::search::Found;
 use crate::input::failure::Failure;
 use crate::remote::app::App;
 
-const ADVICE: &str = "name the service with --pack, or its apt or dnf package with --package";
+pub(super) const ADVICE: &str = "name the service with --pack, or its apt or dnf package with --package";
 
 async fn ask(args: &AdoptArgs, request: &v1::AssignRequest, app: &App) -> Result<Vec<Inspected>, Failure> {
     args.selector.inspect(request, v1::InventoryQuery { discover: true, ..v1::InventoryQuery::default() }, app).await
@@ -29,6 +29,9 @@ pub(super) async fn choose_pack(args: &AdoptArgs, request: &v1::AssignRequest, a
         unit.is_none_or(|unit| unit.contains(['*', '?', '[']) || it.unit.trim_end_matches(".service") == unit)
     };
     let sightings: Vec<_> = answers.iter().flat_map(|it| it.sightings().unwrap_or_default()).filter(is_meant).collect();
+    if args.unit.is_some() && sightings.iter().all(|it| it.pack.is_empty()) {
+        return Ok(Pack::generic());
+    }
     let nodes: Vec<&str> = answers.iter().map(|node| node.name.as_str()).collect();
     let name =
         pack_for(args.group.as_str(), &nodes, &sightings).map_err(|why| Failure::Usage(format!("{ADVICE}: {why}")))?;

@@ -42,6 +42,7 @@ const NEEDED_UNITS: &str = "needed_units";
 Examples:
   rollcall adopt redis --nodes 'm[1-6]'
   rollcall adopt cache --nodes 'cache-*' --package memcached --check 11211
+  rollcall adopt vault --nodes 'vault-*' --unit vault.service    a unit that no package ships
   rollcall adopt redis --approve                 as the second person, if the group requires approvals
 
 Run it again to add nodes; omitted options keep their values.
@@ -124,7 +125,7 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let is_unnamed = is_first && args.settings.packages(&Pack::generic(), &[])?.is_empty();
     let pack = if is_unnamed { Some(detection::choose_pack(args, &request, app).await?) } else { args.pack.clone() };
     let mut recipe = recipe_for(args, pack.as_ref(), earlier.as_ref())?;
-    let (answers, found) = find_services(args, &recipe, &request, group, app).await?;
+    let (answers, found) = find_services(args, (&recipe, earlier.as_ref()), &request, group, app).await?;
     if is_first && recipe.pack().name == GENERIC {
         detection::warn_of_better_pack(args, &request, &found, app).await;
     }
@@ -302,8 +303,8 @@ fn describe(
         };
         rows.push(NodeView {
             unit: Some(finding.unit.clone()),
-            package: Some(finding.pins.own.package.clone()),
-            version: Some(finding.pins.own.version.clone()),
+            package: finding.pins.as_ref().map(|pins| pins.own.package.clone()),
+            version: finding.pins.as_ref().map(|pins| pins.own.version.clone()),
             release: Some(runs.to_string()),
             note: placement.note(release),
             effect: Some(placement.effect()),
@@ -334,8 +335,12 @@ async fn check_members(name: &GroupName, view: &mut AdoptView, app: &App) -> Out
     };
     let failing = view.nodes.iter().filter(|node| !node.health.as_deref().is_some_and(passes)).count();
     let short = name.as_str().trim_end_matches(".default");
-    let updates =
-        format!("`rollcall upgrade {short}` or a schedule now updates its packages, and `rollcall patch` does not");
+    let is_unpackaged = |release: &String| release.parse::<ReleaseIdent>().is_ok_and(|it| it.is_unpackaged());
+    let updates = if releases.values().any(is_unpackaged) {
+        "no package ships its unit, so the group only guards it in patches, restarts and reboots".to_owned()
+    } else {
+        format!("`rollcall upgrade {short}` or a schedule now updates its packages, and `rollcall patch` does not")
+    };
     let verdict = match (failing, view.changed) {
         (0, true) => format!("{name} is adopted; {updates}"),
         (0, false) => format!("{name} is adopted already; nothing changed"),

@@ -37,8 +37,8 @@ pub(super) async fn earlier_release(group: Option<&GroupView>, app: &App) -> Res
 
 /// A release for each combination of installed versions.
 pub(super) struct Releases<'a> {
-    /// Each with the ident that it has or would get.
-    drafts: BTreeMap<Pins, (Draft, ReleaseIdent)>,
+    /// Each with the ident that it has or would get. A unit that no package ships has no pins.
+    drafts: BTreeMap<Option<Pins>, (Draft, ReleaseIdent)>,
     /// The group's target, if it can describe a node. That node then needs no restart, although the pack may be newer.
     target: Option<&'a PackRelease>,
     /// Before the group's first rollout: the pins that describe all nodes, if there are such.
@@ -60,8 +60,11 @@ impl<'a> Releases<'a> {
         let mut releases = Self { drafts: BTreeMap::new(), target, common_pins };
         for found in found {
             if let Some(finding) = found.finding.as_ref().filter(|_| releases.of(found).is_none()) {
-                let pins = releases.common_pins.as_ref().unwrap_or(&finding.pins).clone();
-                let draft = Draft::open(PackDraft::new(recipe, package, &pins, form)?)?;
+                let pins = releases.common_pins.clone().or_else(|| finding.pins.clone());
+                let draft = Draft::open(match &pins {
+                    Some(pins) => PackDraft::new(recipe, package, pins, form)?,
+                    None => PackDraft::without_packages(recipe, package, form)?,
+                })?;
                 let ident = upload(app, &draft.release, true, write).await?.ident;
                 releases.drafts.insert(pins, (draft, ident));
             }
@@ -73,10 +76,11 @@ impl<'a> Releases<'a> {
     pub fn of(&self, found: &Found) -> Option<&ReleaseIdent> {
         let pins = &found.finding.as_ref()?.pins;
         let on_node = |pin: &Pin| Pin::new(&pin.package, pin.version_on(&found.node.inventory.platform));
-        let describes = |target: &&PackRelease| {
-            target.recipe.settings.pins(&pins.own.package).all().map(on_node).eq(pins.all().cloned())
+        let describes = |target: &&PackRelease| match pins {
+            Some(pins) => target.recipe.settings.pins(&pins.own.package).all().map(on_node).eq(pins.all().cloned()),
+            None => target.ident.is_unpackaged(),
         };
-        let draft = || Some(&self.drafts.get(self.common_pins.as_ref().unwrap_or(pins))?.1);
+        let draft = || Some(&self.drafts.get(&self.common_pins.clone().or_else(|| pins.clone()))?.1);
         self.target.filter(describes).map(|target| &target.ident).or_else(draft)
     }
 
@@ -106,9 +110,12 @@ impl<'a> Releases<'a> {
     /// The package versions of the new releases and of the group's target, by ident. The peers don't know that of a
     /// target whose rollout version 0.3 has started.
     pub fn versions(&self, found: &[Found], target: Option<&PackRelease>) -> HashMap<String, v1::PackageVersion> {
-        let packages: Vec<_> =
-            found.iter().filter_map(|found| found.node.package(&found.finding.as_ref()?.pins.own.package)).collect();
-        let drafts = self.drafts.iter().map(|(pins, (_, ident))| (ident, pins.own.version.clone()));
+        let packages: Vec<_> = found
+            .iter()
+            .filter_map(|found| found.node.package(&found.finding.as_ref()?.pins.as_ref()?.own.package))
+            .collect();
+        let drafts =
+            self.drafts.iter().filter_map(|(pins, (_, ident))| Some((ident, pins.as_ref()?.own.version.clone())));
         let target = target.map(|target| (&target.ident, target.recipe.settings.pins("").own.version));
         let pinned = drafts.chain(target).filter(|(_, version)| !version.is_empty());
         pinned.filter_map(|(ident, version)| Some((ident.to_string(), package_version(&packages, &version)?))).collect()

@@ -1,12 +1,13 @@
 //! Finds the service on the selected nodes.
 
 use rollcall_ident::{ReleaseIdent, StableSort as _};
-use rollcall_planning::Inspected;
+use rollcall_planning::{Inspected, PackRelease};
 use rollcall_proto::v1;
 use rollcall_release::recipes::Recipe;
-use rollcall_upgrades::Inventory;
 use rollcall_upgrades::adopt::{Adoptee, Finding, Search};
+use rollcall_upgrades::{Inventory, Refusal};
 
+use super::detection::ADVICE;
 use super::{AdoptArgs, USER_SETTING};
 use crate::display::view::{GroupView, MemberView};
 use crate::input::failure::Failure;
@@ -34,12 +35,12 @@ pub(super) fn adoptees(found: &[Found]) -> Vec<Adoptee<'_>> {
 /// Returns all answers, and the nodes with their services. Members that can't be asked are not among those.
 pub(super) async fn find_services(
     args: &AdoptArgs,
-    recipe: &Recipe,
+    (recipe, earlier): (&Recipe, Option<&PackRelease>),
     request: &v1::AssignRequest,
     group: Option<&GroupView>,
     app: &App,
 ) -> Result<(Vec<Inspected>, Vec<Found>), Failure> {
-    let search = search_for(args, recipe, group)?;
+    let search = search_for(args, recipe, earlier, group)?;
     let packages = [search.packages.clone(), search.extra_packages.clone()].concat();
     let user = recipe.values().remove(USER_SETTING).unwrap_or_default();
     let query = v1::InventoryQuery { packages, units: search.units.clone(), user, ..v1::InventoryQuery::default() };
@@ -56,7 +57,11 @@ pub(super) async fn find_services(
     let inventories: Vec<_> =
         assigned.map(|node| (&node.name, node.obstacle_to_assignment().map_or_else(|| node.answer(), Err))).collect();
     let inventories = inventories.iter().map(|(name, answer)| (name.as_str(), answer.as_ref().map_err(String::clone)));
-    let mut findings = search.find_on(inventories)?.into_iter();
+    let is_unnamed = search.packages.is_empty() && earlier.is_none();
+    let refuse = |refusal: Refusal| {
+        if is_unnamed { Failure::Usage(format!("{ADVICE}: {refusal}")) } else { Failure::from(refusal) }
+    };
+    let mut findings = search.find_on(inventories).map_err(refuse)?.into_iter();
     let found = nodes.into_iter().map(|node| Found {
         node: node.clone(),
         inventory: node.answer().ok(),
@@ -68,19 +73,21 @@ pub(super) async fn find_services(
 }
 
 /// What the options omit comes from the group, and then from the pack.
-fn search_for(args: &AdoptArgs, recipe: &Recipe, group: Option<&GroupView>) -> Result<Search, Failure> {
+fn search_for(
+    args: &AdoptArgs,
+    recipe: &Recipe,
+    earlier: Option<&PackRelease>,
+    group: Option<&GroupView>,
+) -> Result<Search, Failure> {
     let rules = recipe.pack().adoption_rules();
     let mut extra_packages = recipe.settings.extra_packages();
     let mut packages = args.settings.packages(recipe.pack(), &extra_packages)?;
-    if packages.is_empty() {
-        packages = recipe.settings.own_package().map(str::to_owned).into_iter().chain(rules.packages).collect();
-    } else {
+    let was_unpackaged = earlier.map(|earlier| earlier.ident.is_unpackaged());
+    let takes_unpackaged = packages.is_empty() && was_unpackaged != Some(false);
+    if !packages.is_empty() {
         extra_packages = packages.split_off(1);
-    }
-    if packages.is_empty() {
-        return Err(Failure::Usage(
-            "name the service with --pack, or its apt or dnf package with --package".to_owned(),
-        ));
+    } else if was_unpackaged != Some(true) {
+        packages = recipe.settings.own_package().map(str::to_owned).into_iter().chain(rules.packages).collect();
     }
     let assignment = group.and_then(|group| group.proposed_assignment.as_ref().or(group.assignment.as_ref()));
     let assignment = assignment.filter(|assignment| args.unit.is_none() && !assignment.adopted.is_empty());
@@ -90,8 +97,11 @@ fn search_for(args: &AdoptArgs, recipe: &Recipe, group: Option<&GroupView>) -> R
     );
     units.stable_sort();
     units.dedup();
+    if packages.is_empty() && (units.is_empty() || !takes_unpackaged) {
+        return Err(Failure::Usage(ADVICE.to_owned()));
+    }
     let usual_unit = assignment.and_then(|assignment| assignment.unit.clone());
-    Ok(Search { group: args.group.to_string(), packages, extra_packages, units, usual_unit })
+    Ok(Search { group: args.group.to_string(), packages, extra_packages, units, usual_unit, takes_unpackaged })
 }
 
 fn member_of<'a>(group: Option<&'a GroupView>, node: &Inspected) -> Option<&'a MemberView> {

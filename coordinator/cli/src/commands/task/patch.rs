@@ -56,7 +56,9 @@ pub struct PatchArgs {
 }
 
 /// Runs the command.
-pub async fn run(args: PatchArgs, app: &App) -> Outcome {
+pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
+    args.rules.expect_support(app).await?;
+    args.machines.parallel = args.machines.parallel.or(args.rules.ungrouped_parallel);
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
     let busy_count = task.survey.busy_count();

@@ -1,8 +1,11 @@
 //! The options that `patch` and `schedule set` share.
 
 use clap::ValueEnum;
+use rollcall_ident::Feature;
+use rollcall_planning::Cluster as _;
 use rollcall_proto::v1;
 
+use crate::input::failure::Failure;
 use crate::remote::app::App;
 
 /// Which updates a patch installs, and what it may disturb.
@@ -20,6 +23,9 @@ pub struct RuleArgs {
     /// When to reboot; if-needed does so for a new kernel, or when the distribution asks for it
     #[arg(long, value_name = "if-needed|never|always", default_value = "if-needed", hide_possible_values = true)]
     reboot: Reboot,
+    /// How many machines without a group may be down at once; it is also the default of --parallel [default: 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub ungrouped_parallel: Option<u32>,
 }
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -30,6 +36,15 @@ enum Reboot {
 }
 
 impl RuleArgs {
+    /// An older peer would ignore an option that it does not know.
+    pub async fn expect_support(&self, app: &App) -> Result<(), Failure> {
+        let is_raised = self.ungrouped_parallel.is_some_and(|count| count > 1);
+        if is_raised && !Feature::UngroupedParallel.is_in(app.now().await?.feature_level) {
+            return Err(Failure::peer_too_old("--ungrouped-parallel"));
+        }
+        Ok(())
+    }
+
     /// The job has no versions.
     pub fn to_job(&self, remove_old_kernels: bool, app: &App) -> v1::PatchJob {
         let reboot = match self.reboot {
@@ -43,6 +58,7 @@ impl RuleArgs {
             reboot: reboot.to_owned(),
             no_restart: self.no_restart.clone(),
             remove_old_kernels,
+            ungrouped_parallel: self.ungrouped_parallel.unwrap_or(0),
         };
         v1::PatchJob {
             rules: Some(rules),

@@ -1,4 +1,5 @@
-//! The first part of an upgrade: gives a group the fixes of its pack, or another built-in pack, before the next drain.
+//! The first part of an upgrade: gives a group the fixes of its pack, another built-in pack, or a new check or drain,
+//! before the next drain.
 //!
 //! It is a rollout to a release with the present packages. The agents take that without a turn.
 
@@ -44,7 +45,24 @@ impl Swap {
     }
 }
 
-/// Swaps the hooks, if the group's pack has changed. `may_start`: the caller may start any rollout of the group.
+/// Whether the options change the group's check or drain, and no package. A group without packages has nothing but guards.
+pub(super) fn changes_guards(base: &Base, edits: &Edits) -> Result<bool, Failure> {
+    let present = &base.release.recipe;
+    if edits.values.is_empty() {
+        return Ok(false);
+    }
+    let mut wanted = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
+    wanted.set(&edits.values)?;
+    if base.release.ident.is_unpackaged() {
+        return Ok(!present.changes_in(&wanted).is_empty());
+    }
+    let (old, new) = (&present.settings, &wanted.settings);
+    Ok(present.has_manifest_pins()
+        && old.guards() != new.guards()
+        && old.manifest_pins().ok() == new.manifest_pins().ok())
+}
+
+/// Swaps the hooks, if the group's pack or its guards have changed. `may_start`: the caller may start any rollout of the group.
 pub(super) async fn run(
     base: &Base,
     edits: &Edits,
@@ -55,7 +73,7 @@ pub(super) async fn run(
     let name = &base.subject.name;
     let present = &base.release.recipe;
     let mut recipe = present.with_pack(edits.pack.as_ref().unwrap_or(present.pack()))?;
-    let is_changed = present.has_older_hooks() || recipe.pack() != present.pack();
+    let is_changed = present.has_older_hooks() || recipe.pack() != present.pack() || changes_guards(base, edits)?;
     // Only an option tries a swap again that somebody has just stopped.
     if !is_changed || (edits.is_empty() && base.abandoned_rollout.is_some()) {
         return Ok(Swap::None);
@@ -66,13 +84,13 @@ pub(super) async fn run(
         return Ok(Swap::None);
     }
     if recipe.pack().name != present.pack().name {
-        if !recipe.pack().is_built_in() {
+        if !recipe.pack().is_built_in() && !base.release.ident.is_unpackaged() {
             return Ok(Swap::WithStep);
         }
         if args.roll.write.expected_revision.is_some() {
             return Err(Failure::Usage("a change of the pack takes no --expected-revision".to_owned()));
         }
-        if let Some(why) = pack_change::obstacle(name, present, &recipe, app).await? {
+        if let Some(why) = pack_change::obstacle(name, &base.release, &recipe, app).await? {
             return Err(pack_change::refusal(&base.subject, &recipe.pack().name, &why));
         }
         if !edits.values.contains_key(USER_SETTING) {
@@ -108,11 +126,18 @@ async fn swap(
     let group = GroupView::from(subject.group.clone());
     let pack = recipe.pack().clone();
     let is_other_pack = pack.name != base.recipe.pack().name;
+    let has_other_code = base.recipe.has_older_hooks() || pack != *base.recipe.pack();
     let without_swap = |why: String| {
         if is_other_pack {
             return Err(pack_change::refusal(subject, &pack.name, &why));
         }
-        app.output.note(&format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}"));
+        app.output.note(&match (base.ident.is_unpackaged(), has_other_code) {
+            (true, _) => format!("note: {name} can't swap its hooks now, because {why}"),
+            (false, true) => {
+                format!("note: {name} gets the newer hooks of its pack only with a restart, because {why}")
+            }
+            (false, false) => format!("note: {name} may get its new check or drain only with a restart, because {why}"),
+        });
         Ok(Swap::WithStep)
     };
     // The new hooks may need a setting. One that changes the packages waits for the upgrade itself.
@@ -122,9 +147,11 @@ async fn swap(
         recipe = with_settings;
     }
     let form = recipe.form(Form::New);
-    if recipe.settings.get(VERSION).is_empty() {
+    // A wrong check fails on every member, and each member tries the new one itself.
+    let may_be_unhealthy = recipe.settings.guards() != base.recipe.settings.guards() || base.ident.is_unpackaged();
+    if recipe.settings.get(VERSION).is_empty() && !base.ident.is_unpackaged() {
         return without_swap("its release names no package version".to_owned());
-    } else if let Some(why) = obstacle(&group, base, app).await? {
+    } else if let Some(why) = obstacle(&group, base, may_be_unhealthy, app).await? {
         return without_swap(why);
     }
     recipe.set_one_way(false);
@@ -140,8 +167,11 @@ async fn swap(
         return without_swap("some members lack its configuration".to_owned());
     }
     let policy = if is_other_pack { pack.adoption_rules().policy } else { toml::Table::new() };
-    let heading =
-        format!("The pack {} has {} hooks than {name}.", pack.name, if is_other_pack { "other" } else { "newer" });
+    let heading = match (has_other_code, is_other_pack) {
+        (false, _) => "These settings change:".to_owned(),
+        (true, true) => format!("The pack {} has other hooks than {name}.", pack.name),
+        (true, false) => format!("The pack {} has newer hooks than {name}.", pack.name),
+    };
     let changes = changes_text(&heading, &base.recipe.changes_in(&draft.written.recipe));
     args.roll.consent.show(&(changes + &policy_text(&policy, app.output.page())), app)?;
     if !args.roll.consent.ask(&format!("Swap the hooks of {name}? Nothing is restarted."))? {
@@ -185,7 +215,12 @@ async fn watch(name: &GroupName, id: &str, target: &ReleaseIdent, app: &App) -> 
 }
 
 /// Why a rollout to new hooks would give a member a turn, or replace other work.
-async fn obstacle(group: &GroupView, base: &PackRelease, app: &App) -> Result<Option<String>, Failure> {
+async fn obstacle(
+    group: &GroupView,
+    base: &PackRelease,
+    may_be_unhealthy: bool,
+    app: &App,
+) -> Result<Option<String>, Failure> {
     let named = |is_it: &dyn Fn(&MemberView) -> bool| {
         group.members.iter().find(|member| is_it(member)).map(|member| member.node_name.clone())
     };
@@ -194,7 +229,7 @@ async fn obstacle(group: &GroupView, base: &PackRelease, app: &App) -> Result<Op
     } else if let Some(node) = named(&|member| member.drift.is_some()) {
         return Ok(Some(format!("{node} has drifted from its release")));
     }
-    if named(&|member| member.health == "healthy").is_none() {
+    if !may_be_unhealthy && named(&|member| member.health == "healthy").is_none() {
         return Ok(Some("no member is healthy, so none can check them".to_owned()));
     }
     let mut others: BTreeSet<_> = group.members.iter().filter_map(|it| bare_release(it.release.as_deref()?)).collect();

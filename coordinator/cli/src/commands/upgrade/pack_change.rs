@@ -1,8 +1,8 @@
 //! What a group needs for another built-in pack: the pack's name, its user, and agents that can swap to it.
 
 use rollcall_ident::{GroupName, StableSort as _};
-use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::Subject;
+use rollcall_planning::{Cluster as _, PackRelease};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{Pack, Recipe};
 use rollcall_upgrades::NodeTexts;
@@ -68,7 +68,7 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
     let mut units: Vec<String> = adoptions.map(|adoption| adoption.unit.clone()).collect();
     units.stable_sort();
     units.dedup();
-    // An agent looks for units only together with packages.
+    // An agent before 0.7 looks for units only together with packages.
     let packages = recipe.settings.manifest_pins()?.iter().flat_map(|pin| pin.names().to_vec()).collect();
     let query = v1::InventoryQuery {
         group: group.to_owned(),
@@ -81,7 +81,7 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
     let members = answers.iter().filter_map(|answer| {
         let inventory = answer.answer().ok()?;
         let unit = inventory.units.iter().find(|unit| unit.group.as_deref() == Some(group))?.name.clone();
-        Some((answer.name.as_str(), inventory, Finding { pins: recipe.settings.pins(""), unit }))
+        Some((answer.name.as_str(), inventory, Finding { pins: None, unit }))
     });
     let members: Vec<_> = members.collect();
     let adoptees: Vec<_> =
@@ -90,14 +90,15 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
     Ok(recipe.set(&[(USER_SETTING.to_owned(), chosen.to_owned())].into())?)
 }
 
-/// Why some agent would restart its service to get from `present` to `wanted`.
+/// Why some agent would restart its service to get from `release` to `wanted`.
 pub(super) async fn obstacle(
     group: &GroupName,
-    present: &Recipe,
+    release: &PackRelease,
     wanted: &Recipe,
     app: &App,
 ) -> Result<Option<String>, Failure> {
-    if !present.has_manifest_pins() {
+    let present = &release.recipe;
+    if !present.has_manifest_pins() && !release.ident.is_unpackaged() {
         return Ok(Some("its release has the old form".to_owned()));
     }
     if present.settings.manifest_pins()? != wanted.settings.manifest_pins()? {

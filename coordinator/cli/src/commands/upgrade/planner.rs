@@ -37,8 +37,15 @@ pub(super) struct Planned {
 
 /// Who has made a plan.
 enum Host {
+    /// The group has no packages, so nothing can start.
+    None,
     Peer(v1::UpgradeRequest),
-    Here { draft: Option<Box<Draft>>, target: ReleaseIdent, digest: String, upgrade: v1::PackageUpgrade },
+    Here {
+        draft: Option<Box<Draft>>,
+        target: ReleaseIdent,
+        digest: String,
+        upgrade: v1::PackageUpgrade,
+    },
 }
 
 /// Swaps the group's hooks if that is due, and plans its upgrade. It shows the members' versions.
@@ -55,7 +62,19 @@ pub(super) async fn plan(name: &GroupName, args: &UpgradeArgs, app: &App) -> Res
         Some(failure) if !edits.is_empty() => return Err(failure),
         refusal => refusal,
     };
+    let changes_guards = hook_swap::changes_guards(&base, &edits)?;
+    let names_packages = args.to.is_some() || args.from.is_some() || !edits.packages.is_empty();
+    if let Some(plan) = base.plan_without_packages().filter(|_| names_packages) {
+        return Err(Failure::Failed(format!("{name} has nothing to upgrade: {}", plan.summary)));
+    }
     let swap = hook_swap::run(&base, &edits, refusal.is_none(), args, app).await?;
+    if let Some(plan) = base.plan_without_packages() {
+        if swap == Swap::WithStep && !edits.is_empty() {
+            return Err(Failure::Failed(format!("{name} keeps its settings, because only a swap can change them")));
+        }
+        return Ok((swap, Planned { plan, host: Host::None }));
+    }
+    edits.are_values_swapped = changes_guards && swap.is_separate();
     if matches!(swap, Swap::Done | Swap::Waits(_)) {
         base = Base::read(Subject::read(name, app).await?, args.to.is_some(), app).await?;
     }
@@ -94,6 +113,7 @@ async fn edits_of(args: &UpgradeArgs, base: &Base, app: &App) -> Result<Edits, F
     };
     Ok(Edits {
         is_pack_swapped: false,
+        are_values_swapped: false,
         values: args.settings.values(pack.as_ref().unwrap_or(&settings.pack))?,
         packages: args.settings.packages(&settings.pack, &settings.extra_packages())?,
         pack,
@@ -206,6 +226,7 @@ impl Planned {
         app: &App,
     ) -> Result<(String, Option<ReleaseIdent>), Failure> {
         let upgrade = match &self.host {
+            Host::None => unreachable!("only a plan with steps starts"),
             Host::Peer(request) => Some(request.clone()),
             Host::Here { target, digest, upgrade, .. } => {
                 return Ok((roll.start(steps, target, digest, Some(upgrade), app).await?, Some(target.clone())));

@@ -1,6 +1,6 @@
 //! The upgrade of one group, from its plan to its end.
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_planning::Cluster as _;
 use rollcall_proto::v1::{self, UpgradeVerdict};
 use rollcall_upgrades::NodeTexts;
@@ -121,6 +121,9 @@ impl Prepared {
             return (Ending::Waiting, format!("{group} is not upgraded: "), detail);
         }
         let verdict = match from_group.as_str() {
+            _ if plan.target.parse::<ReleaseIdent>().is_ok_and(|target| target.is_unpackaged()) => {
+                format!("{group} has nothing to upgrade: ")
+            }
             "" => format!("{group} is up to date: "),
             other => format!("{group} needs nothing from {other}: it has "),
         };

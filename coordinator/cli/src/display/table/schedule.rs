@@ -116,7 +116,9 @@ fn options_of(schedule: &ScheduleView) -> Vec<String> {
     }
     options.extend(schedule.labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));
     options.extend((schedule.reboot != "if-needed").then(|| ("reboot", schedule.reboot.clone())));
-    options.extend((schedule.parallel > 1).then(|| ("parallel", schedule.parallel.to_string())));
+    let ungrouped = schedule.ungrouped_parallel;
+    options.extend((schedule.parallel > 1 || ungrouped > 1).then(|| ("parallel", schedule.parallel.to_string())));
+    options.extend((ungrouped > 1).then(|| ("ungrouped-parallel", ungrouped.to_string())));
     options.extend(schedule.timeout_ms.map(|limit| ("timeout", Millis(limit).to_string())));
     options.push(("overdue-after", Millis(schedule.overdue_after_ms).to_string()));
     let mut words = Vec::from_iter(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));

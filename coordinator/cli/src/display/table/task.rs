@@ -35,6 +35,8 @@ fn patch_options(patch: &PatchJobView) -> Vec<String> {
     let spared = patch.no_restart.iter().map(|pattern| format!("--no-restart {}", quoted(pattern)));
     let reboot = (patch.reboot != "if-needed").then(|| format!("--reboot {}", patch.reboot));
     let kernels = patch.remove_old_kernels.then(|| "--remove-old-kernels".to_owned());
+    let ungrouped =
+        (patch.ungrouped_parallel > 1).then(|| format!("--ungrouped-parallel {}", patch.ungrouped_parallel));
     let keep_going = patch.keep_going.then(|| "--keep-going".to_owned());
     let until = patch.until_at.as_ref().map(|until| format!("--until {until}"));
     security
@@ -43,6 +45,7 @@ fn patch_options(patch: &PatchJobView) -> Vec<String> {
         .chain(spared)
         .chain(reboot)
         .chain(kernels)
+        .chain(ungrouped)
         .chain(keep_going)
         .chain(until)
         .collect()

@@ -37,6 +37,7 @@ pub struct PatchJobView {
     pub reboot: String,
     pub no_restart: Vec<String>,
     pub remove_old_kernels: bool,
+    pub ungrouped_parallel: u32,
     pub keep_going: bool,
     pub until_at: Option<String>,
     pub timeout_ms: Option<u64>,
@@ -140,7 +141,7 @@ impl From<v1::TaskDetails> for TaskView {
 
 impl PatchJobView {
     fn of(job: v1::PatchJob, terms: v1::PatchTerms) -> Self {
-        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels } =
+        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel } =
             job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
         Self {
@@ -149,6 +150,7 @@ impl PatchJobView {
             reboot,
             no_restart,
             remove_old_kernels,
+            ungrouped_parallel: ungrouped_parallel.max(1),
             keep_going: terms.keep_going,
             until_at: time_of(terms.until_ms),
             timeout_ms: zero_as_none(job.timeout_ms),

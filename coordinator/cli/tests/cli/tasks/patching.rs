@@ -95,7 +95,7 @@ fn patch_starts_the_shown_machines_with_the_shown_versions() {
     let (exclude, no_restart) = (texts(&["linux-*", "vim"]), texts(&["ssh*"]));
     assert_eq!(
         *rules,
-        PatchRules { security: true, exclude, reboot: "never".to_owned(), no_restart, remove_old_kernels: false }
+        PatchRules { security: true, exclude, reboot: "never".to_owned(), no_restart, ..PatchRules::default() }
     );
     assert_eq!(*timeout_ms, 1_800_000);
     let sets = json!({

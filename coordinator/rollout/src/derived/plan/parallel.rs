@@ -23,7 +23,8 @@ const MAX_PEER_MACHINES: usize = 64;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Budget<'a> {
     Group(&'a GroupName),
-    Uncovered,
+    /// With what the job allows.
+    Uncovered(u32),
     Quorum,
 }
 
@@ -71,7 +72,7 @@ fn budgets_of<'a>(state: &'a State, job: &Job, node: &'a Node, plan: Option<&Pat
     let has_peer = !hosted(state, node).is_empty() || may_host_a_peer(state, node);
     groups
         .map(Budget::Group)
-        .chain(is_uncovered(state, node).then_some(Budget::Uncovered))
+        .chain(is_uncovered(state, node).then_some(Budget::Uncovered(job.ungrouped_parallel())))
         .chain(has_peer.then_some(Budget::Quorum))
         .collect()
 }
@@ -99,7 +100,9 @@ impl<'a> Budget<'a> {
     fn admit(self, state: &State, node: &Node) -> Result<(), WaitingOn> {
         match self {
             Self::Group(name) => check_member(&Member::new(state, &state.groups[name], node)),
-            Self::Uncovered => uncovered_nodes_take_turns(state, node),
+            // An assumed turn belongs to no patch, and would allow no other.
+            Self::Uncovered(limit) if state.uncovered.len() < limit as usize => Ok(()),
+            Self::Uncovered(limit) => uncovered_nodes_take_turns(state, node, limit, &|_| true),
             Self::Quorum => match survives_without(state, node) {
                 Err(WaitingOn::LeaderMoves { .. } | WaitingOn::HostsPeerUnconfirmed { .. }) => Ok(()),
                 verdict => verdict,
@@ -117,7 +120,7 @@ impl Limit<'_> {
         };
         let name = match self.budget {
             Budget::Group(name) => name,
-            Budget::Uncovered => return format!("the budget of the machines without a group: {pace}"),
+            Budget::Uncovered(_) => return format!("the budget of the machines without a group: {pace}"),
             Budget::Quorum => return format!("the quorum of the peers on these machines: {pace}"),
         };
         let rule = match &self.refusal {

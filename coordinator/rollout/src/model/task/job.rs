@@ -108,6 +108,12 @@ impl Job {
         matches!(self, Self::Patch(patch) if patch.rules.removes_old_kernels)
     }
 
+    /// How many machines without a group may be down during one of its turns.
+    #[must_use]
+    pub fn ungrouped_parallel(&self) -> u32 {
+        if let Self::Patch(patch) = self { patch.rules.ungrouped_parallel.max(1) } else { 1 }
+    }
+
     /// Whether it is a run that reloads a unit.
     #[must_use]
     pub fn reloads(&self) -> bool {

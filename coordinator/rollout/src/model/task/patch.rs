@@ -24,6 +24,8 @@ pub struct PatchRules {
     pub not_restarted: Vec<String>,
     /// Also remove the kernels that the distribution's own tools would. Since feature level 8.
     pub removes_old_kernels: bool,
+    /// How many machines without a group may be down at once. Zero stands for one. Since feature level 10.
+    pub ungrouped_parallel: u32,
 }
 
 /// When a patch reboots a machine.
@@ -147,7 +149,7 @@ pub struct PendingUpdates {
 
 record! { PatchRules {
     required: [],
-    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels],
+    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel],
 }}
 
 record! { PatchPlan {

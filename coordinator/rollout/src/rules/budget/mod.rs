@@ -7,20 +7,22 @@
 
 mod count;
 pub(crate) mod members;
+mod uncovered;
 mod votes;
 
 use rollcall_ident::{Feature, NodeId};
 
 pub(crate) use count::Member;
 use count::{Budget, Overdraft, Sharers};
+pub(crate) use uncovered::{is_uncovered, uncovered_nodes_take_turns};
 pub(crate) use votes::{unfilled_votes, voter_count};
 
-use crate::model::answer::{NameList, WaitingOn};
+use crate::model::answer::WaitingOn;
 use crate::model::disruption::Cost;
 use crate::model::map::Map;
 use crate::model::placement::{SetReport, domain_of, shared_domain_of};
 use crate::model::policy::Amount;
-use crate::model::state::{Group, Node, State, member_count};
+use crate::model::state::{Group, Node, member_count};
 use crate::model::testing::planted::{Planted, is_planted};
 
 /// Checks every budget that the member has in its group.
@@ -258,23 +260,6 @@ fn sets_beside_out_are_known(member: &Member<'_>) -> Result<(), WaitingOn> {
         let unknown = [&node].into_iter().chain(&users.named).find(|named| is_unknown(named.id)).unwrap_or(&node);
         WaitingOn::SetsUnknown { node: unknown.name.clone(), nodes: users.names() }
     })
-}
-
-/// Nodes that no group's budget covers go down one at a time, because nothing says how many of them can be spared.
-pub(crate) fn uncovered_nodes_take_turns(state: &State, node: &Node) -> Result<(), WaitingOn> {
-    let other_count = state.uncovered.len() - usize::from(state.uncovered.contains_key(&node.id));
-    if other_count == 0 || is_planted(Planted::NoBudget) {
-        return Ok(());
-    }
-    let others = state.uncovered.keys().filter(|id| **id != node.id).take(NameList::MAX_NAMED);
-    Err(WaitingOn::UncoveredTurn { nodes: NameList::of(others.map(|id| &state.nodes[id].name), other_count) })
-}
-
-/// Whether no group's budget covers the node.
-pub(crate) fn is_uncovered(state: &State, node: &Node) -> bool {
-    state.has(Feature::Disruptions)
-        && !is_planted(Planted::UncoveredIsFree)
-        && state.groups_of(node).all(|(_, service)| service.release.is_none())
 }
 
 /// The provisioned members of the group, or of one of its sets.

@@ -101,6 +101,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::AddWindow { window, .. } if window.is_monthly() => Feature::MonthlyCalendars,
         Command::Schedule(command) => match &command.verb {
             ScheduleVerb::Set(spec) if spec.window.is_monthly() => Feature::MonthlyCalendars,
+            ScheduleVerb::Set(spec) if spec.patch.rules.ungrouped_parallel > 0 => Feature::UngroupedParallel,
             ScheduleVerb::NoteScans { .. } => Feature::Remainders,
             ScheduleVerb::SetWithPing(..) | ScheduleVerb::NotePing { .. } => Feature::MailAndPings,
             _ => Feature::Schedules,
@@ -110,6 +111,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::LetNodeGo { .. } => Feature::OrderedHealth,
         Command::SetProfile(_) => Feature::ClusterProfile,
         Command::StartTask(request) if !request.job.kind().takes_turns() => Feature::RunNow,
+        Command::StartTask(request) if request.job.ungrouped_parallel() > 1 => Feature::UngroupedParallel,
         Command::StartTask(request) if request.job.removes_old_kernels() => Feature::PatchRemovals,
         Command::StartTask(_) => Feature::Tasks,
         Command::Alerts(command) => command.feature(),

@@ -154,7 +154,8 @@ fn own_budget_has_room(waiter: &Waiter<'_>, point: Point) -> Result<(), WaitingO
         Waiter::Step(step) => has_room(waiter, step.group, point),
         Waiter::Task(_) | Waiter::Lock(..) if is_uncovered(state, node) => {
             is_open(state.openness_of_uncovered().closed)?;
-            budget::uncovered_nodes_take_turns(state, node)
+            let limit = if let Waiter::Task(step) = waiter { step.task.target.ungrouped_parallel() } else { 1 };
+            budget::uncovered_nodes_take_turns(state, node, limit, &|_| true)
         }
         Waiter::Task(_) | Waiter::Lock(..) => Ok(()),
     }

@@ -5,6 +5,7 @@ use rollcall_ident::NodeId;
 use crate::model::answer::{Cause, Reason, WaitingOn};
 use crate::model::state::{Phase, RolloutStatus, State};
 use crate::model::task::{PatchTime, PatchWait, Readiness, Task};
+use crate::rules::budget::uncovered_nodes_take_turns;
 use crate::rules::concerns::notices::coded;
 use crate::rules::gates::gate::Point;
 use crate::rules::gates::task_step::TaskStep;
@@ -29,7 +30,10 @@ fn own_obstacle(step: &TaskStep<'_>) -> Option<WaitingOn> {
     step.admit(Point::AfterRunningTurns).err().filter(|on| match on {
         WaitingOn::LeaderMoves { .. } => false,
         // These two gates count the running turns in any case.
-        WaitingOn::UncoveredTurn { .. } => !state.uncovered.keys().all(is_in_turn),
+        WaitingOn::UncoveredTurn { .. } => match step.task.target.ungrouped_parallel() {
+            1 => !state.uncovered.keys().all(is_in_turn),
+            limit => uncovered_nodes_take_turns(state, step.node, limit, &|node| !is_in_turn(&node)).is_err(),
+        },
         WaitingOn::QuorumGuard { .. } => !state.hosts.keys().any(|(_, node)| is_in_turn(node)),
         _ => true,
     })

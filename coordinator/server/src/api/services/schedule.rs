@@ -102,6 +102,9 @@ fn parse_spec(api: &Api, request: &v1::SetScheduleRequest) -> Result<Arc<Schedul
     let spec = schedule::parse_spec(request.spec.clone())?;
     api.expect_feature(Feature::Schedules, "schedule")?;
     api.expect_calendar(&spec.window)?;
+    if spec.patch.rules.ungrouped_parallel > 0 {
+        api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")?;
+    }
     match (request.ping_url.is_empty(), request.remove_ping) {
         (true, false) => {}
         (false, true) => return Err(FieldError::new("remove_ping", "can't be used with `ping_url`").into()),

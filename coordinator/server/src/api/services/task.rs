@@ -96,7 +96,9 @@ impl Services {
     }
 
     fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
-        if job.removes_old_kernels() {
+        if job.ungrouped_parallel() > 1 {
+            self.api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")
+        } else if job.removes_old_kernels() {
             self.api.expect_feature(Feature::PatchRemovals, "remove_old_kernels")
         } else if job.reloads() {
             self.api.expect_feature(Feature::Reloads, "reload")

@@ -26,7 +26,8 @@ const MAX_SET_BYTES: usize = 512 << 10;
 pub(super) const MAX_PENDING_ITEMS: usize = 20;
 
 pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
-    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels }) = rules else {
+    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel }) = rules
+    else {
         return Ok(PatchRules::default());
     };
     let reboot = match reboot.as_str() {
@@ -43,17 +44,21 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
         reboot,
         not_restarted: patterns("no_restart", no_restart)?,
         removes_old_kernels: *remove_old_kernels,
+        // One is the default, which older peers can read.
+        ungrouped_parallel: if *ungrouped_parallel > 1 { *ungrouped_parallel } else { 0 },
     })
 }
 
 pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
-    let PatchRules { is_security_only, excluded, reboot, not_restarted, removes_old_kernels } = rules;
+    let PatchRules { is_security_only, excluded, reboot, not_restarted, removes_old_kernels, ungrouped_parallel } =
+        rules;
     v1::PatchRules {
         security: *is_security_only,
         exclude: excluded.clone(),
         reboot: reboot.to_string(),
         no_restart: not_restarted.clone(),
         remove_old_kernels: *removes_old_kernels,
+        ungrouped_parallel: *ungrouped_parallel,
     }
 }
 

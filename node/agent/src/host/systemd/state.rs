@@ -242,7 +242,7 @@ impl UnitState {
         self.file_state == "disabled" || self.has_disabled_parents
     }
 
-    pub(super) fn is_enabled(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.file_state == "enabled"
     }
 

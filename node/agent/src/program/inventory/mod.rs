@@ -1,14 +1,16 @@
 //! Answers a peer's query about the node's packages and units. It runs no hook of a release.
 
 mod deploy_check;
+mod discovery;
 mod packages;
 
 use std::sync::Arc;
 
 use rollcall_proto::v1::agent_message::Kind;
-use rollcall_proto::v1::{AgentMessage, DiscoveredService, Discovery, Inventory, InventoryQuery};
+use rollcall_proto::v1::{AgentMessage, Inventory, InventoryQuery};
 use tokio::sync::{Mutex, mpsc};
 
+use self::discovery::discovery_of;
 use crate::context::assignments::Assignments;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
@@ -16,7 +18,6 @@ use crate::duties::task::{Planner, TaskFolder};
 use crate::host::disk::Layout;
 use crate::host::task::spawn;
 use crate::program::pending::Looks;
-use crate::service::discovery::{Discovered, discover};
 use crate::service::sites::probe_sites;
 
 /// Runs one query at a time, because a refresh takes the package manager's lock.
@@ -73,11 +74,8 @@ impl Inspector {
                 probe_sites(&contexts).await;
             }
             if query.discover && inventory.managed {
-                match discover(&node, |_| true).await {
-                    Ok(found) => {
-                        inventory.discovery =
-                            Some(Discovery { services: found.into_iter().map(to_wire).collect(), has_links: true })
-                    }
+                match discovery_of(&node).await {
+                    Ok(found) => inventory.discovery = Some(found),
                     Err(problem) => inventory.problem = problem,
                 }
             }
@@ -101,7 +99,7 @@ impl Inspector {
                     inventory.warnings = deploy_check::warnings(service).await;
                 }
             }
-            if (inventory.managed || inventory.own_service) && !query.packages.is_empty() {
+            if (inventory.managed || inventory.own_service) && !(query.packages.is_empty() && query.units.is_empty()) {
                 let _turn = turn.lock().await;
                 packages::add_packages(&query, service.as_deref(), &mut inventory).await;
             }
@@ -112,35 +110,5 @@ impl Inspector {
             // The session may have ended.
             let _ = outgoing.send(AgentMessage { kind: Some(Kind::Inventory(inventory)) }).await;
         });
-    }
-}
-
-fn to_wire(found: Discovered) -> DiscoveredService {
-    let Discovered {
-        unit,
-        group,
-        package,
-        pack,
-        detection,
-        problem,
-        missing_settings,
-        ports,
-        is_only_listed,
-        is_left_to_pacemaker,
-    } = found;
-    DiscoveredService {
-        unit,
-        group,
-        package,
-        pack,
-        cluster: detection.cluster,
-        links: detection.links,
-        needed_units: detection.needed_units,
-        started_units: detection.started_units,
-        only_listed: is_only_listed || is_left_to_pacemaker,
-        left_to_pacemaker: is_left_to_pacemaker,
-        problem,
-        missing_settings,
-        ports: ports.into_iter().map(u32::from).collect(),
     }
 }

@@ -99,9 +99,10 @@ fn add_survey(survey: Survey, inventory: &mut Inventory) {
     };
     inventory.packages = convert(survey.packages);
     inventory.unit_packages = convert(survey.unit_packages);
-    let unit = |FoundService { name, state, user }| {
+    let unit = |FoundService { name, state, user, owner }| {
         let user = Account::find_by_name_or_id(&user).map(|account| account.name).unwrap_or_default();
-        FoundUnit { name, state, user, group: String::new() }
+        let unpackaged = owner.as_ref().is_some_and(String::is_empty);
+        FoundUnit { name, state, user, group: String::new(), unpackaged, package: owner.unwrap_or_default() }
     };
     inventory.units = survey.units.into_iter().take(MAX_ITEMS).map(unit).collect();
     inventory.warnings.extend(survey.warnings.iter().take(MAX_ITEMS).map(|warning| short(warning)));

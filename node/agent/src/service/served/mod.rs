@@ -56,7 +56,8 @@ pub(crate) async fn note_served(
         return Ok(Vec::new());
     }
     let failed = |why: String| format!("can't note what the machine serves: {why}");
-    let Workload { units, mut containers, mut unknown } = ask(Question::Workload, LOOK_LIMIT).await.map_err(failed)?;
+    let Workload { units, mut containers, mut unknown, .. } =
+        ask(Question::Workload, LOOK_LIMIT).await.map_err(failed)?;
     containers.retain(|container| container.unit.as_ref().is_none_or(|unit| !unchecked.contains(unit)));
     let mut served = Served { rollout, containers, ..Served::default() };
     let (fixed_ports, mut bus) = (FixedPorts::read(), Bus::default());

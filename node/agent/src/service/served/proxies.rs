@@ -2,6 +2,7 @@
 
 use rollcall_packages::SteadyUnit;
 use rollcall_release::recipes::Recipe;
+use rollcall_steps::{Health, Member};
 
 use crate::context::node::NodeContext;
 use crate::host::process::{Account, Exit};
@@ -41,9 +42,12 @@ pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &SteadyUni
     Ok(end.output.status_lines.get("sites").unwrap_or_default().split_whitespace().filter_map(Site::parse).collect())
 }
 
-/// Whether the health check of the unit's group names its sites, or the group has `check_sites = false`.
+/// Whether the health check of the unit's group judges its sites, or the group has `check_sites = false`. No turn waits
+/// for a member that was unhealthy before.
 fn is_left_to_group(node: &NodeContext, unit: &UnitState) -> bool {
     let Some(group) = node.group_of(unit) else { return false };
+    let is_healthy = |member: &Member| member.group == group && member.health == Health::Healthy;
+    let is_judged = node.sites.of(&group).is_some() && node.sequencer.read(|it| it.members.iter().any(is_healthy));
     let recipe = || Recipe::read(&node.sites.release_of(&group)?, "").ok();
-    node.sites.of(&group).is_some() || recipe().is_some_and(|recipe| recipe.settings.get("check_sites") == "false")
+    is_judged || recipe().is_some_and(|recipe| recipe.settings.get("check_sites") == "false")
 }

@@ -23,7 +23,8 @@ pub struct HookConfig {
 pub struct PackOrigin {
     /// The pack's name.
     pub pack: String,
-    /// Differs between two states of the pack's code. Releases from before version 0.5 have none.
+    /// Differs between two states of the pack's code, and between two checks or drains.
+    /// Releases from before version 0.5 have none.
     #[serde(default)]
     pub revision: String,
 }

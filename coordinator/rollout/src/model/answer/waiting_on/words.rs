@@ -103,6 +103,9 @@ impl fmt::Display for WaitingOn {
             Self::StepFailed { node, reason } => write!(f, "{node} failed: {reason}"),
             Self::NodeLocked { node } => write!(f, "{node}, which holds a lock"),
             Self::AgentTooOld { node } => write!(f, "{node}, whose agent is too old for restarts and reboots"),
+            Self::UncoveredTurn { nodes } if nodes.named().len() > 1 => {
+                write!(f, "{nodes}; no further node without a budget may be down")
+            }
             Self::UncoveredTurn { nodes } => write!(f, "{nodes}; nodes without a budget go one at a time"),
             Self::OtherService { node, on } => write!(f, "{node}: {on}"),
             Self::RightsMissing { node, group } => {

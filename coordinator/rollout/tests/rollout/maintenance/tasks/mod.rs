@@ -57,7 +57,10 @@ pub fn command(world: &World, words: &[&str]) -> Command {
     let job = match words[0] {
         "patch" => {
             let versions = [("libssl3".to_owned(), "2.0".to_owned())].into();
-            Job::Patch(PatchJob { sets: [("debian-12/amd64".to_owned(), versions)].into(), ..PatchJob::default() })
+            let mut job = PatchJob { sets: [("debian-12/amd64".to_owned(), versions)].into(), ..PatchJob::default() };
+            let ungrouped = words.iter().find_map(|word| word.strip_prefix("--ungrouped-parallel="));
+            job.rules.ungrouped_parallel = ungrouped.map_or(0, |count| count.parse().unwrap());
+            Job::Patch(job)
         }
         "run" => {
             let job = RunJob {

@@ -43,6 +43,13 @@ pub(super) async fn make(
 ) -> Result<Planned, PlanError> {
     let subject = Subject::read(group, host).await?;
     let base = Base::read(subject, intent.to.is_some(), host).boxed().await?;
+    if let Some(plan) = base.plan_without_packages() {
+        if intent.to.is_some() || intent.from.is_some() {
+            let refusal = format!("{group} has nothing to upgrade: {}", plan.summary);
+            return Err(Status::failed_precondition(refusal).into());
+        }
+        return Ok(Planned { plan, ready: None });
+    }
     let planning = Planning::begin(base, intent, &Edits::default(), lists, host).boxed().await?;
     host.report(Kind::Members(planning.plan.members.clone().unwrap_or_default()));
     if planning.is_up_to_date() {

@@ -1,5 +1,7 @@
 //! `rollcall discover`: lists the services that no group has, and adopts them if it is told to.
 
+mod containers;
+
 use std::collections::BTreeSet;
 
 use rollcall_ident::escape_controls;
@@ -8,6 +10,7 @@ use rollcall_upgrades::NodeTexts;
 use rollcall_upgrades::adopt::{Cluster, ExistingGroup, NotAdopted, clusters_among};
 use serde::Serialize;
 
+use self::containers::{ContainerView, containers_on};
 use crate::commands::adopt;
 use crate::display::view::GroupView;
 use crate::flows::guided::{ConsentArgs, SelectorArgs, inspect, say, warn_of};
@@ -45,6 +48,7 @@ pub struct DiscoverArgs {
 #[derive(Serialize)]
 struct DiscoveryView {
     items: Vec<ClusterView>,
+    containers: Vec<ContainerView>,
     /// The machines that gave no answer.
     unknown: Vec<UnknownView>,
 }
@@ -118,17 +122,18 @@ fn quoted(word: &str) -> String {
 }
 
 /// What was found, and what an adoption means.
-fn listing_of(items: &[ClusterView]) -> String {
+fn listing_of(DiscoveryView { items, containers, .. }: &DiscoveryView) -> String {
     let (left, others): (Vec<_>, Vec<_>) = items.iter().partition(|item| item.left_to_patch.is_some());
     let mut blocks: Vec<String> = others.iter().map(|item| item.to_text()).collect();
     if others.is_empty() {
-        let exception = if left.is_empty() { "" } else { ", except those below" };
+        let exception = if left.is_empty() && containers.is_empty() { "" } else { ", except those below" };
         blocks.push(format!("the machines that have answered run no service without a group{exception}"));
     }
     if !left.is_empty() {
         let heading = "These get no group, and `rollcall patch` updates their packages:".to_owned();
         blocks.push(left.iter().fold(heading, |text, item| format!("{text}\n{}", item.to_text())));
     }
+    blocks.extend(containers::listing_of(containers));
     if others.iter().any(|item| item.command.is_some()) {
         blocks.push(
             "After an adoption, `rollcall upgrade` or a schedule updates the service's packages, and `rollcall patch` does not.\n\
@@ -193,6 +198,7 @@ pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
     exclude(&exclusions, &mut clusters, app);
     let mut view = DiscoveryView {
         items: clusters.iter().map(ClusterView::of).collect(),
+        containers: containers_on(&answers),
         unknown: unknown.clone().map(|(node, problem)| UnknownView { node_name: node.to_owned(), problem }).collect(),
     };
     let unknown = NodeTexts::from_iter(unknown);
@@ -203,7 +209,12 @@ pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
     }
     let older = answers.iter().filter(|node| node.inventory.discovery.as_ref().is_some_and(|found| !found.has_links));
     warn_of(older.map(|node| (node.name.as_str(), OLDER_RELEASE.to_owned())), app);
-    let listing = listing_of(&view.items);
+    let discoveries = answers.iter().filter_map(|node| Some((node.name.as_str(), node.inventory.discovery.as_ref()?)));
+    warn_of(
+        discoveries.flat_map(|(node, found)| found.container_problems.iter().map(move |it| (node, it.clone()))),
+        app,
+    );
+    let listing = listing_of(&view);
     let mut has_failed = false;
     if clusters.iter().all(|cluster| cluster.adoption.is_err()) {
         say(&listing, app)?;
