@@ -52,7 +52,7 @@ pub use derived::plan::{
     parallel_limits, plan, plan_ahead, preview, preview_rollback, preview_upgrade, service_effects,
     service_notes_of_rollout, service_notes_of_task, task_notes, time_left, waves_ahead,
 };
-pub use derived::schedule::{schedule_effects, schedule_obstacles};
+pub use derived::schedule::{schedule_effects, schedule_obstacles, sentences_about};
 pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};
 pub use derived::schedule_warnings::schedule_warnings;
 pub use derived::status::{
@@ -93,9 +93,9 @@ pub use model::policy::{
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
 pub use model::schedule::{
     GroupOutcome, GroupPart, GroupVerdict, LackedUpdate, LeftMachine, LeftReason, MachineOutcome, MachineScan,
-    Occurrence, OccurrenceOutcome, OccurrenceResult, Ping, PlannedUpgrade, Remainder, RemainderKind, Remainders,
-    ScannedUpdate, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleSpec,
-    ScheduleVerb, SealedUrl, SharedRemainder, UpdateObstacle,
+    Occurrence, OccurrenceOutcome, OccurrenceResult, Ping, PlannedUpgrade, PutOff, Remainder, RemainderKind,
+    Remainders, ScannedUpdate, Schedule, ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection,
+    ScheduleSpec, ScheduleVerb, SealedUrl, SharedRemainder, UpdateObstacle,
 };
 pub use model::state::{
     AfterTurnBack, AlarmKey, Batch, Channel, ChannelRelease, DeadlineKey, EndRequest, EndedBy, FetchFacts, GoingBack,

@@ -43,6 +43,22 @@ forgotten_hold_is_named_once_and_becomes_a_decision() {
     night complete ''
 }
 
+blocked_update_keeps_its_cause_beside_an_installation_and_its_class_without_its_source() {
+    pending_library libbase m2
+    pending_library libbeside m2
+    daemon top 1 : libbase
+    install_shipped m2 top=1 libbase=1
+    daemon top 2 : libbase
+    mark_as_security top 2
+    set_schedule --exclude libbase
+    night incomplete '*needs a person*(top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
+    answers 0 "nothing needs a person at once; a schedule has left work for one" status
+    rm "$SITE"/m{1,2}/etc/apt/sources.list.d/security.list
+    night incomplete ''
+    set_schedule
+    night complete '*installed: libbase, top*'
+}
+
 machine_that_stays_out_is_named_and_becomes_a_decision() {
     pending_library libout m2
     mark_as_security libout 2
@@ -230,6 +246,7 @@ compiled_update_installs_where_rpm_has_a_level_of_its_architecture() {
 }
 
 REMAINDER_CASES="begin_listening forgotten_hold_is_named_once_and_becomes_a_decision machine_that_stays_out_is_named_and_becomes_a_decision
+    blocked_update_keeps_its_cause_beside_an_installation_and_its_class_without_its_source
     security_schedule_knows_nothing_without_a_source_that_marks_them machine_without_its_distributions_sources_is_unknown
     source_that_is_down_is_found_beside_one_without_a_release_file source_that_crawls_is_dead_and_the_other_updates_arrive"
 LISTENER_CASES="begin_listening set_names_its_changes_an_overlap_and_a_mistyped_pattern ping_follows_only_a_night_that_needs_nobody

@@ -108,18 +108,21 @@ shop_status() { curl -s --noproxy '*' -H 'Host: shop.example' -o /dev/null -w '%
 apache_with_a_broken_php_fails_the_patch() {
     local machine version extension=php8.4-mbstring
     install_from_debian "$MEMBERS" apache2 php8.4-fpm $extension
+    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=tls.example -keyout "$SITE/shared/key" -out "$SITE/shared/certificate" 2>/dev/null
+    printf '%s\n' 'SSLEngine on' 'SSLCertificateFile /mnt/certificate' 'SSLCertificateKeyFile /mnt/key' >"$SITE/shared/tls.conf"
     for machine in $MEMBERS; do
         mkdir "$SITE/$machine/var/www/shop"
         echo '<?php echo mb_strlen("shop");' >"$SITE/$machine/var/www/shop/index.php"
         printf '%s\n' '<VirtualHost *:80>' 'ServerName shop.example' 'DocumentRoot /var/www/shop' '</VirtualHost>' \
             '<VirtualHost *:80>' 'ServerName broken.example' 'Redirect 503 /' '</VirtualHost>' \
+            'Listen 8443' '<VirtualHost *:8443>' 'ServerName tls.example' 'DocumentRoot /var/www/shop' 'Include /mnt/tls.conf' '</VirtualHost>' \
             >"$SITE/$machine/etc/apache2/sites-enabled/shop.conf"
     done
-    on_each "$MEMBERS" sh -ec 'a2enmod -q proxy_fcgi; a2enconf -q php8.4-fpm; systemctl restart php8.4-fpm apache2' >/dev/null
+    on_each "$MEMBERS" sh -ec 'a2enmod -q proxy_fcgi ssl; a2enconf -q php8.4-fpm; systemctl restart php8.4-fpm apache2' >/dev/null
     answers 0 succeeded patch --nodes m2 --reboot always --yes
     version=$(installed_version m2 $extension)
     publish_copies "$version+1" "sed -i '/^Depends:/s/+1)/)/g' DEBIAN/control; truncate -s 0 usr/lib/php/*/mbstring.so" $extension
-    patch_fails 'apache2.service: http://shop.example/ at 127.0.0.1:80 answered 200 before the turn, and now answers 500'
+    patch_fails 'apache2.service: http://shop.example/ at 127.0.0.1:80 answered 200 before the turn, and now answers 500*https://tls.example/'
     expect '200 500' eval "for machine in $MEMBERS; do shop_status \$machine; done | sort | xargs"
     rollcall rollout stop "$patch"
     rm "$SITE/apt/$extension"_*+1_*

@@ -57,4 +57,6 @@ pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, f
 pub use systemd::{has_quit_after_new_start, was_killed_at_end_of_boot};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
-pub use workload::{Container, Runtime, SteadyUnit, Workload, container_problems, workload};
+pub use workload::{
+    Container, OtherContainer, RunningJob, RunningUnit, Runtime, Workload, container_problems, running_jobs, workload,
+};

@@ -19,7 +19,7 @@ const STARTED_WITH: [&str; 4] = ["WantedBy", "RequiredBy", "BoundBy", "UpheldBy"
 const BOOT_TARGETS: [&str; 3] = ["sysinit.target", "basic.target", "multi-user.target"];
 
 const PROPERTIES: &str = "\
-    Id,Names,LoadState,ActiveState,SubState,Result,UnitFileState,SourcePath,Type,BusName,KillMode,MainPID,InvocationID,\
+    Id,Names,LoadState,ActiveState,SubState,Result,UnitFileState,FragmentPath,SourcePath,Type,BusName,KillMode,MainPID,InvocationID,\
     CanReload,NRestarts,RefuseManualStart,RefuseManualStop,Transient,TriggeredBy,Triggers,\
     WantedBy,UpheldBy,RequiredBy,RequisiteOf,BoundBy,\
     ConsistsOf,PropagatesStopTo,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic,\
@@ -127,6 +127,10 @@ impl Units {
     /// Empty if the unit or the property is unknown.
     pub fn get(&self, unit: &str, property: &str) -> &str {
         self.known.get(unit).and_then(|properties| properties.get(property)).map_or("", String::as_str)
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.known.keys()
     }
 
     pub fn main_pid(&self, unit: &str) -> Option<u32> {

@@ -86,6 +86,7 @@ pub fn patch_rules(
     let keep_going = keep_going.map(|given| KeepGoing {
         suspects: given.suspects.iter().map(|suspect| (suspect.name.clone(), suspect.version.clone())).collect(),
         takes_unlisted: given.takes_unlisted,
+        accepted_risks: given.puts_off_risks.then(|| wire.map(|rules| rules.accept.clone()).unwrap_or_default()),
     });
     let Some(wire) = wire else { return Ok(PatchRules { leaves_out_phased, keep_going, ..PatchRules::default() }) };
     let reboot = match wire.reboot.as_str() {

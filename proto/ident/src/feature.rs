@@ -279,6 +279,8 @@ features! {
         MonthlyCalendars,
         /// A patch can take several machines without a group down at once.
         UngroupedParallel,
+        /// A schedule puts a restart or a reboot off if something would not come back.
+        MachineGuards,
     }
 }
 

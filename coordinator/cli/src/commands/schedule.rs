@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
-use rollcall_ident::{Length, UserName};
+use rollcall_ident::{Length, Risk, UserName};
 use rollcall_proto::v1;
 
 use crate::commands::notify::settings::read_if_named;
@@ -67,6 +67,9 @@ pub struct SetArgs {
     /// The default, for a command line that was written for `rollcall patch`
     #[arg(long, hide = true, conflicts_with = "keep_old_kernels")]
     remove_old_kernels: bool,
+    /// Restart and reboot in spite of this risk: no-autostart, broken-config, running-job, unguarded-cluster, running-guests or unguarded-database
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    accept: Vec<Risk>,
     /// How long a machine may have a security update pending, or be unknown, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
     overdue_after: Length,
@@ -114,11 +117,13 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     }
     args.rules.expect_support(app).await?;
     let (nodes, labels) = args.machines.selector.to_wire();
+    let mut patch = args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app);
+    patch.rules.get_or_insert_default().accept = args.accept.iter().map(ToString::to_string).collect();
     let spec = Some(v1::ScheduleSpec {
         window: Some(window.into_wire()),
         nodes,
         labels,
-        patch: Some(args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app)),
+        patch: Some(patch),
         parallel: args.machines.parallel.or(args.rules.ungrouped_parallel).unwrap_or(1),
         overdue_after_ms: args.overdue_after.0.0,
         exclusive: args.exclusive,
@@ -136,6 +141,9 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     // An older peer would set the schedule without the ping.
     if !request.ping_url.is_empty() && !view.schedule.has_ping {
         return Err(Failure::peer_too_old("--ping-url-file"));
+    }
+    if !args.accept.is_empty() && view.schedule.accept.is_empty() {
+        return Err(Failure::peer_too_old("--accept"));
     }
     args.consent.show(&view.to_table(app.output.page()), app)?;
     if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {

@@ -30,6 +30,8 @@ impl Window {
         let gap = Day::shortest_gap(&days);
         if self.length.0 == 0 {
             Err(("length", "0s is no window: expected a duration like 2h".to_owned()))
+        } else if self.length > gap && days.iter().any(|day| day.is_monthly()) {
+            Err(("length", format!("{} is too long: the limit for these weekdays is {gap}, in any week", self.length)))
         } else if self.length > gap {
             Err(("length", format!("{} is too long: the window opens again after {gap}", self.length)))
         } else {

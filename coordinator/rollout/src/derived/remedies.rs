@@ -7,7 +7,7 @@ use crate::derived::explain::{away_advice, release};
 use crate::model::answer::WaitingOn;
 use crate::model::schedule::{LeftReason, OccurrenceResult, ScheduleSpec};
 use crate::model::state::{Node, SkipCause, State};
-use crate::model::task::{PatchWait, quoted};
+use crate::model::task::{PatchRules, PatchWait, quoted};
 
 /// BOUND: the remainders whose remedies a message names.
 const MAX_REMEDIES: usize = 3;
@@ -18,7 +18,8 @@ pub(crate) fn remedies_of_result(state: &State, name: &UserName, result: &Occurr
     let remedies = urgent.take(MAX_REMEDIES).filter_map(|shared| {
         Some(remedy(state, name, state.node_named(shared.nodes.first()?)?, &shared.remainder.reason))
     });
-    remedies.fold(AdviceList::default(), AdviceList::or)
+    let mut conditions = ["second,", "third,"].into_iter();
+    remedies.fold(AdviceList::default(), |list, further| list.and(further, || conditions.next().unwrap_or_default()))
 }
 
 /// Empty if the reason itself is all that can be said.
@@ -29,8 +30,13 @@ pub(crate) fn remedy(state: &State, name: &UserName, node: &Node, reason: &LeftR
             Advice::manual(format!("release the hold on {own}, or accept it with `--exclude` in the schedule")).into()
         }
         LeftReason::Blocked(_) => {
-            Advice::shown_by(format!("rollcall patch --nodes {own} --dry-run"), "what blocks them").into()
+            let options =
+                state.schedules.get(name).map(|it| options_of_choice(&it.spec.patch.rules)).unwrap_or_default();
+            Advice::shown_by(format!("rollcall patch --nodes {own}{options} --dry-run"), "what blocks them").into()
         }
+        LeftReason::PutOff(put_off) => AdviceList::from(format!("for {own}, {}", put_off.remedy))
+            .or(Advice::run_line(format!("rollcall patch --nodes {own}")).when("to go on while you watch,"))
+            .or(Advice::manual(format!("add `--accept {}` to the schedule", put_off.risk))),
         LeftReason::Suspect => Advice::shown_by("rollcall quarantine list", "the suspect versions").into(),
         LeftReason::Adopted { group, .. } => Advice::run_line(format!("rollcall upgrade {group}")).into(),
         LeftReason::DeadSources(_) => format!("repair or remove that source on {own}").into(),
@@ -81,7 +87,7 @@ fn of_absence(state: &State, name: &UserName, node: &Node) -> AdviceList {
     AdviceList::from(by_day).or(of_away.unwrap_or_default())
 }
 
-/// The command for a second schedule that installs the same on this machine, half a day later.
+/// The command for a second schedule that installs the same on this machine, on the same days and twelve hours apart.
 fn schedule_by_day(name: &UserName, spec: &ScheduleSpec, node: &Node) -> String {
     let ScheduleSpec { window, patch, .. } = spec;
     let hour = (window.start_minute / 60 + 12) % 24;
@@ -89,8 +95,18 @@ fn schedule_by_day(name: &UserName, spec: &ScheduleSpec, node: &Node) -> String 
         "rollcall schedule set {name}-{} --nodes {} --start {hour:02}:00 --length 2h --time-zone {}",
         node.name, node.name, window.time_zone
     );
-    line.extend(patch.rules.is_security_only.then_some(" --security"));
-    line.extend(patch.rules.excluded.iter().map(|pattern| format!(" --exclude {}", quoted(pattern))));
+    if !window.days.is_empty() {
+        line += &format!(" --days {}", Vec::from_iter(window.days.iter().map(ToString::to_string)).join(","));
+    }
+    line += &options_of_choice(&patch.rules);
+    line.extend((!patch.rules.removes_old_kernels).then_some(" --keep-old-kernels"));
     line.extend(patch.rules.not_restarted.iter().map(|pattern| format!(" --no-restart {}", quoted(pattern))));
+    line.extend(patch.rules.accepted_risks.iter().map(|risk| format!(" --accept {risk}")));
     line + &format!(" --reboot {}", patch.rules.reboot)
+}
+
+/// The options that choose the updates, each after a space.
+fn options_of_choice(rules: &PatchRules) -> String {
+    let excluded = rules.excluded.iter().map(|pattern| format!(" --exclude {}", quoted(pattern)));
+    rules.is_security_only.then(|| " --security".to_owned()).into_iter().chain(excluded).collect()
 }

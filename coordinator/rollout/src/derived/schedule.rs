@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime};
+use rollcall_ident::{Feature, GroupName, Millis, NodeName, StableSort as _, WallTime};
 
-use crate::derived::plan::{Stop, loss_of_clients, losses_by_needed_units, parallel_limits};
+use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
 use crate::model::answer::NameList;
 use crate::model::policy::Mode;
 use crate::model::schedule::Schedule;
@@ -31,6 +31,14 @@ impl<'a> Remarks<'a> {
     }
 }
 
+/// One sentence for each text, with its machines.
+#[must_use]
+pub fn sentences_about<'a>(texts: impl IntoIterator<Item = (&'a Node, String)>) -> Vec<String> {
+    let mut remarks = Remarks::default();
+    texts.into_iter().for_each(|(node, text)| remarks.add(node, text));
+    remarks.into_sentences()
+}
+
 /// What a person should know before they set the schedule.
 #[must_use]
 pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
@@ -45,6 +53,13 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         losses.chain(losses_by_needed_units(state, node, &needed, &[])).for_each(|loss| remarks.add(node, loss));
         for (group, member) in state.groups_of(node).filter(|(_, member)| !member.facts.cannot_drain.is_empty()) {
             remarks.add(node, format!("{} can't be drained now: {}", group.name, member.facts.cannot_drain));
+        }
+        for (group, member) in state.groups_of(node).filter(|(_, member)| member.facts.safeguards.is_some()) {
+            remarks.add(node, format!("{} is {}", group.name, effect(None, member)));
+        }
+        if state.has(Feature::MachineGuards) && !node.knows(Feature::MachineGuards) {
+            remarks
+                .add(node, "its agent is older than 0.7, so it puts nothing off, and checks no container and no port");
         }
         if with_peer.contains(&node.id) {
             remarks

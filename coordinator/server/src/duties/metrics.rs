@@ -272,8 +272,13 @@ fn of_schedules(state: &State) -> [Family; 5] {
     let of_last_run =
         state.schedules().iter().filter_map(|(name, schedule)| Some((name, &schedule.last_run()?.remainders)));
     let machines = of_last_run.flat_map(|(name, left)| {
-        [("lacking", left.lacking_count), ("unknown", left.unknown_count), ("needs_person", left.needing_person_count)]
-            .map(|(kind, count)| (vec![("schedule", name.to_string()), ("kind", kind.to_owned())], count.into()))
+        [
+            ("lacking", left.lacking_count),
+            ("unknown", left.unknown_count),
+            ("put_off", left.put_off_count),
+            ("needs_person", left.needing_person_count),
+        ]
+        .map(|(kind, count)| (vec![("schedule", name.to_string()), ("kind", kind.to_owned())], count.into()))
     });
     [
         Family {

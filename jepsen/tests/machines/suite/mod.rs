@@ -12,6 +12,7 @@ mod reader;
 mod redis;
 mod remainders;
 mod repositories;
+mod risks;
 mod serving;
 mod sites;
 mod slow_table;

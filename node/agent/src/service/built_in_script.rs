@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::chown;
 use std::time::Duration;
 
-use rollcall_release::UnpackedPack;
+use rollcall_release::{UnpackedPack, built_in_text};
 use rollcall_steps::Hook;
 
 use crate::context::node::NodeContext;
@@ -24,6 +24,31 @@ pub(super) enum Script {
     Detect,
     /// This text for `sh`, which may load the pack's files.
     Text(&'static str),
+}
+
+/// Runs a script that starts the server's own program, and so gets no more rights than the unit's main process has.
+///
+/// # Errors
+/// Its user is unknown, or the pack can't be written.
+pub(super) async fn run_as_server(
+    node: &NodeContext,
+    pack: &str,
+    script: &'static str,
+    unit: &UnitState,
+) -> Result<HookEnd, String> {
+    let user = Account::of_process(unit.main_pid).ok_or("the user of its main process is unknown")?;
+    run_for_unit(node, pack, Script::Text(script), unit, Some(user).filter(|user| !user.is_own())).await
+}
+
+/// The user of the pack's hooks on a unit with this `User=`. `None` stands for the agent's own.
+///
+/// # Errors
+/// The machine lacks the pack's usual user.
+pub(super) fn user_of_hooks(pack: &str, user_of_unit: &str) -> Result<Option<Account>, String> {
+    let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
+    let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
+    let of_unit = || Account::find_by_name_or_id(user_of_unit).filter(|account| account.uid != 0);
+    usual_user.map(|usual| of_unit().map_or_else(|| Account::find(usual), Ok)).transpose()
 }
 
 /// Unpacks the pack, and runs the script as `user`, or else as the agent's user.

@@ -13,9 +13,9 @@ use rollcall_release::{built_in_packs, built_in_text};
 use rollcall_steps::Hook;
 use serde::Deserialize;
 
-use super::built_in_script::{Script, run_for_unit};
+use super::built_in_script::{Script, run_for_unit, user_of_hooks};
 use crate::context::node::NodeContext;
-use crate::host::process::{Account, Exit, listening_addresses};
+use crate::host::process::{Exit, listening_addresses};
 use crate::host::systemd::{Bus, UnitState};
 use crate::tools::package_worker::{Question, ask};
 
@@ -115,6 +115,11 @@ pub fn may_hold_data(unit: &str) -> bool {
     PACKS.iter().any(|(_, rules)| rules.holds_data && is_unit_among(unit, &rules.units))
 }
 
+/// Whether this built-in pack knows units of this name.
+pub(super) fn is_unit_of_pack(unit: &str, pack: &str) -> bool {
+    PACKS.iter().any(|(name, rules)| *name == pack && is_unit_among(unit, &rules.units))
+}
+
 /// Those of the wanted units that a pack knows by name, or that listen for other machines.
 ///
 /// # Errors
@@ -200,10 +205,7 @@ async fn detect(
     service: &RunningService,
     state: &UnitState,
 ) -> Result<Option<Detection>, Doubt> {
-    let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
-    let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
-    let of_unit = || Account::find_by_name_or_id(&service.user).filter(|account| account.uid != 0);
-    let user = usual_user.map(|usual| of_unit().map_or_else(|| Account::find(usual), Ok)).transpose()?;
+    let user = user_of_hooks(pack, &service.user)?;
     let end = run_for_unit(node, pack, Script::Detect, state, user).await?;
     let words = |key: &str| {
         let all = end.output.status_lines.get(key).unwrap_or_default().split_whitespace();

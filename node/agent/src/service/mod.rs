@@ -19,6 +19,7 @@ pub(crate) mod prefetch;
 pub(crate) mod preflight;
 pub(crate) mod release_use;
 pub(crate) mod removal;
+pub(crate) mod risks;
 pub(crate) mod sample;
 pub(crate) mod served;
 pub(crate) mod sites;

@@ -20,6 +20,7 @@ use crate::tools::site::{Site, can_ask_any};
 use facts::read_facts;
 pub(super) use facts::read_voters;
 use role::{Role, known_role, read_role};
+pub(crate) use safeguards::has_own_guard;
 use safeguards::read_safeguards;
 use sets::{known_sets, read_sets};
 use status_file::StatusFile;

@@ -61,6 +61,11 @@ pub(crate) trait RebootCaller {
     /// Shows what the reboot waits for. The text is empty when that wait is over.
     fn show_wait(&mut self, text: &str);
 
+    /// What the reboot must wait for, in words.
+    async fn blocker(&mut self) -> Option<String> {
+        shutdown_inhibitor().await
+    }
+
     /// Whether the command may run now.
     fn wants_reboot(&mut self) -> bool {
         true
@@ -93,7 +98,7 @@ impl Rebooter {
     pub(crate) async fn await_inhibitors<C: RebootCaller>(&self, caller: &mut C) -> Result<Option<StillUp>, C::Error> {
         let (begun, mut shown) = (Instant::now(), None);
         let obstacle = loop {
-            let Some(lock) = shutdown_inhibitor().await else { break None };
+            let Some(lock) = caller.blocker().await else { break None };
             if !caller.wants_reboot() {
                 break Some(StillUp::Unwanted);
             } else if begun.elapsed() >= Duration::from_millis(self.inhibitor_timeout.0) {

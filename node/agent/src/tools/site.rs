@@ -55,6 +55,12 @@ impl Site {
         Some(Self { name: name.map(str::to_owned), address, has_tls: scheme == "https" })
     }
 
+    /// The same site, asked with TLS.
+    #[must_use]
+    pub fn with_tls(&self) -> Self {
+        Self { has_tls: true, ..self.clone() }
+    }
+
     /// Whether the machine is known to have the site's address now.
     #[must_use]
     pub fn is_local(&self) -> bool {
@@ -157,7 +163,7 @@ fn root_cause(error: &(dyn Error + 'static)) -> String {
 }
 
 /// A successful `bind` would prove nothing, because proxies often run with `ip_nonlocal_bind`.
-fn is_local(address: IpAddr) -> nix::Result<bool> {
+pub(crate) fn is_local(address: IpAddr) -> nix::Result<bool> {
     if address.is_loopback() {
         return Ok(true);
     }

@@ -122,6 +122,13 @@ pub(super) fn refresh_problems(output: &str) -> Vec<String> {
             problems.push(format!("Failed to fetch {item}  {cause}"));
         }
     }
+    // Only the first try at a server names the cause.
+    for problem in &mut problems {
+        let Some((_, server)) = problem.split_once("Unable to connect to ") else { continue };
+        let first_try = format!("Could not connect to {}", server.trim_end().trim_end_matches(':'));
+        let cause = output.lines().find_map(|line| Some(line.split_once(&first_try)?.1.split_once("connect (")?.1));
+        problem.extend(cause.and_then(|cause| cause.split_once(')')).map(|(cause, _)| format!(" {cause}")));
+    }
     problems
 }
 
@@ -192,6 +199,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn later_try_at_a_server_gets_the_cause_of_the_first() {
+        let output = "Err:1 http://down:81 ./ InRelease\n  Could not connect to down:81 (10.0.0.9). - connect (111: Connection refused)\n\
+                      E: Failed to fetch http://down:81/./InRelease  Unable to connect to down:81:\n";
+        assert!(refresh_problems(output)[0].ends_with("Unable to connect to down:81: 111: Connection refused"));
+    }
 
     #[test]
     fn source_that_only_an_err_line_names_is_a_problem_too() {

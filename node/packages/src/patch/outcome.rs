@@ -95,6 +95,8 @@ pub enum Omission {
     Suspect,
     /// Only a source that is dead has it, or the package would leave such a source for it.
     DeadSource,
+    /// It belongs to a service that must not restart now.
+    PutOff,
 }
 
 /// Why a machine needs a reboot.
@@ -166,6 +168,7 @@ impl fmt::Display for Omission {
             Self::NotOffered => f.write_str("not offered"),
             Self::Suspect => f.write_str("suspect"),
             Self::DeadSource => f.write_str("affected by a dead source"),
+            Self::PutOff => f.write_str("put off with the restart of its service"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

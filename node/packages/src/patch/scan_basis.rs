@@ -62,8 +62,11 @@ fn load_obstacles(folders: &Folders) -> BTreeMap<String, Obstacle> {
 
 /// Keeps the obstacles of a plan. Without the record, a result only lacks their causes.
 pub(super) fn note_obstacles(folders: &Folders, left_out: &[LeftOut]) {
+    let known = load_obstacles(folders);
     let entry = |update: &LeftOut| {
         let cause = match &update.reason {
+            // The patch's versions lack it because of what the plan before has found.
+            Omission::NotListed => known.get(&update.name).filter(|it| it.version == update.to)?.cause.clone(),
             Omission::Blocked(cause) => cause.clone(),
             removes @ Omission::Removes(_) => format!("it {removes}"),
             _ => return None,
@@ -71,7 +74,7 @@ pub(super) fn note_obstacles(folders: &Folders, left_out: &[LeftOut]) {
         Some((update.name.clone(), Obstacle { version: update.to.clone(), cause }))
     };
     let obstacles: BTreeMap<String, Obstacle> = left_out.iter().filter_map(entry).collect();
-    if obstacles != load_obstacles(folders) {
+    if obstacles != known {
         let _ = store_json(&folders.records.join(OBSTACLES_FILE), &obstacles);
     }
 }

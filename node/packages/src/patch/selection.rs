@@ -96,6 +96,8 @@ impl Selector<'_> {
             Some(Omission::Adopted(owner.group.clone()))
         } else if self.excluded.matches(name) || self.excluded.matches(without_architecture(name)) {
             Some(Omission::Excluded)
+        } else if self.wish.put_off.iter().any(is_related) {
+            Some(Omission::PutOff)
         } else {
             self.installed.0.get(name).filter(|package| package.is_held).map(|_| Omission::Held)
         }

@@ -15,6 +15,8 @@ pub struct PatchWish {
     pub exclude: Vec<String>,
     /// The packages that are left to `upgrade`, with those from the same sources.
     pub adopted: Vec<Adopted>,
+    /// The packages that wait for a risk to end, with those from the same sources.
+    pub put_off: Vec<String>,
     /// The only versions to which installed packages may move. Without a list, each takes its newest version.
     pub versions: Option<Vec<Pin>>,
     /// A version in that list is left out here while its phase has not reached this machine.

@@ -148,7 +148,7 @@ impl Process {
     }
 }
 
-fn all_pids() -> Result<Vec<u32>> {
+pub(crate) fn all_pids() -> Result<Vec<u32>> {
     Ok(entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()).collect())
 }
 
@@ -340,8 +340,17 @@ fn stat_field(pid: u32, place: usize) -> Option<u64> {
 
 /// The parent of this process, its parent, and so on.
 pub(crate) fn ancestors() -> Vec<u32> {
-    let parent_of = |pid: &u32| stat_field(*pid, 1)?.try_into().ok().filter(|parent| *parent > 0);
-    std::iter::successors(parent_of(&std::process::id()), parent_of).collect()
+    std::iter::successors(parent_of(std::process::id()), |pid| parent_of(*pid)).collect()
+}
+
+pub(crate) fn parent_of(pid: u32) -> Option<u32> {
+    stat_field(pid, 1)?.try_into().ok().filter(|parent| *parent > 0)
+}
+
+/// Whether the process is one of the machine itself, and not of a container.
+pub(crate) fn is_of_machine(pid: u32) -> bool {
+    let namespace = |process: &str| fs::read_link(format!("/proc/{process}/ns/pid")).ok();
+    namespace(&pid.to_string()) == namespace("self")
 }
 
 /// How long after the boot the process started.

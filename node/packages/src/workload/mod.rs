@@ -1,15 +1,21 @@
-//! Finds the units and the containers that a machine keeps running. It changes nothing.
+//! Finds the units, containers, guests and jobs that run on a machine. It changes nothing.
 
 mod containers;
+mod inspected;
+mod jobs;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-pub use containers::{Container, Runtime, container_problems};
+pub use containers::{Container, OtherContainer, Runtime, container_problems};
+pub use jobs::{RunningJob, running_jobs};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
 use crate::patch::RunningServices;
-use crate::processes::{age_of, name_of, own_unit, processes_by_unit, started_after_boot};
+use crate::processes::{
+    age_of, all_pids, command_of, is_of_machine, name_of, own_unit, processes_by_unit, started_after_boot,
+};
 use crate::systemd;
 use crate::units::Units;
 
@@ -22,30 +28,38 @@ const LASTING_AFTER: Duration = Duration::from_secs(3600);
 /// BOUND: the processes of one unit. Servers open their listeners before they fork workers.
 const MAX_PROCESSES: usize = 16;
 
-/// What runs steadily on the machine. It is empty without systemd.
+/// What runs on the machine. It is empty without systemd.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Workload {
-    /// The services, without jobs, sessions, those that start on demand, and that of the caller.
-    pub units: Vec<SteadyUnit>,
+    /// The services, without jobs, sessions and that of the caller.
+    pub units: Vec<RunningUnit>,
     /// The containers that a restart policy or a unit keeps running.
     pub containers: Vec<Container>,
-    /// The names of the other running containers.
-    pub other_containers: Vec<(Runtime, String)>,
+    /// The other running containers.
+    pub other_containers: Vec<OtherContainer>,
+    /// The kinds of virtual machines and system containers that run, such as `QEMU`.
+    pub guests: BTreeSet<String>,
     /// Why the containers of a runtime are unknown.
     pub unknown: Vec<String>,
 }
 
-/// A service that runs steadily.
+/// A service that runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SteadyUnit {
+pub struct RunningUnit {
     /// Its real name.
     pub name: String,
+    /// The path of its unit file.
+    pub unit_file: String,
     /// The id of its present run.
     pub invocation: String,
     /// The name of its main process, or empty.
     pub program: String,
     /// The processes that its next start would bring back.
     pub lasting_pids: Vec<u32>,
+    /// It neither starts on demand nor keeps crashing.
+    pub is_steady: bool,
+    /// It is steady, and the default target does not lead to it.
+    pub is_left_off_by_boot: bool,
 }
 
 /// Looks at the machine.
@@ -57,22 +71,40 @@ pub fn workload() -> Result<Workload> {
         return Ok(Workload::default());
     }
     let (running, processes, own) = (RunningServices::find()?, processes_by_unit()?, own_unit());
+    let details = &running.details;
     let describe = |name: &String| {
-        let main = running.details.main_pid(name);
         let pids = processes.get(name).map(Vec::as_slice).unwrap_or_default();
-        let times = |pid| started_after_boot(pid).zip(age_of(pid));
-        let lasting_pids = lasting_among(pids, &running.details, name, times);
-        let invocation = running.details.get(name, "InvocationID").to_owned();
-        SteadyUnit { name: name.clone(), invocation, program: main.and_then(name_of).unwrap_or_default(), lasting_pids }
+        RunningUnit {
+            name: name.clone(),
+            unit_file: details.get(name, "FragmentPath").to_owned(),
+            invocation: details.get(name, "InvocationID").to_owned(),
+            program: details.main_pid(name).and_then(name_of).unwrap_or_default(),
+            lasting_pids: lasting_among(pids, details, name, |pid| started_after_boot(pid).zip(age_of(pid))),
+            is_steady: running.units.contains_key(name),
+            is_left_off_by_boot: running.not_enabled.contains(name),
+        }
     };
-    let units = running.units.keys().filter(|name| Some(*name) != own.as_ref()).map(describe).collect();
-    let mut workload = Workload { units, ..Workload::default() };
+    let is_service = |name: &&String| Some(*name) != own.as_ref() && !details.is_job(name) && !details.is_session(name);
+    let guests = all_pids()?.into_iter().filter_map(kind_of_guest).map(str::to_owned).collect();
+    let mut workload =
+        Workload { units: details.names().filter(is_service).map(describe).collect(), guests, ..Workload::default() };
     for runtime in Runtime::in_use(&processes) {
-        if let Err(error) = runtime.add_containers(&mut workload) {
+        if let Err(error) = runtime.add_containers(&processes, &mut workload) {
             workload.unknown.push(format!("the containers of {runtime} are unknown: {error}"));
         }
     }
     Ok(workload)
+}
+
+/// The kernel's own threads have no arguments.
+fn kind_of_guest(pid: u32) -> Option<&'static str> {
+    let kind = match name_of(pid)?.as_str() {
+        name if name.starts_with("qemu-system") || ["qemu-kvm", "kvm"].contains(&name) => "QEMU",
+        "lxc-start" | "lxd" | "incusd" if command_of(pid).starts_with("[lxc monitor]") => "LXC",
+        "lxc-start" | "libvirt_lxc" => "LXC",
+        _ => return None,
+    };
+    (is_of_machine(pid) && !command_of(pid).is_empty()).then_some(kind)
 }
 
 /// `times` gives a process's start after the boot, and its age.

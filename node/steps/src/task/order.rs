@@ -121,6 +121,8 @@ pub struct KeepGoing {
     pub suspects: Vec<(String, String)>,
     /// A package that the patch's versions lack takes its newest version.
     pub takes_unlisted: bool,
+    /// It puts off what a risk of the machine forbids, unless the risk is among these names. Present for a schedule.
+    pub accepted_risks: Option<Vec<String>>,
 }
 
 /// When a patch reboots a machine.

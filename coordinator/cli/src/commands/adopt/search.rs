@@ -57,7 +57,8 @@ pub(super) async fn find_services(
     let inventories: Vec<_> =
         assigned.map(|node| (&node.name, node.obstacle_to_assignment().map_or_else(|| node.answer(), Err))).collect();
     let inventories = inventories.iter().map(|(name, answer)| (name.as_str(), answer.as_ref().map_err(String::clone)));
-    let is_unnamed = search.packages.is_empty() && earlier.is_none();
+    let is_unnamed =
+        search.packages.is_empty() && earlier.is_none() && answers.iter().any(|node| !node.inventory.units.is_empty());
     let refuse = |refusal: Refusal| {
         if is_unnamed { Failure::Usage(format!("{ADVICE}: {refusal}")) } else { Failure::from(refusal) }
     };

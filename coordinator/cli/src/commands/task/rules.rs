@@ -58,6 +58,7 @@ impl RuleArgs {
             reboot: reboot.to_owned(),
             no_restart: self.no_restart.clone(),
             remove_old_kernels,
+            accept: Vec::new(),
             ungrouped_parallel: self.ungrouped_parallel.unwrap_or(0),
         };
         v1::PatchJob {

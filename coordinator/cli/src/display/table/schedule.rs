@@ -34,7 +34,7 @@ pub(super) fn schedules_table(page: &Page, schedules: &[ScheduleView]) -> String
     let mut lines = vec![table(page, ["SCHEDULE", "LAST (UTC)", "RESULT", "NEXT (UTC)", "OPENS"], &["OPENS"], rows)];
     for schedule in schedules {
         let last = schedule.occurrences.iter().find(|occurrence| occurrence.ended_at.is_some());
-        if let Some(last) = last.filter(|last| last.lacking_count + last.unknown_count > 0) {
+        if let Some(last) = last.filter(|last| last.lacking_count + last.unknown_count + last.put_off_count > 0) {
             lines.push(paragraph(
                 page,
                 "",
@@ -109,9 +109,12 @@ fn options_of(schedule: &ScheduleView) -> Vec<String> {
     let mut options = vec![("start", window.start_time.clone()), ("length", Millis(window.length_ms).to_string())];
     options.push(("time-zone", window.time_zone.clone()));
     options.extend((!window.days.is_empty()).then(|| ("days", window.days.join(","))));
-    for (option, values) in
-        [("nodes", &schedule.nodes), ("exclude", &schedule.exclude), ("no-restart", &schedule.no_restart)]
-    {
+    for (option, values) in [
+        ("nodes", &schedule.nodes),
+        ("exclude", &schedule.exclude),
+        ("no-restart", &schedule.no_restart),
+        ("accept", &schedule.accept),
+    ] {
         options.extend(values.iter().map(|value| (option, value.clone())));
     }
     options.extend(schedule.labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));

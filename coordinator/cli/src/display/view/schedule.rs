@@ -21,6 +21,7 @@ pub struct ScheduleView {
     pub reboot: String,
     pub remove_old_kernels: bool,
     pub ungrouped_parallel: u32,
+    pub accept: Vec<String>,
     pub timeout_ms: Option<u64>,
     pub parallel: u32,
     pub overdue_after_ms: u64,
@@ -56,6 +57,7 @@ pub struct OccurrenceView {
     pub needs_person: bool,
     /// The machines that lack security updates.
     pub lacking_count: u32,
+    pub put_off_count: u32,
     /// The machines of which that is unknown.
     pub unknown_count: u32,
     pub remainders: Vec<RemainderView>,
@@ -157,6 +159,7 @@ impl From<v1::Schedule> for ScheduleView {
             no_restart: rules.no_restart,
             reboot: rules.reboot,
             remove_old_kernels: rules.remove_old_kernels,
+            accept: rules.accept,
             ungrouped_parallel: rules.ungrouped_parallel.max(1),
             timeout_ms: Some(patch.timeout_ms).filter(|limit| *limit > 0),
             parallel: spec.parallel,
@@ -198,6 +201,7 @@ impl From<v1::Occurrence> for OccurrenceView {
             groups: occurrence.groups.into_iter().map(group).collect(),
             needs_person: occurrence.needs_person,
             lacking_count: occurrence.lacking_count,
+            put_off_count: occurrence.put_off_count,
             unknown_count: occurrence.unknown_count,
             remainders: occurrence.remainders.into_iter().map(RemainderView::from).collect(),
             rebooted: occurrence.rebooted,

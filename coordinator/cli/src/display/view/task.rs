@@ -141,7 +141,7 @@ impl From<v1::TaskDetails> for TaskView {
 
 impl PatchJobView {
     fn of(job: v1::PatchJob, terms: v1::PatchTerms) -> Self {
-        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel } =
+        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, accept: _ } =
             job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
         Self {

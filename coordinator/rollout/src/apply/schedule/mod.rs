@@ -9,7 +9,7 @@ mod upgrade_terms;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{NodeId, Revision, UserName, WallTime};
+use rollcall_ident::{Feature, NodeId, Revision, UserName, WallTime};
 
 use super::Transition;
 use crate::model::access::{KeyHolder, Proof};
@@ -111,6 +111,7 @@ impl Transition<'_> {
             marks: Map::default(),
             remainders: Map::default(),
             has_had_machines: false,
+            knows_guards: self.state.has(Feature::MachineGuards),
             ping: None,
         };
         match self.state.schedules.get(name) {
@@ -221,6 +222,7 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
     });
     schedule.has_had_machines = earlier.has_had_machines && earlier.spec.selector == schedule.spec.selector;
     schedule.remainders = earlier.remainders;
+    schedule.knows_guards = earlier.knows_guards;
     schedule.ping = earlier.ping;
     schedule.created_at = schedule.created_at.min(earlier.created_at);
     schedule.results = earlier.results;

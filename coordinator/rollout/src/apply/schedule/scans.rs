@@ -64,6 +64,7 @@ impl Transition<'_> {
             remainders: stock.to_remainders(),
             has_had_machines: self.state.has(Feature::Remainders)
                 && (schedule.has_had_machines || schedule.has_result_with_machines() || result.machine_count > 0),
+            knows_guards: self.state.has(Feature::MachineGuards),
             ..schedule.clone()
         };
         self.record_result(name, result);

@@ -17,6 +17,18 @@ impl AdviceList {
         self
     }
 
+    /// Adds the advice for a further problem. If that is new and has no condition, `lead` gives it one, so that it
+    /// does not read as an alternative.
+    #[must_use]
+    pub(crate) fn and(self, mut further: Self, lead: impl FnOnce() -> &'static str) -> Self {
+        further.0.retain(|advice| !self.0.contains(advice));
+        let first = further.0.first_mut().filter(|first| first.condition.is_empty() && !first.is_aside());
+        if let Some(first) = first.filter(|_| !self.0.is_empty()) {
+            lead().clone_into(&mut first.condition);
+        }
+        self.or(further)
+    }
+
     fn add(&mut self, advice: Advice) {
         let has_arguments = !matches!(advice.action, Action::None | Action::Wait | Action::Manual);
         if self.0.iter().any(|known| *known == advice || (has_arguments && known.action == advice.action)) {

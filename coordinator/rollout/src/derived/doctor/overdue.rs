@@ -1,4 +1,4 @@
-//! The machines of a schedule that have lacked security updates for too long, or have been unknown.
+//! The machines of a schedule that have lacked security updates or a reboot for too long, or have been unknown.
 
 use rollcall_ident::{GroupName, StableSort as _, UserName, WallTime};
 
@@ -99,7 +99,12 @@ fn has_ended(context: &Context<'_>, schedule: &Schedule, node: &Node, remainder:
         let are_all_excluded =
             remainder.more_update_count == 0 && remainder.updates.iter().all(|it| is_excluded(&it.name));
         let has_none = node.pending.as_deref().is_some_and(|report| {
-            report.problem.is_empty() && report.security_count == 0 && report.left_out_security_count == 0
+            let may_hide_one =
+                report.lacks_security_source && report.unclassified_count + report.left_out_unclassified_count > 0;
+            report.problem.is_empty()
+                && report.security_count == 0
+                && report.left_out_security_count == 0
+                && !may_hide_one
         });
         return are_all_excluded || has_none;
     }
@@ -111,6 +116,10 @@ fn has_ended(context: &Context<'_>, schedule: &Schedule, node: &Node, remainder:
         LeftReason::DeadSources(_) => report.is_some_and(|report| !report.has_dead_source),
         LeftReason::Skipped(SkipCause::Out) => node.out.is_none(),
         LeftReason::NoScan(_) => false,
+        LeftReason::PutOff(ref put_off) => report.is_some_and(|report| {
+            let is_stale = put_off.units.iter().any(|unit| report.stale_units.contains(unit));
+            !is_stale && (!put_off.is_reboot_due || report.reboot.is_empty())
+        }),
         _ => schedule.is_finished_elsewhere(context.state, node),
     }
 }
@@ -123,6 +132,8 @@ fn clauses_of(schedule: &Schedule, overdue: &Overdue<'_>) -> Vec<String> {
         let (first, remainder) = of_kind().next()?;
         Some(if kind == RemainderKind::SecurityUpdates {
             format!("security updates have been pending on {nodes} for {limit} or more; {}: {remainder}", first.name)
+        } else if kind == RemainderKind::PutOff {
+            format!("a reboot or a restart has been due on {nodes} for {limit} or more; {}: {remainder}", first.name)
         } else {
             format!(
                 "the updates of {nodes} have been unknown for {limit} or more; {}: {}",
@@ -130,7 +141,10 @@ fn clauses_of(schedule: &Schedule, overdue: &Overdue<'_>) -> Vec<String> {
             )
         })
     };
-    [RemainderKind::SecurityUpdates, RemainderKind::Unknown].into_iter().filter_map(clause).collect()
+    [RemainderKind::SecurityUpdates, RemainderKind::Unknown, RemainderKind::PutOff]
+        .into_iter()
+        .filter_map(clause)
+        .collect()
 }
 
 /// For the machines of which the last occurrence has no scan, because their agents are older or it has not run.

@@ -46,6 +46,8 @@ pub struct KeepGoingOrder {
     pub has_older_agent: bool,
     /// A package that the patch does not list takes its newest version.
     pub takes_unlisted: bool,
+    /// The agent puts off what would not come back.
+    pub puts_off_risks: bool,
 }
 
 /// A machine's turn in a task, or the grant of a `run --now`.
@@ -83,6 +85,7 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         keep_going: it.task.machines.terms.keeps_going.then(|| KeepGoingOrder {
             barred: barred_versions(state, it.task, node),
             has_older_agent: !node.knows(Feature::KeepGoing),
+            puts_off_risks: it.task.machines.terms.puts_off_risks,
             // An approver has seen only the listed versions.
             takes_unlisted: it.step.machine().was_unplanned
                 && !state.groups_of(node).any(|(group, _)| group.policy.approval_required),

@@ -29,6 +29,7 @@ pub use packages::package_notes;
 pub use parallel::parallel_limits;
 pub use preview::{Preview, WindowFit, preview, preview_upgrade, time_left};
 pub use rollback::{Move, RollbackPreview, preview_rollback};
+pub(crate) use service_effects::effect;
 pub use service_effects::{service_effects, service_notes_of_rollout, service_notes_of_task};
 pub use simulation::{PlannedRound, PlannedStep};
 pub use task_notes::task_notes;

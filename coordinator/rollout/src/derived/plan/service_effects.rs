@@ -96,7 +96,7 @@ fn renewal(service: &Service) -> &'static str {
     if service.facts.switches_in_place && service.instance.is_some() { "switched over in place" } else { "restarted" }
 }
 
-fn effect(action: Option<&str>, service: &Service) -> String {
+pub(crate) fn effect(action: Option<&str>, service: &Service) -> String {
     let Some(Safeguards { drains, verification }) = service.facts.safeguards else {
         let action = action.map(|action| format!("{}; ", action.trim_end_matches(','))).unwrap_or_default();
         return format!("{action}its drain and its check are unknown");

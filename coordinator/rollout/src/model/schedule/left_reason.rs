@@ -46,6 +46,8 @@ pub enum LeftReason {
     FailedScripts(Vec<String>),
     Excluded,
     Phased,
+    PutOff(Box<super::PutOff>),
+    InterruptedJobs(Vec<String>),
 }
 
 impl fmt::Display for LeftReason {
@@ -79,6 +81,10 @@ impl fmt::Display for LeftReason {
             Self::NewConfigFiles(files) => return write!(f, "it has new configuration files: {}", files.join(", ")),
             Self::FailedScripts(scripts) => {
                 return write!(f, "scripts of packages have failed: {}", scripts.join("; "));
+            }
+            Self::PutOff(put_off) => return write!(f, "{}: {}", put_off.cause, put_off.remedy),
+            Self::InterruptedJobs(jobs) => {
+                return write!(f, "it was rebooted after two nights of waiting, which has ended {}", jobs.join(", "));
             }
             Self::Held => "a hold, a version lock or a priority on the machine forbids them",
             Self::Blocked(None) => "their dependencies can't be met",

@@ -9,6 +9,7 @@
 
 mod command;
 mod left_reason;
+mod put_off;
 mod remainder;
 mod result;
 mod upgrade;
@@ -20,6 +21,7 @@ use rollcall_ident::{GroupName, Millis, NodeId, Revision, RolloutId, UserName, W
 
 pub use command::{ScheduleChange, ScheduleCommand, ScheduleEvent, ScheduleRejection, ScheduleVerb};
 pub use left_reason::LeftReason;
+pub use put_off::PutOff;
 pub use remainder::{
     LackedUpdate, MachineScan, Remainder, RemainderKind, Remainders, ScannedUpdate, SharedRemainder, UpdateObstacle,
 };
@@ -94,6 +96,8 @@ pub struct Schedule {
     pub(crate) remainders: Map<NodeId, Vec<Remainder>>,
     /// An occurrence with its present selector has had machines.
     pub(crate) has_had_machines: bool,
+    /// It began with the guards of feature level 10, or a result has announced them.
+    pub(crate) knows_guards: bool,
     /// It gets a request after each occurrence that needs nobody.
     pub ping: Option<Ping>,
 }
@@ -159,7 +163,8 @@ record! { ScheduleSpec {
 
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
-    optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping],
+    optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping,
+        10 knows_guards],
 }}
 
 record! { Occurrence {

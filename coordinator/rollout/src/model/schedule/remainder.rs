@@ -6,7 +6,7 @@ use std::fmt;
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, NodeName, WallTime};
 
-use super::LeftReason;
+use super::{LeftReason, PutOff};
 use crate::model::answer::NameList;
 
 /// BOUND: the packages in the sentence of one remainder.
@@ -31,6 +31,10 @@ pub struct MachineScan {
     pub reboot: Option<String>,
     /// The first units that still use replaced files.
     pub stale_units: Vec<String>,
+    /// The first risks because of which something is still due.
+    pub put_off: Vec<PutOff>,
+    /// The first jobs in spite of which the machine was rebooted.
+    pub interrupted_jobs: Vec<String>,
 }
 
 /// An update that a machine lacks.
@@ -76,6 +80,8 @@ pub enum RemainderKind {
     SecurityUpdates,
     /// Nobody knows what it lacks.
     Unknown,
+    /// Its reboot or a restart waits, because something would not come back.
+    PutOff,
     /// The occurrence has not finished it, and no security update is known to wait for that.
     Unfinished,
     /// It lacks security updates that are excluded or phased.
@@ -129,6 +135,8 @@ pub struct Remainders {
     pub lacking_count: u32,
     /// The machines of which that is unknown.
     pub unknown_count: u32,
+    /// The machines whose reboot or restart is put off.
+    pub put_off_count: u32,
     /// The machines for which a person must act.
     pub needing_person_count: u32,
 }
@@ -137,7 +145,7 @@ record! { MachineScan {
     required: [],
     optional: [
         1 problem, 2 updates, 3 more_security_count, 4 has_dead_source, 5 lacks_security_source, 6 unoffered_system_package,
-        7 reboot, 8 stale_units,
+        7 reboot, 8 stale_units, 9 put_off, 10 interrupted_jobs,
     ],
 }}
 
@@ -148,7 +156,7 @@ record! { Remainder {
 
 record! { Remainders {
     required: [],
-    optional: [1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count],
+    optional: [1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count, 6 put_off_count],
 }}
 
 impl ScannedUpdate {
@@ -172,7 +180,7 @@ impl RemainderKind {
 
     /// Whether it becomes overdue if it lasts.
     pub(crate) fn can_be_overdue(self) -> bool {
-        self <= Self::Unknown
+        self <= Self::PutOff
     }
 }
 
@@ -215,7 +223,10 @@ impl fmt::Display for Remainder {
                 "updates that may be security updates are pending ({}), because {reason}",
                 self.updates_in_words()
             ),
-            RemainderKind::Unfinished | RemainderKind::Remark => reason.fmt(f),
+            RemainderKind::PutOff | RemainderKind::Unfinished | RemainderKind::Remark => match reason {
+                LeftReason::PutOff(put_off) => write!(f, "{} is put off, because {reason}", put_off.work()),
+                _ => reason.fmt(f),
+            },
         }
     }
 }
@@ -240,6 +251,7 @@ impl Remainders {
             ("needs a person for", self.needing_person_count),
             ("has left security updates on", self.lacking_count),
             ("can't tell what is pending on", self.unknown_count),
+            ("has put off a reboot or a restart on", self.put_off_count),
         ];
         let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
         let clauses: Vec<String> = clauses.map(|(words, count)| format!("{words} {}", machines(count))).collect();

@@ -74,6 +74,8 @@ pub struct OccurrenceResult {
     pub halted_by: Option<Actor>,
     /// What its machines still lack.
     pub remainders: Remainders,
+    /// It is the first with the guards of feature level 10, and the schedule is older than those.
+    pub announces_guards: bool,
     /// The machines that it has rebooted.
     pub rebooted: NameList,
     /// A person must act, for a remainder or for the occurrence as a whole.
@@ -139,6 +141,7 @@ record! { OccurrenceResult {
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
         13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by, 17 remainders, 18 rebooted, 19 needs_person,
+        20 announces_guards,
     ],
 }}
 
@@ -176,6 +179,7 @@ impl OccurrenceResult {
             remainders: Remainders::default(),
             rebooted: NameList::default(),
             needs_person: false,
+            announces_guards: false,
         }
     }
 
@@ -306,6 +310,13 @@ impl OccurrenceResult {
             clauses.push(format!("adopted packages wait for `rollcall upgrade {}`", groups.join(" ")));
         }
         clauses.extend(remarks.iter().map(ToString::to_string));
+        if self.announces_guards {
+            clauses.push(
+                "from now on, agents from version 0.7 put a restart or a reboot off if something would not come back, \
+                 unless the schedule's `--accept` names that risk"
+                    .to_owned(),
+            );
+        }
         clauses
     }
 }

@@ -26,6 +26,8 @@ pub struct PatchRules {
     pub removes_old_kernels: bool,
     /// How many machines without a group may be down at once. Zero stands for one. Since feature level 10.
     pub ungrouped_parallel: u32,
+    /// The names of the risks for which a schedule puts nothing off. Since feature level 10.
+    pub accepted_risks: Vec<String>,
 }
 
 /// When a patch reboots a machine.
@@ -149,7 +151,7 @@ pub struct PendingUpdates {
 
 record! { PatchRules {
     required: [],
-    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel],
+    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel, 7 accepted_risks],
 }}
 
 record! { PatchPlan {
@@ -198,6 +200,9 @@ impl PatchRules {
         }
         if self.removes_old_kernels {
             text += ", removal of old kernels";
+        }
+        if !self.accepted_risks.is_empty() {
+            text += &format!(", accepting {}", self.accepted_risks.join(" "));
         }
         if self.reboot != RebootRule::IfNeeded {
             text += &format!(", reboot {}", self.reboot);

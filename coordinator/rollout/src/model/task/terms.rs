@@ -14,6 +14,8 @@ pub struct PatchTerms {
     pub keeps_going: bool,
     /// No turn passes commit point B from this time on.
     pub until: Option<WallTime>,
+    /// Each agent puts off what would not come back. Only a schedule asks for that. Since feature level 10.
+    pub puts_off_risks: bool,
 }
 
 /// Whether a patch with terms may still begin turns.
@@ -73,7 +75,7 @@ pub enum PatchWait {
 
 record! { PatchTerms {
     required: [],
-    optional: [1 keeps_going, 2 until],
+    optional: [1 keeps_going, 2 until, 3 puts_off_risks],
 }}
 
 record! { LeftByPatch {

@@ -102,6 +102,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::Schedule(command) => match &command.verb {
             ScheduleVerb::Set(spec) if spec.window.is_monthly() => Feature::MonthlyCalendars,
             ScheduleVerb::Set(spec) if spec.patch.rules.ungrouped_parallel > 0 => Feature::UngroupedParallel,
+            ScheduleVerb::Set(spec) if !spec.patch.rules.accepted_risks.is_empty() => Feature::MachineGuards,
             ScheduleVerb::NoteScans { .. } => Feature::Remainders,
             ScheduleVerb::SetWithPing(..) | ScheduleVerb::NotePing { .. } => Feature::MailAndPings,
             _ => Feature::Schedules,

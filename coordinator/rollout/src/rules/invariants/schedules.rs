@@ -33,8 +33,8 @@ pub(super) fn check_schedules(state: &State, found: &mut Findings) {
             });
         }
         if let Some((running, id)) = schedule.running.as_ref().and_then(|running| Some((running, running.patch?))) {
-            let terms = PatchTerms { keeps_going: true, until: Some(running.until) };
-            let ends_in_time = state.tasks.get(&id).is_some_and(|patch| patch.machines.terms == terms);
+            let follows_window = |terms: PatchTerms| terms.keeps_going && terms.until == Some(running.until);
+            let ends_in_time = state.tasks.get(&id).is_some_and(|patch| follows_window(patch.machines.terms));
             found.require("I-77", ends_in_time, || format!("{id} does not end with the window of {name}"));
         }
     }

@@ -48,6 +48,7 @@ impl MachineFacts<'_> {
         let mut found = Vec::new();
         if is_scanned {
             self.add_updates(scan, &mut found);
+            self.add_put_off(scan, &mut found);
             found.extend(self.why_unknown(scan).map(|reason| self.remainder(RemainderKind::Unknown, reason)));
         }
         let upgrades = self.left_by_upgrades.iter().map(|(_, reason)| reason);
@@ -64,7 +65,7 @@ impl MachineFacts<'_> {
             // A source that fails may take its updates out of the scan, and they must keep their age.
             let is_unseen = |earlier: &&Remainder| match earlier.kind {
                 RemainderKind::Unknown | RemainderKind::Unfinished => false,
-                RemainderKind::Remark => !has_scan,
+                RemainderKind::PutOff | RemainderKind::Remark => !has_scan,
                 _ => !found.iter().any(|remainder| shares_package(earlier, remainder)),
             };
             let unseen = self.earlier.iter().filter(is_unseen);
@@ -83,7 +84,8 @@ impl MachineFacts<'_> {
     fn add_updates(&self, scan: Option<&MachineScan>, found: &mut Vec<Remainder>) {
         let Some(scan) = scan else { return };
         // Without any marks every update is unmarked, and the machine is unknown.
-        for update in scan.updates.iter().filter(|update| update.is_security || !self.lacks_marks(scan)) {
+        let updates = scan.updates.iter().map(|update| self.with_known_class(update));
+        for update in &Vec::from_iter(updates.filter(|update| update.is_security || !self.lacks_marks(scan))) {
             let kind = update.kind();
             let reason = self.why_lacked(update, scan);
             let place =
@@ -98,6 +100,25 @@ impl MachineFacts<'_> {
         let of_security = found.iter_mut().filter(|remainder| remainder.kind == RemainderKind::SecurityUpdates);
         if let Some(largest) = of_security.max_by_key(|remainder| remainder.updates.len()) {
             largest.more_update_count = scan.more_security_count;
+        }
+    }
+
+    /// A security update stays one if the machine loses the source that has marked it.
+    fn with_known_class(&self, scanned: &ScannedUpdate) -> ScannedUpdate {
+        let of_security = || self.earlier.iter().filter(|earlier| earlier.kind == RemainderKind::SecurityUpdates);
+        let is_security = scanned.is_security || of_security().any(|it| it.updates.contains(&scanned.update));
+        ScannedUpdate { is_security, ..scanned.clone() }
+    }
+
+    /// Updates that wait without any old code are a remark, unless they are named as security updates.
+    fn add_put_off(&self, scan: Option<&MachineScan>, found: &mut Vec<Remainder>) {
+        for put_off in scan.iter().flat_map(|scan| &scan.put_off) {
+            let reason = LeftReason::PutOff(Box::new(put_off.clone()));
+            if put_off.keeps_old_code() {
+                found.push(self.remainder(RemainderKind::PutOff, reason));
+            } else if !found.iter().any(|remainder| remainder.reason == reason) {
+                found.push(self.remainder(RemainderKind::Remark, reason));
+            }
         }
     }
 
@@ -122,7 +143,10 @@ impl MachineFacts<'_> {
             _ if !is_security && self.schedule.spec.patch.rules.is_security_only => LeftReason::Unmarked,
             Some(UpdateObstacle::Blocked(cause)) => LeftReason::Blocked(cause.clone()),
             None => {
-                self.left_by_patch.clone().or_else(|| self.dead_sources(Some(scan))).unwrap_or(LeftReason::Unplanned)
+                let put_off = scan.put_off.iter().find(|put_off| put_off.packages.contains(&update.name));
+                let of_risk = put_off.map(|put_off| LeftReason::PutOff(Box::new(put_off.clone())));
+                let reason = of_risk.or_else(|| self.left_by_patch.clone()).or_else(|| self.dead_sources(Some(scan)));
+                reason.unwrap_or(LeftReason::Unplanned)
             }
         }
     }
@@ -153,11 +177,17 @@ impl MachineFacts<'_> {
     }
 
     fn remarks(&self, scan: Option<&MachineScan>) -> impl Iterator<Item = LeftReason> {
+        // What is put off has a remainder of its own.
+        let put_off = || scan.iter().flat_map(|scan| &scan.put_off);
+        let reboot = scan.and_then(|scan| scan.reboot.clone()).filter(|_| !put_off().any(|it| it.is_reboot_due));
+        let is_named = |unit: &&String| put_off().any(|it| it.units.contains(unit));
+        let stale_units = scan.iter().flat_map(|scan| &scan.stale_units).filter(|unit| !is_named(unit));
         [
-            scan.and_then(|scan| scan.reboot.clone()).map(LeftReason::RebootDue),
+            reboot.map(LeftReason::RebootDue),
+            first_of(scan.map(|scan| &scan.interrupted_jobs)).map(LeftReason::InterruptedJobs),
             first_of(self.plan.map(|plan| &plan.failed_scripts)).map(LeftReason::FailedScripts),
             first_of(self.plan.map(|plan| &plan.new_config_files)).map(LeftReason::NewConfigFiles),
-            first_of(scan.map(|scan| &scan.stale_units)).map(LeftReason::OldCode),
+            first_of(Some(&stale_units.cloned().collect())).map(LeftReason::OldCode),
         ]
         .into_iter()
         .flatten()
@@ -169,7 +199,7 @@ impl MachineFacts<'_> {
             RemainderKind::SecurityUpdates | RemainderKind::DeferredUpdates | RemainderKind::UnmarkedUpdates => {
                 earlier.kind == remainder.kind && shares_package(earlier, remainder)
             }
-            RemainderKind::Unknown => earlier.kind == RemainderKind::Unknown,
+            RemainderKind::Unknown | RemainderKind::PutOff => earlier.kind == remainder.kind,
             RemainderKind::Unfinished => earlier.kind.is_trouble(),
             RemainderKind::Remark => has_same_cause(&earlier.reason, &remainder.reason),
         };
@@ -207,6 +237,7 @@ impl MachineFacts<'_> {
             | LeftReason::Suspect
             | LeftReason::NoSecuritySource
             | LeftReason::NoSystemSource(_) => true,
+            LeftReason::PutOff(put_off) => !put_off.ends_by_itself,
             LeftReason::Adopted { outcome, .. } => match outcome {
                 Some(GroupOutcome::Waiting) => false,
                 Some(GroupOutcome::Incomplete | GroupOutcome::Upgraded | GroupOutcome::UpToDate) => is_repeated,
@@ -230,6 +261,7 @@ impl MachineFacts<'_> {
             | LeftReason::RebootDue(_)
             | LeftReason::OldCode(_)
             | LeftReason::NewConfigFiles(_)
+            | LeftReason::InterruptedJobs(_)
             | LeftReason::FailedScripts(_) => false,
         }
     }
@@ -260,9 +292,12 @@ fn has_same_cause(earlier: &LeftReason, now: &LeftReason) -> bool {
         }
         (LeftReason::Adopted { group, .. }, LeftReason::Adopted { group: now, .. })
         | (LeftReason::NotUpgraded { group, .. }, LeftReason::NotUpgraded { group: now, .. }) => group == now,
+        (LeftReason::PutOff(earlier), LeftReason::PutOff(now)) => {
+            (&earlier.risk, &earlier.subject) == (&now.risk, &now.subject) && earlier.is_reboot_due >= now.is_reboot_due
+        }
         (LeftReason::Skipped(_) | LeftReason::RebootDue(_), _) => earlier == now,
         // Each installation that leaves them is news.
-        (LeftReason::NewConfigFiles(_) | LeftReason::FailedScripts(_), _) => false,
+        (LeftReason::NewConfigFiles(_) | LeftReason::FailedScripts(_) | LeftReason::InterruptedJobs(_), _) => false,
         _ => discriminant(earlier) == discriminant(now),
     }
 }
@@ -281,6 +316,7 @@ pub(super) fn sum_up(machines: &[(&Node, Vec<Remainder>)]) -> Remainders {
     let mut sum = Remainders {
         lacking_count: count(&|it| it.kind == RemainderKind::SecurityUpdates && !it.is_unconfirmed),
         unknown_count: count(&|remainder| remainder.kind == RemainderKind::Unknown),
+        put_off_count: count(&|it| it.kind == RemainderKind::PutOff && !it.is_unconfirmed),
         // A night without a scan does not end the need for a person.
         needing_person_count: count(&|remainder| remainder.needs_person),
         ..Remainders::default()

@@ -68,7 +68,7 @@ impl<'a> Stock<'a> {
         let lacks_machines = self.machines.is_empty() && self.state.has(Feature::Remainders);
         let is_patched = left.is_empty()
             && with_dead_source.named().is_empty()
-            && remainders.lacking_count + remainders.unknown_count == 0;
+            && remainders.lacking_count + remainders.unknown_count + remainders.put_off_count == 0;
         let of_groups = || self.occurrence.groups.values().map(|part| part.outcome);
         let outcome = match self.patch.map_or(RolloutStatus::Succeeded, |patch| patch.status) {
             RolloutStatus::Succeeded if of_groups().any(|outcome| outcome == GroupOutcome::Paused) => {
@@ -96,6 +96,7 @@ impl<'a> Stock<'a> {
             left: left.into_iter().take(MAX_LEFT).collect(),
             with_dead_source,
             remainders,
+            announces_guards: self.state.has(Feature::MachineGuards) && !self.schedule.knows_guards,
             rebooted: self.names_where(|node| self.has_rebooted(node)),
             suspect_versions: summary_of(&suspect_versions),
             with_security_updates: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Pending),
@@ -153,6 +154,7 @@ impl<'a> Stock<'a> {
             Some(_) => MachineOutcome::Left,
             None if worst == Some(RemainderKind::SecurityUpdates) => MachineOutcome::Lacking,
             None if worst == Some(RemainderKind::Unknown) || self.has_dead_source(node) => MachineOutcome::Unknown,
+            None if worst == Some(RemainderKind::PutOff) => MachineOutcome::Left,
             None if step.is_some_and(|step| !step.machine().is_unchanged) => MachineOutcome::Changed,
             None => MachineOutcome::Unchanged,
         };
@@ -312,7 +314,7 @@ pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceRes
         legacy::has_trouble(result)
     };
     let has_upgrade = result.groups.iter().any(|part| part.rollout.is_some());
-    has_trouble || has_upgrade || result.patched_count > 0 || (is_pending && !is_known)
+    has_trouble || has_upgrade || result.announces_guards || result.patched_count > 0 || (is_pending && !is_known)
 }
 
 fn has_new_trouble(schedule: &Schedule, result: &OccurrenceResult) -> bool {

@@ -174,7 +174,8 @@ impl Schedule {
     pub fn patch_with(&self, state: &State, versions: VersionSets) -> StartTask {
         let nodes = self.machines_in(state).filter(|node| self.may_patch(state, node)).map(|node| node.id);
         let job = Job::Patch(PatchJob { sets: versions, ..self.spec.patch.clone() });
-        let terms = PatchTerms { keeps_going: true, until: self.running.as_ref().map(|running| running.until) };
+        let until = self.running.as_ref().map(|running| running.until);
+        let terms = PatchTerms { keeps_going: true, until, puts_off_risks: state.has(Feature::MachineGuards) };
         StartTask { parallel: self.spec.parallel, terms, ..StartTask::new(job, nodes.collect::<BTreeSet<NodeId>>()) }
     }
 

@@ -65,7 +65,7 @@ pub(super) fn start(
     let query = request.query.as_ref().ok_or_else(|| convert::FieldError::new("query", "is missing"))?;
     convert::check_inventory_query(query)?;
     let selector = convert::selector(&request.nodes, &request.labels)?;
-    let is_patch = query.patch.is_some() || query.updates.is_some();
+    let is_patch = query.patch.is_some() || query.updates.is_some() || query.risks;
     let is_about_machines = (is_patch || query.discover) && query.group.is_empty() && !selector.is_empty();
     let group = (!is_about_machines).then(|| convert::required("query.group", &query.group)).transpose()?;
     if query.discover {
@@ -119,7 +119,9 @@ impl Inspection {
     fn ask(&self, state: &State, nodes: Vec<&Node>) -> Answers {
         let (limit, at_once) = match &self.query {
             query if query.refresh => (REFRESH_TIMEOUT, MAX_ASKED_AT_ONCE),
-            query if query.updates.is_some() => (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES),
+            query if query.updates.is_some() || (query.risks && self.group.is_none()) => {
+                (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES)
+            }
             _ => (QUERY_TIMEOUT, MAX_ASKED_AT_ONCE),
         };
         let me = self.consensus.peer_id();

@@ -33,6 +33,7 @@ mod peer_removal;
 mod rollout;
 mod rollout_watch;
 mod schedule;
+mod schedule_risks;
 mod scheduler;
 mod security_status;
 mod snapshot_stream;

@@ -12,6 +12,7 @@ use rollcall_rollout::{
 use tonic::{Request, Response, Status};
 
 use super::Services;
+use super::schedule_risks::risks_of_machines;
 use super::task_selection::select_among;
 use crate::api::calls::{Api, Caller};
 use crate::consensus::raft::View;
@@ -50,6 +51,7 @@ impl ScheduleService for Services {
         let view = self.api.read(&caller, None).await?;
         let (name, _, after) = try_set(&self.api, &caller, &view, &request).await?;
         let mut preview = schedule::preview(&after, &name, caller.wall_time(), view.revision);
+        preview.effects.extend(risks_of_machines(&self.api, &self.sessions, &after, &after.schedules()[&name]).await?);
         preview.obstacles = warnings(&after, &name, caller.wall_time());
         preview.replaced = schedule::named(&view.state, &name, caller.wall_time(), 0);
         Ok(Response::new(preview))
@@ -102,6 +104,9 @@ fn parse_spec(api: &Api, request: &v1::SetScheduleRequest) -> Result<Arc<Schedul
     let spec = schedule::parse_spec(request.spec.clone())?;
     api.expect_feature(Feature::Schedules, "schedule")?;
     api.expect_calendar(&spec.window)?;
+    if !spec.patch.rules.accepted_risks.is_empty() {
+        api.expect_feature(Feature::MachineGuards, "accept")?;
+    }
     if spec.patch.rules.ungrouped_parallel > 0 {
         api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")?;
     }

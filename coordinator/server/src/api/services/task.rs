@@ -96,7 +96,9 @@ impl Services {
     }
 
     fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
-        if job.ungrouped_parallel() > 1 {
+        if matches!(job, Job::Patch(patch) if !patch.rules.accepted_risks.is_empty()) {
+            Err(FieldError::new("accept", "is only for a schedule; a patch puts nothing off").into())
+        } else if job.ungrouped_parallel() > 1 {
             self.api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")
         } else if job.removes_old_kernels() {
             self.api.expect_feature(Feature::PatchRemovals, "remove_old_kernels")
@@ -142,7 +144,7 @@ fn job_of(request: &v1::TaskRequest) -> Result<Job, FieldError> {
 fn terms_of(request: &v1::TaskRequest) -> Result<(PatchTerms, BTreeSet<NodeId>), FieldError> {
     let Some(unattended) = &request.unattended_patch else { return Ok(Default::default()) };
     let v1::PatchTerms { keep_going, until_ms } = unattended.terms.unwrap_or_default();
-    let terms = PatchTerms { keeps_going: keep_going, until: until_ms.map(WallTime) };
+    let terms = PatchTerms { keeps_going: keep_going, until: until_ms.map(WallTime), puts_off_risks: false };
     if !terms.are_set() {
         return Err(FieldError::new("terms", "needs `keep_going` or `until_ms`; a plain patch is a `job`"));
     }

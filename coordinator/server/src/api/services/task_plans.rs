@@ -48,7 +48,7 @@ pub(super) fn machine_plans(
     let keeps_going = start.terms.keeps_going;
     let mut nodes_by_order: BTreeMap<Option<KeepGoingOrder>, Vec<&Node>> = BTreeMap::new();
     for node in to_ask {
-        nodes_by_order.entry(keeps_going.then(|| keep_going_order(state, node))).or_default().push(node);
+        nodes_by_order.entry(keeps_going.then(|| keep_going_order(state, node, start))).or_default().push(node);
     }
     let mut answers = Vec::new();
     for (order, nodes) in nodes_by_order {
@@ -107,9 +107,14 @@ async fn limits_of(
     limits.await.map_err(|error| Status::internal(error.to_string()))
 }
 
-fn keep_going_order(state: &State, node: &Node) -> KeepGoingOrder {
+fn keep_going_order(state: &State, node: &Node, start: &StartTask) -> KeepGoingOrder {
     let has_older_agent = !node.knows(Feature::KeepGoing);
-    KeepGoingOrder { barred: state.barred_versions_on(node), has_older_agent, takes_unlisted: false }
+    KeepGoingOrder {
+        barred: state.barred_versions_on(node),
+        has_older_agent,
+        takes_unlisted: false,
+        puts_off_risks: start.terms.puts_off_risks,
+    }
 }
 
 /// One warning for each patch whose suspect versions the plan has.

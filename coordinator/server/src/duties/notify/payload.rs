@@ -198,6 +198,7 @@ fn occurrence_in_json(schedule: &UserName, result: &OccurrenceResult) -> Value {
         "patched_count": result.patched_count,
         "lacking_count": result.remainders.lacking_count,
         "unknown_count": result.remainders.unknown_count,
+        "put_off_count": result.remainders.put_off_count,
         "rebooted": names(result.rebooted.named()),
         "new_remainders": Vec::from_iter(remainders),
     })

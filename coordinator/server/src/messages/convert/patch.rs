@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, Risk};
 use rollcall_proto::v1;
 use rollcall_rollout::{KeepGoingOrder, LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSets};
 
@@ -26,7 +26,8 @@ const MAX_SET_BYTES: usize = 512 << 10;
 pub(super) const MAX_PENDING_ITEMS: usize = 20;
 
 pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
-    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel }) = rules
+    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, accept }) =
+        rules
     else {
         return Ok(PatchRules::default());
     };
@@ -44,14 +45,28 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
         reboot,
         not_restarted: patterns("no_restart", no_restart)?,
         removes_old_kernels: *remove_old_kernels,
+        accepted_risks: parse_risks(accept)?,
         // One is the default, which older peers can read.
         ungrouped_parallel: if *ungrouped_parallel > 1 { *ungrouped_parallel } else { 0 },
     })
 }
 
+fn parse_risks(names: &[String]) -> Result<Vec<String>, FieldError> {
+    let risks: Result<BTreeSet<Risk>, String> = names.iter().map(|name| name.parse()).collect();
+    let risks = risks.map_err(|problem| FieldError::new("accept", format!("has an unknown risk: {problem}")))?;
+    Ok(risks.iter().map(ToString::to_string).collect())
+}
+
 pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
-    let PatchRules { is_security_only, excluded, reboot, not_restarted, removes_old_kernels, ungrouped_parallel } =
-        rules;
+    let PatchRules {
+        is_security_only,
+        excluded,
+        reboot,
+        not_restarted,
+        removes_old_kernels,
+        ungrouped_parallel,
+        accepted_risks,
+    } = rules;
     v1::PatchRules {
         security: *is_security_only,
         exclude: excluded.clone(),
@@ -59,6 +74,7 @@ pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
         no_restart: not_restarted.clone(),
         remove_old_kernels: *removes_old_kernels,
         ungrouped_parallel: *ungrouped_parallel,
+        accept: accepted_risks.clone(),
     }
 }
 
@@ -122,7 +138,7 @@ pub(super) fn keep_going(order: &KeepGoingOrder, sets: &[v1::VersionSet], rules:
         suspects
             .extend(versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() }));
     }
-    v1::KeepGoing { suspects, takes_unlisted: order.takes_unlisted }
+    v1::KeepGoing { suspects, takes_unlisted: order.takes_unlisted, puts_off_risks: order.puts_off_risks }
 }
 
 /// Approvers read these texts, so none may hide a part of itself or look like two.
@@ -264,7 +280,12 @@ mod tests {
         let versions = [("listed", "2"), ("newer", "3")].map(|(name, version)| (name.to_owned(), version.to_owned()));
         let sets = [("debian-12/amd64".to_owned(), versions.into())].into();
         for (has_older_agent, excluded) in [(true, &["listed", "unlisted"][..]), (false, &[])] {
-            let order = KeepGoingOrder { barred: barred.clone().into(), has_older_agent, takes_unlisted: false };
+            let order = KeepGoingOrder {
+                barred: barred.clone().into(),
+                has_older_agent,
+                takes_unlisted: false,
+                puts_off_risks: false,
+            };
             let query = patch_query(&PatchRules::default(), &sets, true, Some(&order));
             assert_eq!(query.rules.unwrap().exclude, excluded);
             assert_eq!(query.keep_going.unwrap().suspects.len(), 3);

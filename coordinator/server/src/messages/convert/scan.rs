@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, NodeId, StableSort as _};
+use rollcall_ident::{GroupName, NodeId, Risk, StableSort as _};
 use rollcall_proto::v1;
-use rollcall_rollout::{LackedUpdate, MachineScan, RemainderKind, ScannedUpdate, ScheduleSpec, State, UpdateObstacle};
+use rollcall_rollout::{
+    LackedUpdate, MachineScan, PutOff, RemainderKind, ScannedUpdate, ScheduleSpec, State, UpdateObstacle,
+};
 
 use super::agent::MAX_DETAIL_BYTES;
 use super::patch::cut;
@@ -16,6 +18,10 @@ const MAX_OF_ALL: usize = 50_000;
 
 /// BOUND: the units with old code that are named for one machine.
 const MAX_UNITS: usize = 8;
+
+/// BOUND: the risks of one machine, and the packages that wait for one.
+const MAX_RISKS: usize = 4;
+const MAX_PACKAGES_OF_RISK: usize = 32;
 
 /// BOUND: each cause of a blocked update is a remainder of its own.
 const MAX_CAUSES: usize = 4;
@@ -94,6 +100,22 @@ fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> boo
         unoffered_system_package: text(report.unoffered_system_package),
         reboot: text(report.reboot),
         stale_units: report.stale_units.into_iter().take(MAX_UNITS).map(cut).collect(),
+        put_off: list.put_off.into_iter().take(MAX_RISKS).map(put_off).collect(),
+        interrupted_jobs: list.interrupted_jobs.into_iter().take(MAX_UNITS).map(cut).collect(),
+    }
+}
+
+/// Bounds and masks what an agent says about a risk.
+pub fn put_off(risk: v1::MachineRisk) -> PutOff {
+    PutOff {
+        ends_by_itself: risk.kind.parse() == Ok(Risk::RunningJob),
+        risk: cut(risk.kind),
+        subject: cut(risk.subject),
+        cause: masked(&risk.cause, MAX_DETAIL_BYTES, Keep::Begin),
+        remedy: masked(&risk.remedy, MAX_DETAIL_BYTES, Keep::Begin),
+        is_reboot_due: risk.reboot,
+        units: risk.units.into_iter().take(MAX_UNITS).map(cut).collect(),
+        packages: risk.packages.into_iter().take(MAX_PACKAGES_OF_RISK).map(cut).collect(),
     }
 }
 

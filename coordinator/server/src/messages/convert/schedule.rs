@@ -197,6 +197,7 @@ fn ended(result: &OccurrenceResult, is_latest: bool) -> v1::Occurrence {
         groups: result.groups.iter().map(group).collect(),
         needs_person: result.needs_person,
         lacking_count: result.remainders.lacking_count,
+        put_off_count: result.remainders.put_off_count,
         unknown_count: result.remainders.unknown_count,
         remainders: result.remainders.listed.iter().map(|shared| remainder(shared, is_latest)).collect(),
         rebooted: result.rebooted.named().iter().map(ToString::to_string).collect(),

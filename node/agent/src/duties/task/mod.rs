@@ -16,6 +16,7 @@ mod patch_job;
 mod planner;
 mod reboot;
 mod restarts;
+mod risks;
 mod run;
 mod work;
 

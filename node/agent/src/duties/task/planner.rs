@@ -12,6 +12,7 @@ use rollcall_packages::{
 use rollcall_steps::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
 
 use super::TaskFolder;
+use super::risks::accepted_risks;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::systemd::{self, Bus};
@@ -26,8 +27,8 @@ const INIT: &str = "init.scope";
 
 /// Knows the node's services at one moment.
 pub(crate) struct Planner {
-    node: Arc<NodeContext>,
-    services: Services,
+    pub(super) node: Arc<NodeContext>,
+    pub(super) services: Services,
     pub(super) folders: Folders,
 }
 
@@ -38,25 +39,31 @@ impl Planner {
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
-        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..self.wish(rules).await? };
+        let (restricted, wish) = self.restricted_wish(rules, "").await?;
+        let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..wish };
         let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
-        self.describe(&patch, rules, BTreeSet::new()).await
+        let mut plan = self.describe(&patch, &restricted, BTreeSet::new()).await?;
+        if accepted_risks(rules).is_none() {
+            let warnings = self.warnings_about_risks(&patch, &plan).await;
+            plan.warnings.0.extend(warnings);
+        }
+        Ok(plan)
     }
 
-    /// Plans and downloads the versions of a task.
+    /// Plans and downloads the versions of a task. Also returns the rules that the machine's risks leave.
     pub(super) async fn prepare(
         &self,
         rollout: RolloutId,
         rules: &PatchRules,
         sets: &[VersionSet],
         limit: Duration,
-    ) -> Result<rollcall_packages::PatchPlan, String> {
+    ) -> Result<(rollcall_packages::PatchPlan, PatchRules), String> {
         if !sets.iter().any(|set| set.platform == platform()) {
             return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
         }
-        let wish =
-            PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..self.wish(rules).await? };
-        ask(Question::PreparePatch(self.folders.clone(), wish), limit).await
+        let (restricted, wish) = self.restricted_wish(rules, &rollout.to_string()).await?;
+        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..wish };
+        Ok((ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?, restricted))
     }
 
     /// Removes the downloads of patches that have ended.
@@ -74,7 +81,7 @@ impl Planner {
     }
 
     /// Fails unless the agent knows the packages and units of all groups. A patch would treat them as nobody's.
-    async fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
+    pub(super) async fn wish(&self, rules: &PatchRules) -> Result<PatchWish, String> {
         if let Some((group, problem)) = self.services.problems.first_key_value() {
             return Err(format!("the agent has not taken up {group}, so a patch could disturb it: {problem}"));
         }
@@ -287,6 +294,7 @@ fn left_out(update: &LeftOut) -> LeftOutPackage {
         Omission::NotOffered => ("not_offered", String::new()),
         Omission::Suspect => ("suspect", String::new()),
         Omission::DeadSource => ("dead_source", String::new()),
+        Omission::PutOff => ("put_off", String::new()),
         Omission::NotListed => ("not_in_set", String::new()),
     };
     LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }

@@ -30,6 +30,15 @@ impl RebootCaller for PatchReboot<'_> {
         self.runner.show_wait(self.id, text);
     }
 
+    async fn blocker(&mut self) -> Option<String> {
+        // ORDER: the jobs are those that run at the first question, also if a lock is in the way too.
+        let job = match self.runner.order(self.id) {
+            Some(order) => self.runner.planner().job_before_reboot(&order).await,
+            None => None,
+        };
+        shutdown_inhibitor().await.or(job)
+    }
+
     async fn await_scheduled_reboot(&mut self) -> Result<bool, Infallible> {
         let is_pending = is_shutdown_pending_since(&self.earlier).await;
         if is_pending {
@@ -37,11 +46,6 @@ impl RebootCaller for PatchReboot<'_> {
         }
         Ok(is_pending)
     }
-}
-
-/// Whether the patch keeps going, and a lock of `systemd-inhibit` blocks its reboot. That then waits for a further turn.
-pub(super) async fn postpones_reboot(job: &Job) -> bool {
-    keeps_going(job) && shutdown_inhibitor().await.is_some()
 }
 
 pub(super) fn keeps_going(job: &Job) -> bool {
@@ -53,13 +57,19 @@ impl TaskRunner {
         PatchReboot { runner: self, id, earlier: shutdown_schedule() }
     }
 
+    /// Whether the patch keeps going, and a lock of `systemd-inhibit` or a job blocks its reboot. That then waits for a
+    /// further turn.
+    pub(super) async fn postpones_reboot(&self, order: &TaskOrder) -> bool {
+        keeps_going(&order.job) && self.patch_reboot(order.id).blocker().await.is_some()
+    }
+
     /// Fails if the machine would not come back from a reboot.
     pub(super) async fn check_next_boot(&self) -> Result<(), TaskFailure> {
         let failure = |obstacle: StillUp| TaskFailure::new(TaskFault::RebootFailed, obstacle.to_string());
         obstacle_to_boot().await.map(failure).map_or(Ok(()), Err)
     }
 
-    /// Waits until no lock of `systemd-inhibit` blocks the patch's reboot.
+    /// Waits until no lock of `systemd-inhibit` and no job blocks the patch's reboot.
     pub(super) async fn await_inhibitors(&self, id: TaskId) -> Result<(), TaskFailure> {
         let Ok(obstacle) = self.node.rebooter.await_inhibitors(&mut self.patch_reboot(id)).await;
         obstacle.map_or(Ok(()), |obstacle| Err(TaskFailure::new(TaskFault::RebootFailed, obstacle.to_string())))

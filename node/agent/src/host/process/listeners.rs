@@ -47,10 +47,10 @@ fn listeners_in(table: &str) -> Vec<(SocketAddr, u64)> {
     BufReader::with_capacity(ROW_BYTES, table).lines().skip(1).map_while(|row| parse_listener(&row.ok()?)).collect()
 }
 
-/// The machine's listening TCP ports at one moment, without those in other network namespaces.
+/// The machine's listening TCP addresses at one moment, without those in other network namespaces.
 #[derive(Debug)]
 pub struct ListeningPorts {
-    by_inode: BTreeMap<u64, u16>,
+    by_inode: BTreeMap<u64, SocketAddr>,
 }
 
 impl ListeningPorts {
@@ -58,18 +58,18 @@ impl ListeningPorts {
     #[must_use]
     pub fn read() -> Self {
         let listeners = TABLES.into_iter().flat_map(|(table, _)| listeners_in(&format!("/proc/self/net/{table}")));
-        Self { by_inode: listeners.map(|(address, inode)| (inode, address.port())).collect() }
+        Self { by_inode: listeners.map(|(address, inode)| (inode, address)).collect() }
     }
 
     /// Those of all processes.
     #[must_use]
-    pub fn all(&self) -> BTreeSet<u16> {
+    pub fn all(&self) -> BTreeSet<SocketAddr> {
         self.by_inode.values().copied().collect()
     }
 
     /// Those of these processes.
     #[must_use]
-    pub fn of(&self, pids: &[u32]) -> BTreeSet<u16> {
+    pub fn of(&self, pids: &[u32]) -> BTreeSet<SocketAddr> {
         let sockets = pids.iter().copied().flat_map(sockets_of);
         sockets.filter_map(|(inode, _)| self.by_inode.get(&inode).copied()).collect()
     }
@@ -152,8 +152,8 @@ mod tests {
         server.kill().unwrap();
         server.wait().unwrap();
         assert_eq!(found, [address].into());
-        assert_eq!(ports_of_server, [address.port()].into());
-        assert!(ports.all().contains(&foreign.local_addr().unwrap().port()));
+        assert_eq!(ports_of_server, [address].into());
+        assert!(ports.all().contains(&foreign.local_addr().unwrap()));
     }
 
     #[test]

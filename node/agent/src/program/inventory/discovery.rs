@@ -20,7 +20,7 @@ pub(super) async fn discovery_of(node: &NodeContext) -> Result<Discovery, String
     let container =
         |runtime: Runtime, name, checked| DiscoveredContainer { runtime: runtime.to_string(), name, checked };
     let checked = containers.into_iter().map(|kept| container(kept.runtime, kept.name, true));
-    let others = other_containers.into_iter().map(|(runtime, name)| container(runtime, name, false));
+    let others = other_containers.into_iter().map(|other| container(other.runtime, other.name, false));
     Ok(Discovery {
         services: services?.into_iter().map(to_wire).collect(),
         has_links: true,

@@ -61,15 +61,13 @@ impl Inspector {
         let service = services.managed.iter().find(|(group, _)| group.as_str() == query.group);
         let service = service.map(|(_, service)| Arc::clone(service.context()));
         let layout = self.layout.clone();
-        let planner = query
-            .patch
-            .is_some()
+        let planner = (query.patch.is_some() || query.risks)
             .then(|| Planner::new(Arc::clone(&self.node), services.clone(), &TaskFolder::of(&layout)));
         let lister = query.updates.is_some().then(|| (self.looks.clone(), services.clone()));
         let node = Arc::clone(&self.node);
         let contexts: Vec<_> = services.managed.values().map(|service| Arc::clone(service.context())).collect();
         spawn(async move {
-            if query.patch.is_some() || !query.packages.is_empty() {
+            if query.patch.is_some() || query.risks || !query.packages.is_empty() {
                 // ORDER: first, so that the cluster has the new status when it shows the plan.
                 probe_sites(&contexts).await;
             }
@@ -86,6 +84,9 @@ impl Inspector {
                     Ok(list) => inventory.updates = Some(list),
                     Err(problem) => inventory.problem = rollcall_ident::mask_secrets(&problem),
                 }
+            }
+            if let Some(planner) = planner.as_ref().filter(|_| query.risks && inventory.managed) {
+                packages::add_risks(&query.group, planner, &mut inventory).await;
             }
             if let Some((asked, planner)) = query.patch.as_ref().zip(planner) {
                 let _turn = turn.lock().await;

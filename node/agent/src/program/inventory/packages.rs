@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use rollcall_packages::{FoundPackage, FoundService, Plan, Survey, SurveyRequest};
-use rollcall_proto::v1::{FoundUnit, InstalledPackage, Inventory, InventoryQuery, PackagePlan, PatchQuery, PlanQuery};
+use rollcall_proto::v1::{
+    FoundUnit, InstalledPackage, Inventory, InventoryQuery, MachineRisks, PackagePlan, PatchQuery, PlanQuery,
+};
 
 use crate::context::service::ServiceContext;
 use crate::duties::task::Planner;
@@ -60,6 +62,18 @@ pub(super) async fn add_patch(asked: &PatchQuery, planner: &Planner, inventory: 
     };
     match planned.await {
         Ok(plan) => inventory.patch = Some(rollcall_wire::patch_plan(plan)),
+        Err(problem) => inventory.problem = short(&problem),
+    }
+}
+
+/// With a `group`, only the risks of its unit.
+pub(super) async fn add_risks(group: &str, planner: &Planner, inventory: &mut Inventory) {
+    match planner.risks(&[]).await {
+        Ok(risks) => {
+            let wanted = risks.iter().filter(|risk| group.is_empty() || risk.groups.iter().any(|own| own == group));
+            inventory.risks =
+                Some(MachineRisks { values: wanted.take(MAX_ITEMS).map(|risk| risk.to_wire()).collect() });
+        }
         Err(problem) => inventory.problem = short(&problem),
     }
 }

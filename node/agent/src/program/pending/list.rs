@@ -14,6 +14,7 @@ use super::{LIMIT, Look};
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::duties::task::class_of;
+use crate::service::risks::PutOff;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the wait for a look that is due. The peer waits a second longer.
@@ -51,6 +52,11 @@ impl Looks {
             row.group = owner_of(pending, &groups, &row.name).cloned().unwrap_or_default();
             let obstacle = context.obstacles.get(&row.name).filter(|obstacle| obstacle.version == row.offered);
             row.obstacle = obstacle.map(|obstacle| mask_secrets(&obstacle.cause).to_string()).unwrap_or_default();
+        }
+        if query.is_current {
+            let put_off = PutOff::load(&self.folders);
+            list.put_off = put_off.still_due(pending, self.node.boot_id);
+            list.interrupted_jobs = put_off.interrupted_jobs(self.node.boot_id);
         }
         list.counts = Some(rollcall_wire::pending_updates(summarize(&found, &groups)));
         list.follows_installation = pending.basis.installation.unwrap_or_default();

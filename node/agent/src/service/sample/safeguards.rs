@@ -14,6 +14,12 @@ const CHECKED_BY_SETTINGS: [&str; 3] = [GENERIC, "haproxy", "nginx"];
 /// The packs whose `drain` only checks or prepares the server. It moves neither clients nor a role.
 const WITHOUT_HANDOVER: [&str; 4] = ["galera", "mariadb", "postgresql", "redis"];
 
+/// Whether the release has a drain, or a check that was written for its service. An author's own code counts as one.
+pub(crate) fn has_own_guard(release: &Release) -> bool {
+    let is_guard = |found: Safeguards| found.drains || found.verification == Verification::Service;
+    read_safeguards(release, false).map_or(!release.ident.is_placeholder(), is_guard)
+}
+
 /// `None` if the files don't tell. `has_sites` says that the turn has sites to ask.
 pub(super) fn read_safeguards(release: &Release, has_sites: bool) -> Option<Safeguards> {
     // Its turn may borrow hooks.

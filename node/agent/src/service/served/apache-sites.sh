@@ -1,20 +1,7 @@
-# Prints the fact `sites` for the Apache whose main process is $ROLLCALL_PID. It runs in the folder of the nginx pack.
+# Prints the fact `sites` for an Apache. It follows apache.sh, and runs in the folder of the nginx pack.
 # shellcheck shell=sh
 
-words_of() { tr '\n\0' ' \n' <"/proc/$ROLLCALL_PID/$1"; }
-
-# Runs the server's program with its environment and with the options that choose its configuration.
-dump_virtual_hosts() {
-    while IFS= read -r word; do
-        set -- "$@" "$word"
-    done <<WORDS
-$(words_of environ | grep -E '^\w+=' | grep -v '^NOTIFY_SOCKET=')
-$(words_of cmdline | sed -n '1p; /^-[CcDdf]$/{p;n;p;d}; /^-[CcDdf]./p')
-WORDS
-    env -i "$@" -t -D DUMP_VHOSTS 2>/dev/null
-}
-
-# Reads that dump, and prints the routes that sites.sh describes.
+# Reads the dump of the virtual hosts, and prints the routes that sites.sh describes.
 print_routes() {
     awk '
         # Reads the section that begins at "(FILE:LINE)". The dump lacks its scheme, and the aliases of a single host.
@@ -65,4 +52,4 @@ print_routes() {
         }'
 }
 
-dump_virtual_hosts | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"
+test_apache DUMP_VHOSTS 2>/dev/null | print_routes | awk -f "$ROLLCALL_PKG_PATH/sites.awk"

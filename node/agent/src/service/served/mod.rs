@@ -17,6 +17,7 @@ use rollcall_ident::Millis;
 use rollcall_packages::{CheckTime, Folders, Workload, has_quit_after_new_start};
 use tokio::time::Instant;
 
+use super::risks::test_config;
 use super::sites::{later_answers, make_first_answers_strict, strict_first_answers};
 use crate::context::node::NodeContext;
 use crate::host::backoff::Backoff;
@@ -25,7 +26,7 @@ use crate::host::systemd::{Bus, is_running, until_booted};
 use crate::host::task::spawn_blocking;
 use crate::tools::package_worker::{Question, ask};
 use crate::tools::unit_check::{UnitsFailure, check_units};
-use ports::FixedPorts;
+use ports::{FixedPorts, lost_ports};
 use record::{Proxy, Served, file_in};
 
 /// BOUND: one look at the units and the containers.
@@ -59,9 +60,15 @@ pub(crate) async fn note_served(
     let Workload { units, mut containers, mut unknown, .. } =
         ask(Question::Workload, LOOK_LIMIT).await.map_err(failed)?;
     containers.retain(|container| container.unit.as_ref().is_none_or(|unit| !unchecked.contains(unit)));
-    let mut served = Served { rollout, containers, ..Served::default() };
+    let mut served = Served { rollout, boot: node.boot_id.to_string(), containers, ..Served::default() };
     let (fixed_ports, mut bus) = (FixedPorts::read(), Bus::default());
     for unit in units.iter().filter(|unit| !unchecked.contains(&unit.name)) {
+        if test_config(node, &mut bus, &unit.name, &unit.program).await == Some(Ok(())) {
+            served.valid_configs.insert(unit.name.clone(), unit.program.clone());
+        }
+        if !unit.is_steady {
+            continue;
+        }
         served.invocations.insert(unit.name.clone(), unit.invocation.clone());
         let ports = fixed_ports.of(unit);
         if !ports.is_empty() {
@@ -69,8 +76,8 @@ pub(crate) async fn note_served(
         }
         match proxies::sites_of(node, &mut bus, unit).await {
             Ok(sites) if sites.is_empty() => {}
-            Ok(sites) => {
-                let first_answers = strict_first_answers(&sites).await;
+            Ok(mut sites) => {
+                let first_answers = strict_first_answers(&mut sites).await;
                 served.proxies.insert(unit.name.clone(), Proxy { sites, first_answers });
             }
             Err(why) => unknown.push(format!("the sites of {} are unknown: {why}", unit.name)),
@@ -81,6 +88,24 @@ pub(crate) async fn note_served(
     served.inherit(Served::load(&file).unwrap_or_default().unwrap_or_default());
     served.store(&file).map_err(failed)?;
     Ok(unknown)
+}
+
+/// Fails if the installation has broken the configuration of a unit that still runs. Call it before any restart.
+///
+/// # Errors
+/// The unit, and what its test says.
+pub(crate) async fn check_configs(node: &NodeContext, folders: &Folders, rollout: &str) -> Result<(), String> {
+    let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == rollout);
+    let mut bus = Bus::default();
+    for (unit, program) in served.iter().flat_map(|served| &served.valid_configs) {
+        if let Some(Err(problem)) = test_config(node, &mut bus, unit, program).await {
+            return Err(format!(
+                "the configuration of {unit} was valid before the installation, and now fails its test, so nothing is \
+                 restarted: {problem}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// One check of a machine, after the restarts or the reboot of a rollout.
@@ -126,6 +151,10 @@ impl MachineCheck<'_> {
             // By now, somebody may have changed a port or a site on purpose.
             open = Served { containers: open.containers, ..Served::default() };
         }
+        if served.boot != self.node.boot_id.to_string() {
+            // A schedule reboots in spite of them only if it accepts that, and a person's plan has warned.
+            open.containers.retain(|container| container.boot_remedy.is_none());
+        }
         let mut has_waited = false;
         loop {
             let missing = self.find_missing(&mut open).await.map_err(unknown)?;
@@ -160,8 +189,8 @@ impl MachineCheck<'_> {
         }
         let listening = if open.ports.is_empty() { Default::default() } else { ListeningPorts::read().all() };
         for (unit, ports) in &open.ports {
-            let lost = |port| format!("{unit} listened on port {port} before the turn, and now nothing does");
-            missing.extend(ports.difference(&listening).map(|port| (Some(unit), lost(port))));
+            let lost = |port| format!("{unit} listened on {port} before the turn, and now nothing does");
+            missing.extend(lost_ports(ports, &listening).into_iter().map(|port| (Some(unit), lost(port))));
         }
         for (unit, Proxy { sites, first_answers }) in &mut open.proxies {
             let answers = later_answers(first_answers, sites).await;

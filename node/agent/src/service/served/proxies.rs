@@ -1,17 +1,17 @@
 //! Finds the sites of the web servers and proxies whose sites no health check names.
 
-use rollcall_packages::SteadyUnit;
+use rollcall_packages::RunningUnit;
 use rollcall_release::recipes::Recipe;
 use rollcall_steps::{Health, Member};
 
 use crate::context::node::NodeContext;
-use crate::host::process::{Account, Exit};
+use crate::host::process::Exit;
 use crate::host::systemd::{Bus, UnitState};
-use crate::service::built_in_script::{Script, run_for_unit};
+use crate::service::built_in_script::run_as_server;
 use crate::tools::site::Site;
 
 const BY_PACK: &str = r#". "$ROLLCALL_PKG_PATH/lib.sh" && report_sites"#;
-const OF_APACHE: &str = include_str!("apache-sites.sh");
+const OF_APACHE: &str = concat!(include_str!("../apache.sh"), include_str!("apache-sites.sh"));
 
 /// By the name of the main process: the pack whose files the script needs, and the script that prints the sites.
 const READERS: [(&str, &str, &str); 4] = [
@@ -25,7 +25,7 @@ const READERS: [(&str, &str, &str); 4] = [
 ///
 /// # Errors
 /// Why they are unknown.
-pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &SteadyUnit) -> Result<Vec<Site>, String> {
+pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &RunningUnit) -> Result<Vec<Site>, String> {
     let Some((_, pack, script)) = READERS.iter().find(|(program, ..)| *program == unit.program) else {
         return Ok(Vec::new());
     };
@@ -33,9 +33,7 @@ pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &SteadyUni
     if is_left_to_group(node, &state) {
         return Ok(Vec::new());
     }
-    // The script runs the server's program, so it gets no more rights than the server has.
-    let user = Account::of_process(state.main_pid).ok_or("the user of its main process is unknown")?;
-    let end = run_for_unit(node, pack, Script::Text(script), &state, Some(user).filter(|it| !it.is_own())).await?;
+    let end = run_as_server(node, pack, script, &state).await?;
     if end.exit != Exit::Code(0) {
         return Err(end.last_line().map_or_else(|| format!("the script that reads them {}", end.exit), str::to_owned));
     }

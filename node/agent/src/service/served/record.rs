@@ -1,6 +1,7 @@
 //! The file `served.json` beside a rollout's package records: what must be back at the end of its turn.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use rollcall_packages::{Container, Folders};
@@ -15,9 +16,13 @@ pub(super) struct Served {
     pub rollout: String,
     /// All of it has been back once, so the rollout's next turn notes afresh.
     pub was_back: bool,
+    /// The boot in which the first of it was noted.
+    pub boot: String,
+    /// The units whose configuration has passed its test, each with the name of its program.
+    pub valid_configs: BTreeMap<String, String>,
     pub containers: Vec<Container>,
     /// By unit.
-    pub ports: BTreeMap<String, BTreeSet<u16>>,
+    pub ports: BTreeMap<String, BTreeSet<SocketAddr>>,
     /// By unit.
     pub proxies: BTreeMap<String, Proxy>,
     /// The id of each unit's run at the time of the note.
@@ -63,6 +68,8 @@ impl Served {
         for (unit, ports) in earlier.ports {
             self.ports.entry(unit).or_default().extend(ports);
         }
+        self.boot = earlier.boot;
+        self.valid_configs.extend(earlier.valid_configs);
         self.proxies.extend(earlier.proxies);
         self.invocations.extend(earlier.invocations);
     }
@@ -76,13 +83,13 @@ mod tests {
     fn only_a_retry_inherits_what_is_not_back() {
         let with_port = |rollout: &str, port: u16| Served {
             rollout: rollout.to_owned(),
-            ports: [("app.service".to_owned(), [port].into())].into(),
+            ports: [("app.service".to_owned(), [SocketAddr::from(([0; 4], port))].into())].into(),
             ..Served::default()
         };
         let ports_after = |earlier: Served| {
             let mut served = with_port("r1", 80);
             served.inherit(earlier);
-            Vec::from_iter(served.ports["app.service"].clone())
+            Vec::from_iter(served.ports["app.service"].iter().map(SocketAddr::port))
         };
         assert_eq!(ports_after(with_port("r1", 443)), [80, 443]);
         assert_eq!(ports_after(with_port("r0", 443)), [80]);

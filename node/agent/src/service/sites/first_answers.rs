@@ -67,7 +67,11 @@ impl FirstAnswers {
         self.fence = fence.0;
         self.entries.retain(|entry| entry.verdict != Verdict::Passed);
         for (site, answer) in answers {
-            let is_required = self.entries.iter().any(|entry| entry.site == *site && entry.is_strict);
+            // A redirect does not show that the page behind it is back.
+            let is_open = |entry: &FirstAnswer| {
+                matches!(answer, Answer::Status(REDIRECT..ERROR)) || entry.clone().compare(answer).is_some()
+            };
+            let is_required = self.entries.iter().any(|it| it.site == *site && it.is_strict && is_open(it));
             if let Some(first) = FirstAnswer::new(site, answer).filter(|_| !is_required) {
                 self.entries.retain(|entry| entry.site != *site);
                 self.entries.push(first);
@@ -162,6 +166,8 @@ mod tests {
         assert_eq!(first.entries.iter_mut().map(fails).collect::<Vec<_>>(), [true, false, true, false]);
         first.begin_turn(Fence(2), &answers(&[301, 404, 404, 404]));
         assert_eq!(statuses(&first), [200, 200, 404, 404], "a retry requires the answers from before the damage");
+        first.begin_turn(Fence(3), &answers(&[200, 200, 200, 200]));
+        assert!(first.entries.iter().all(|entry| !entry.is_strict));
     }
 
     #[test]

@@ -36,6 +36,9 @@ const FIRST_LIMIT: Duration = Duration::from_secs(5);
 /// BOUND: the wait for a later answer. It is longer, so that a slow site does not fail by chance.
 const LATER_LIMIT: Duration = Duration::from_secs(15);
 
+/// What a listener with TLS answers to a request without.
+const BAD_REQUEST: u16 = 400;
+
 /// How long a good answer counts in a soak. A rate limit could answer more frequent requests with 503.
 const GOOD_FOR: Duration = Duration::from_secs(5);
 
@@ -63,9 +66,18 @@ pub(super) async fn make_first_answers_strict(node: &NodeContext) {
     }
 }
 
-/// The strict first answers of a proxy that no health check covers.
-pub(super) async fn strict_first_answers(sites: &[Site]) -> Vec<FirstAnswer> {
-    let answers = ask_all(sites.iter().take(MAX_SITES).cloned(), sites, FIRST_LIMIT).await;
+/// The strict first answers of a proxy that no health check covers. It corrects the sites that turn out to need TLS,
+/// which Apache may have turned on in any included file.
+pub(super) async fn strict_first_answers(sites: &mut [Site]) -> Vec<FirstAnswer> {
+    let mut answers = ask_all(sites.iter().take(MAX_SITES).cloned(), sites, FIRST_LIMIT).await;
+    let refused = answers.iter().filter(|(_, answer)| *answer == Answer::Status(BAD_REQUEST));
+    let with_tls = ask_all(Vec::from_iter(refused.map(|(site, _)| site.with_tls())), &[], FIRST_LIMIT).await;
+    let needs_tls =
+        |site: &Site| with_tls.iter().any(|it| it.0 == site.with_tls() && matches!(it.1, Answer::Status(_)));
+    if sites.iter().any(needs_tls) {
+        sites.iter_mut().filter(|site| needs_tls(site)).for_each(|site| *site = site.with_tls());
+        answers = ask_all(sites.iter().take(MAX_SITES).cloned(), sites, FIRST_LIMIT).await;
+    }
     for (site, answer) in &answers {
         tracing::info!(%site, ?answer, "first answer");
     }

@@ -87,7 +87,7 @@ pub fn command(world: &World, words: &[&str]) -> Command {
     let nodes = each(words.get(1).unwrap_or(&"")).map(id).collect();
     let parallel = value.and_then(|count| count.parse().ok()).unwrap_or(1);
     let until = words.iter().find_map(|word| word.strip_prefix("--until=")).map(script::at);
-    let terms = PatchTerms { keeps_going: has("--keep-going"), until };
+    let terms = PatchTerms { keeps_going: has("--keep-going"), until, puts_off_risks: false };
     let mut start = StartTask { parallel, terms, ..StartTask::new(job, nodes) };
     if has("--unplanned") {
         start.unplanned_nodes.clone_from(&start.nodes);

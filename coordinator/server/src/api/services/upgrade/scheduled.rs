@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
-use rollcall_ident::{GroupName, NodeName, Revision, UserName};
+use rollcall_ident::{Feature, GroupName, NodeName, Revision, UserName};
 use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::Lists;
 use rollcall_proto::v1::{self, UpgradeVerdict};
 use rollcall_rollout::{
-    Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, Reason, Schedule, ScheduleRejection, ScheduleVerb,
-    State,
+    Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, PutOff, Reason, Schedule, ScheduleRejection,
+    ScheduleVerb, State,
 };
 use rollcall_upgrades::Refusal;
 use rollcall_upgrades::upgrade::Intent;
@@ -154,6 +154,9 @@ impl ScheduledUpgrade<'_> {
         {
             return no_upgrade(GroupOutcome::Withheld, "none of its packages has a security update");
         }
+        if let Some(risk) = self.risk_of_restart(&plan, host).await? {
+            return no_upgrade(GroupOutcome::Left, &risk);
+        }
         if !plan.routine || ready.upgrade.is_named {
             return no_upgrade(
                 GroupOutcome::Left,
@@ -161,6 +164,25 @@ impl ScheduledUpgrade<'_> {
             );
         }
         Ok(Finding::Upgrade(Box::new((plan, ready))))
+    }
+
+    /// A risk of a member's unit that the schedule does not accept. Without an answer, that is unknown.
+    async fn risk_of_restart(&self, plan: &v1::UpgradePlan, host: &Host) -> Result<Option<String>, PlanError> {
+        if !Feature::MachineGuards.is_in(self.state.feature_level()) {
+            return Ok(None);
+        }
+        let query = v1::InventoryQuery { group: plan.group.clone(), risks: true, ..v1::InventoryQuery::default() };
+        let (accepted, checked) = (&self.schedule.spec.patch.rules.accepted_risks, checked_members(plan));
+        for node in host.inspect(query).await?.into_iter().filter(|node| checked.contains(node.name.as_str())) {
+            if !node.inventory.problem.is_empty() {
+                return Err(Status::unavailable(format!("{} has not named its risks", node.name)).into());
+            }
+            let mut risks = node.inventory.risks.into_iter().flat_map(|risks| risks.values).map(convert::scan::put_off);
+            if let Some(PutOff { cause, remedy, .. }) = risks.find(|found| !accepted.contains(&found.risk)) {
+                return Ok(Some(format!("on {}, {cause}: {remedy}", node.name)));
+            }
+        }
+        Ok(None)
     }
 
     fn objection_to(&self, plan: &v1::UpgradePlan, state: &State) -> Result<Option<(NodeName, Cause)>, Status> {

@@ -12,8 +12,8 @@ use rollcall_steps::{
 
 use crate::duties::task::TaskRunner;
 use crate::duties::task::planner::{Planner, without_containers};
-use crate::duties::task::reboot::postpones_reboot;
 use crate::host::systemd::{self, Bus, until_booted};
+use crate::service::served::check_configs;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the restarts of the units that belong to no group.
@@ -39,6 +39,9 @@ impl TaskRunner {
     ) -> Result<TaskEvent, TaskFailure> {
         let turn = order.turn.as_ref().expect("a job finishes in its turn");
         let planner = self.planner();
+        let refusal = |why| TaskFailure::new(TaskFault::RestartFailed, why);
+        let job = &planner.restricted_job(job).map_err(refusal)?;
+        check_configs(&self.node, &planner.folders, &order.id.rollout.to_string()).await.map_err(refusal)?;
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
         // Without a reboot, the services must get their new files in any case.
@@ -47,7 +50,7 @@ impl TaskRunner {
         }
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
         let may_reboot = !plan.reboot.is_empty() && turn.is_whole_machine;
-        let is_postponed = may_reboot && postpones_reboot(&order.job).await;
+        let is_postponed = may_reboot && self.postpones_reboot(order).await;
         if may_reboot && !is_postponed {
             self.check_before_reboot().await?;
             self.say(order.id, &format!("rebooting: {}", plan.reboot));

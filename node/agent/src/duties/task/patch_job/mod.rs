@@ -18,7 +18,7 @@ use rollcall_steps::{
 use super::keeper::{End, Outcome, Work};
 use super::kill::Kill;
 use super::planner::occasion;
-use super::reboot::{keeps_going, postpones_reboot};
+use super::reboot::keeps_going;
 use super::{TaskRunner, failed};
 use crate::duties::roster::KillRecord as _;
 use crate::host::backoff::Backoff;
@@ -49,15 +49,16 @@ impl TaskRunner {
         let planner = self.planner();
         create_dir(&planner.folders.records).map_err(not_prepared)?;
         let limit = Duration::from_millis(job.timeout.0).max(LEAST_DOWNLOAD_LIMIT);
-        let patch = planner.prepare(order.id.rollout, &job.rules, &job.sets, limit).await.map_err(not_prepared)?;
+        let (patch, rules) =
+            planner.prepare(order.id.rollout, &job.rules, &job.sets, limit).await.map_err(not_prepared)?;
         let earlier = self.earlier_tries(order.id);
-        let plan = planner.describe(&patch, &job.rules, self.left_broken(&earlier)).await.map_err(not_prepared)?;
+        let plan = planner.describe(&patch, &rules, self.left_broken(&earlier)).await.map_err(not_prepared)?;
         let has_wrong_kernel = |record: &TaskRecord| match &record.progress {
             Progress::Ended(TaskOutcome::Failed(failure)) => failure.fault == TaskFault::WrongKernel,
             _ => false,
         };
         if plan.reboot.is_empty() && earlier.iter().any(has_wrong_kernel) {
-            let check = planner.check(&job.rules).await.map_err(not_prepared)?;
+            let check = planner.check(&rules).await.map_err(not_prepared)?;
             aftermath::check_boot_loader(&check)?;
             aftermath::check_kernel(check.expected_kernel.as_deref(), &check)?;
         }
@@ -69,7 +70,7 @@ impl TaskRunner {
         let plan = self.prepare_patch(order).await?;
         if !plan.reboot.is_empty() && order.turn.as_ref().is_some_and(|turn| turn.is_whole_machine) {
             if let Some(first_part) = plan.before_reboot()
-                && postpones_reboot(&order.job).await
+                && self.postpones_reboot(order).await
             {
                 return Ok(first_part);
             }
@@ -192,6 +193,7 @@ impl TaskRunner {
 
     fn prepare_installation(&self, order: &TaskOrder, job: &PatchJob) -> io::Result<()> {
         let (id, planner) = (order.id, self.planner());
+        let job = planner.restricted_job(job).map_err(io::Error::other)?;
         planner.folders.forget_script_effects().map_err(io::Error::other)?;
         let is_drained = |group: &GroupName| order.turn.as_ref().is_some_and(|turn| turn.covers_group(group));
         let units = GuardedUnits {

@@ -1,0 +1,188 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
+# A schedule puts off what would not come back, as cases for `run_cases` on m1 and m2. `begin_listening` comes first.
+# shellcheck source=/dev/null
+{
+    . remainders.sh
+    . serving.sh
+}
+ASKS_FOR_REBOOT='[ -z "$2" ] || touch /run/reboot-required'
+MACHINE_RISK_CASES="begin_listening disabled_unit_puts_the_reboot_off typo_in_the_config_of_sshd_puts_its_restart_off
+    config_that_the_update_breaks_is_damage jobs_hold_the_reboot_for_two_nights
+    member_of_another_cluster_waits_for_a_check_or_a_drain running_guest_puts_the_reboot_off"
+DATABASE_RISK_CASES="begin_listening lone_databases_put_nothing_off replicating_database_without_a_group_waits"
+CONTAINER_RISK_CASES="begin_listening shorten_deadline start_containers container_that_no_boot_starts_puts_the_reboot_off"
+
+# stays_up MACHINE COMMAND…
+stays_up() {
+    local boot
+    boot=$(boot_id "$1")
+    "${@:2}"
+    expect "$boot" boot_id "$1"
+}
+
+preview() { answers 0 "$1" schedule set nightly --start 03:00 --length 1h --dry-run "${@:2}"; }
+
+disabled_unit_puts_the_reboot_off() {
+    local cause='by-hand.service runs but is not enabled'
+    add_unit m2 by-hand 'ExecStart=/bin/sleep infinity'
+    on m2 systemctl --quiet disable by-hand
+    preview "m2: $cause*so a night puts off the reboot*--accept no-autostart"
+    night complete ''
+    pending_library libkernel m2 "$ASKS_FOR_REBOOT"
+    set_schedule --overdue-after 1s
+    stays_up m2 night incomplete "*has put off a reboot*m2: its reboot is put off, because $cause*systemctl enable by-hand.service*installed: libkernel*"
+    stays_up m2 night incomplete ''
+    eventually answers 1 "a reboot or a restart has been due on m2 for 1s or more" status
+    answers 0 "$cause" patch --nodes m2 --dry-run
+    set_schedule --accept no_autostart
+    night complete '*rebooted: m2*'
+    eventually answers 0 "nothing needs a person" status
+    set_schedule
+}
+
+typo_in_the_config_of_sshd_puts_its_restart_off() {
+    local before
+    install_from_debian m2 openssh-server
+    pending_library libsecure m2
+    start_user ssh libsecure m2
+    on m2 systemctl restart ssh
+    before=$(process_of ssh m2)
+    echo 'PermitRootLogn no' >"$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
+    answers 0 "the configuration of ssh.service fails its test*PermitRootLogn" patch --nodes m2 --dry-run
+    night incomplete '*the restart of ssh.service is put off, because the configuration*PermitRootLogn*installed: libsecure*'
+    expect "$before" process_of ssh m2
+    rm "$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
+    night complete '*'
+    expect_not "$before" process_of ssh m2
+}
+
+config_that_the_update_breaks_is_damage() {
+    local before
+    before=$(process_of ssh m2)
+    library libsecure 3 'echo "RemovedOption yes" >/etc/ssh/sshd_config.d/new.conf'
+    patch_fails 'the configuration of ssh.service was valid before the installation*RemovedOption'
+    answers 0 libsecure quarantine list
+    expect "$before" process_of ssh m2
+    rm "$SITE/m2/etc/ssh/sshd_config.d/new.conf"
+    rollcall rollout retry "$patch"
+    finishes "$patch"
+}
+
+# start_timer NAME COMMAND
+start_timer() {
+    printf '%s\n' '[Service]' Type=oneshot "ExecStart=$2" >"$SITE/m2/etc/systemd/system/$1.service"
+    printf '%s\n' '[Timer]' OnActiveSec=0 AccuracySec=1ms >"$SITE/m2/etc/systemd/system/$1.timer"
+    on m2 sh -ec "systemctl daemon-reload; systemctl restart $1.timer"
+    eventually expect activating property m2 "$1" ActiveState
+}
+
+# The window ends while the reboot waits.
+short_night() {
+    rollcall schedule start nightly
+    eventually answers 0 "the job $1" explain m2
+    set_schedule --length 1s
+    eventually expect_not 'running*' occurrences status
+    set_schedule
+}
+
+jobs_hold_the_reboot_for_two_nights() {
+    install_from_debian m2 cron
+    echo '@reboot root /bin/sh -c "until [ -e /mnt/dumped ]; do sleep 0.2; done"' >"$SITE/m2/etc/cron.d/dump"
+    on m2 sh -c 'rm /run/crond.reboot; systemctl restart cron'
+    start_timer man-db '/bin/sleep infinity'
+    pending_library libcron m2 "$ASKS_FOR_REBOOT"
+    rollcall schedule start nightly
+    stays_up m2 eventually answers 0 "the reboot waits for the job" explain m2
+    touch "$SITE/shared/dumped"
+    eventually expect 'complete*' occurrences status
+    is_false test -e "$SITE/m2/run/reboot-required"
+
+    start_timer backup '/bin/sleep infinity'
+    pending_library libtimer m2 "$ASKS_FOR_REBOOT"
+    stays_up m2 short_night backup.service
+    answers 0 "its reboot is put off, because the job backup.service was at work" schedule list nightly
+    stays_up m2 short_night backup.service
+    night complete '*rebooted: m2*after two nights of waiting, which has ended backup.service*'
+    night complete ''
+}
+
+# The package `kubelet` only has a unit of that name.
+member_of_another_cluster_waits_for_a_check_or_a_drain() {
+    local before cause='kubelet.service may have partners in a cluster of Kubernetes'
+    daemon kubelet 1
+    install_shipped m2 kubelet
+    on m2 systemctl --quiet enable --now kubelet
+    before=$(process_of kubelet m2)
+    daemon kubelet 2
+    pending_library libnode m2 "$ASKS_FOR_REBOOT"
+    stays_up m2 night incomplete "*its reboot is put off, because $cause*--package kubelet --unit kubelet.service --check*installed: libnode.*"
+    expect_package m2 kubelet 1
+    answers 0 healthy adopt kubelet --nodes m2 --package kubelet --yes
+    hurry kubelet
+    preview "kubelet.default is verified only by a running process; nothing drains it*$cause"
+    stays_up m2 night incomplete "*kubelet.default*$cause*rollcall upgrade kubelet.default --check*"
+    expect "$before" process_of kubelet m2
+    withdraw kubelet 2
+    on m2 apt-get -qq update
+    answers 0 "nothing was restarted" upgrade kubelet --drain 'touch /mnt/cordoned' --yes
+    daemon kubelet 2
+    night complete '*rebooted: m2*'
+    expect_package m2 kubelet 2
+    test -e "$SITE/shared/cordoned"
+}
+
+# The guest is a copy of `sleep` with the name of QEMU.
+running_guest_puts_the_reboot_off() {
+    on m2 sh -ec 'cp /bin/sleep /usr/local/bin/qemu-system-x86_64; systemd-run --quiet --unit guest qemu-system-x86_64 infinity'
+    pending_library libhost m2 "$ASKS_FOR_REBOOT"
+    stays_up m2 night incomplete '*its reboot is put off, because guests of QEMU run*'
+    on m2 systemctl stop guest
+    night complete '*rebooted: m2*'
+}
+
+lone_databases_put_nothing_off() {
+    install_from_debian m2 redis-server postgresql-17 mariadb-server etcd-server etcd-client
+    on m2 systemctl start redis-server postgresql mariadb etcd
+    expect_not '*the database*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    pending_library liblone m2 "$ASKS_FOR_REBOOT"
+    night complete '*rebooted: m2*'
+}
+
+replicating_database_without_a_group_waits() {
+    local cause='the database redis-server.service has no group, and'
+    on m2 redis-cli config set save ''
+    preview "$cause keeps nothing on disk"
+    on m2 redis-cli config set requirepass secret
+    preview "$cause can't be asked"
+    on m2 sh -ec 'systemctl restart redis-server; sed -i "s/^bind .*/bind */; s/^protected-mode yes/protected-mode no/" /etc/redis/redis.conf
+        echo "save \"\"" >>/etc/redis/redis.conf; systemctl restart redis-server; redis-cli set kept 1'
+    install_from_debian m1 redis-server
+    on m1 sh -ec 'echo "replicaof 10.0.0.2 6379" >>/etc/redis/redis.conf; systemctl restart redis-server'
+    eventually expect 1 on m1 redis-cli get kept
+    on m2 runuser -u postgres -- sh -c 'cd; /usr/lib/postgresql/17/bin/pg_basebackup -R -D standby && touch standby/postgresql.conf &&
+        cp /etc/postgresql/17/main/pg_hba.conf standby && /usr/lib/postgresql/17/bin/pg_ctl -s -D standby -o "-p 5433" -l standby.log start'
+    eventually preview "the database postgresql@17-main.service has no group, and replicates"
+    pending_library libpair "$MEMBERS" "$ASKS_FOR_REBOOT"
+    stays_up m2 night incomplete "*m1, m2: its reboot is put off, because $cause replicates*rollcall discover --adopt*"
+    expect 1 on m1 redis-cli get kept
+}
+
+container_that_no_boot_starts_puts_the_reboot_off() {
+    on m2 systemd-run --quiet --wait --property KillMode=process \
+        podman run --detach --privileged --name legacy --rootfs /srv/image /usr/bin/perl /mnt/listen.pl 8007
+    run_container m2 idle
+    expect_not '*no boot starts*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    install_from_debian m2 libfaketime
+    printf '%s\n' '[Service]' "Environment=LD_PRELOAD=$(on m2 sh -c 'echo /usr/lib/*/faketime/libfaketimeMT.so.1') FAKETIME=+25h FAKETIME_DONT_FAKE_MONOTONIC=1" |
+        install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/rollcall-node.service.d/tomorrow.conf"
+    on m2 sh -ec 'systemctl daemon-reload; systemctl restart rollcall-node'
+    eventually preview "m2: no boot starts the podman container legacy"
+    expect_not '*container idle*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    on m2 sh -ec 'rm /etc/systemd/system/rollcall-node.service.d/tomorrow.conf; systemctl daemon-reload; systemctl restart rollcall-node
+        systemctl --quiet disable podman-restart'
+    pending_library libpod m2 "$ASKS_FOR_REBOOT"
+    eventually preview "m2: no boot starts the podman container shop"
+    stays_up m2 night incomplete '*no boot starts the podman container shop*systemctl enable podman-restart.service*'
+    answers 0 "no boot starts the podman container shop*succeeded" patch --nodes m2 --yes
+}

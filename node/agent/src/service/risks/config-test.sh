@@ -1,0 +1,38 @@
+# Tests the configuration of the unit's server, as its next start would read it. It follows apache.sh, and runs in the
+# folder of the pack haproxy for HAProxy, and else in that of nginx. The exit code is 0 if it passes, and 1 if it fails.
+# shellcheck shell=sh
+
+# shellcheck source=/dev/null
+. "$ROLLCALL_PKG_PATH/lib.sh"
+first_word=$(print_line "$ROLLCALL_UNIT_COMMAND" | sed q)
+
+# Another program in the unit's command, such as a script, might start the server whatever its arguments are.
+require_program() {
+    case ${first_word##*/} in "$1"*) ;; *) exit 127 ;; esac
+}
+
+# The process shows its arguments in its title.
+test_sshd() {
+    require_program sshd
+    file=$(tr '\0' ' ' <"/proc/$ROLLCALL_PID/cmdline" | sed -n 's/.* -f *\([^ ]*\).*/\1/p')
+    "$first_word" -t ${file:+-f "$file"}
+}
+
+test_server() {
+    read -r program <"/proc/$ROLLCALL_PID/comm" || exit 127
+    case $program in
+        sshd) test_sshd ;;
+        apache2 | httpd) test_apache ;;
+        haproxy) validate ;;
+        nginx) require_program nginx && validate ;;
+        php-fpm*) require_program php-fpm && with_words "$(print_command) -t" env ;;
+        *) exit 127 ;;
+    esac 2>&1
+}
+
+capture test_server
+case $? in
+    0) exit 0 ;;
+    126 | 127) exit 3 ;;
+esac
+fail "$(print_line "${output?}" | grep -viE 'notice|warn|AH00558' | head -n 2)"

@@ -1,0 +1,46 @@
+# Exits with 0 if the unit's server is known to have no partner on another machine. It asks only its own machine's server.
+# shellcheck shell=sh
+
+ask() { timeout 5 "$@" 2>/dev/null; }
+is_one_line() { [ "$(grep -c .)" = 1 ]; }
+
+# A sealed server has lost its connections, so they prove nothing then.
+is_vault_alone() {
+    tr '\0' '\n' <"/proc/$ROLLCALL_PID/cmdline" | grep -qx server || return 0
+    # The port for the other servers follows that of the API.
+    api=$(printf '%s\n' "$ROLLCALL_LISTEN" | tr ' ' '\n' | sed 's/^0\.0\.0\.0/127.0.0.1/; s/^\[::\]/127.0.0.1/' | sort -t : -k 2n | sed q)
+    for scheme in https http; do
+        state=$(ask "/proc/$ROLLCALL_PID/exe" status -address="$scheme://$api" -tls-skip-verify -format=json | tr -d ' \n')
+        case $state in
+            *'"ha_enabled":false'*) return 0 ;;
+            *'"sealed":false'*'"is_self":true'*) ! has_connection $((${api##*:} + 1)); return ;;
+        esac
+    done
+    return 1
+}
+
+has_connection() {
+    cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk -v port="$(printf ':%04X$' "$1")" '
+        $4 == "01" && ($2 ~ port || $3 ~ port) { is_found = 1 }
+        END { exit !is_found }'
+}
+
+is_swarm_alone() {
+    case $(ask docker --context default info --format '{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}}') in
+        inactive* | "active 1") ;;
+        "") [ ! -e /var/lib/docker/swarm/state.json ] ;;
+        *) false ;;
+    esac
+}
+
+case $ROLLCALL_UNIT in
+    kubelet*) ask kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --output name | is_one_line ;;
+    k3s.service) ask k3s kubectl get nodes --output name | is_one_line ;;
+    nomad*) ask nomad server members | sed '1d; /^$/,$d' | is_one_line && [ "$(ask nomad node status -quiet | grep -c .)" -le 1 ] ;;
+    *docker*) is_swarm_alone ;;
+    ceph-*) ask ceph node ls | sed -n 's/^ \{8\}"\(.*\)": \[$/\1/p' | sort -u | is_one_line ;;
+    pacemaker*) ask crm_node --list | is_one_line ;;
+    pve-cluster*) [ ! -e /etc/pve/corosync.conf ] ;;
+    vault* | openbao*) is_vault_alone ;;
+    *) false ;;
+esac
