@@ -51,7 +51,7 @@ blocked_update_keeps_its_cause_beside_an_installation_and_its_class_without_its_
     daemon top 2 : libbase
     mark_as_security top 2
     set_schedule --exclude libbase
-    night incomplete '*needs a person*(top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
+    night incomplete '*needs a person*pending (top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
     answers 0 "nothing needs a person at once; a schedule has left work for one" status
     rm "$SITE"/m{1,2}/etc/apt/sources.list.d/security.list
     night incomplete ''

@@ -12,6 +12,7 @@ MACHINE_RISK_CASES="begin_listening disabled_unit_puts_the_reboot_off typo_in_th
     member_of_another_cluster_waits_for_a_check_or_a_drain running_guest_puts_the_reboot_off"
 DATABASE_RISK_CASES="begin_listening lone_databases_put_nothing_off replicating_database_without_a_group_waits"
 CONTAINER_RISK_CASES="begin_listening shorten_deadline start_containers container_that_no_boot_starts_puts_the_reboot_off"
+ORDINARY_CASES="begin_listening shorten_deadline start_containers ordinary_machines_have_no_false_alarm"
 
 # stays_up MACHINE COMMAND…
 stays_up() {
@@ -48,9 +49,9 @@ typo_in_the_config_of_sshd_puts_its_restart_off() {
     start_user ssh libsecure m2
     on m2 systemctl restart ssh
     before=$(process_of ssh m2)
-    echo 'PermitRootLogn no' >"$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
-    answers 0 "the configuration of ssh.service fails its test*PermitRootLogn" patch --nodes m2 --dry-run
-    night incomplete '*the restart of ssh.service is put off, because the configuration*PermitRootLogn*installed: libsecure*'
+    echo 'LogLevel WARNING' >"$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
+    answers 0 "the configuration of ssh.service fails its test*WARNING" patch --nodes m2 --dry-run
+    night incomplete '*the restart of ssh.service is put off, because the configuration*WARNING*installed: libsecure*'
     expect "$before" process_of ssh m2
     rm "$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
     night complete '*'
@@ -79,10 +80,8 @@ start_timer() {
 
 # The window ends while the reboot waits.
 short_night() {
-    rollcall schedule start nightly
-    eventually answers 0 "the job $1" explain m2
-    set_schedule --length 1s
-    eventually expect_not 'running*' occurrences status
+    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 45s --yes >/dev/null
+    run_occurrence incomplete
     set_schedule
 }
 
@@ -96,27 +95,27 @@ jobs_hold_the_reboot_for_two_nights() {
     stays_up m2 eventually answers 0 "the reboot waits for the job" explain m2
     touch "$SITE/shared/dumped"
     eventually expect 'complete*' occurrences status
-    is_false test -e "$SITE/m2/run/reboot-required"
+    on m2 test ! -e /run/reboot-required
 
     start_timer backup '/bin/sleep infinity'
     pending_library libtimer m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 short_night backup.service
+    stays_up m2 short_night
     answers 0 "its reboot is put off, because the job backup.service was at work" schedule list nightly
-    stays_up m2 short_night backup.service
+    stays_up m2 short_night
     night complete '*rebooted: m2*after two nights of waiting, which has ended backup.service*'
     night complete ''
 }
 
 # The package `kubelet` only has a unit of that name.
 member_of_another_cluster_waits_for_a_check_or_a_drain() {
-    local before cause='kubelet.service may have partners in a cluster of Kubernetes'
+    local before cause='kubelet.service may be part of a Kubernetes cluster'
     daemon kubelet 1
     install_shipped m2 kubelet
     on m2 systemctl --quiet enable --now kubelet
     before=$(process_of kubelet m2)
     daemon kubelet 2
     pending_library libnode m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete "*its reboot is put off, because $cause*--package kubelet --unit kubelet.service --check*installed: libnode.*"
+    stays_up m2 night incomplete "*its reboot is put off, because $cause*--package kubelet --unit kubelet.service --check*installed: libnode*"
     expect_package m2 kubelet 1
     answers 0 healthy adopt kubelet --nodes m2 --package kubelet --yes
     hurry kubelet
@@ -136,7 +135,7 @@ member_of_another_cluster_waits_for_a_check_or_a_drain() {
 running_guest_puts_the_reboot_off() {
     on m2 sh -ec 'cp /bin/sleep /usr/local/bin/qemu-system-x86_64; systemd-run --quiet --unit guest qemu-system-x86_64 infinity'
     pending_library libhost m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete '*its reboot is put off, because guests of QEMU run*'
+    stays_up m2 night incomplete '*its reboot is put off, because QEMU guests are running*'
     on m2 systemctl stop guest
     night complete '*rebooted: m2*'
 }
@@ -185,4 +184,34 @@ container_that_no_boot_starts_puts_the_reboot_off() {
     eventually preview "m2: no boot starts the podman container shop"
     stays_up m2 night incomplete '*no boot starts the podman container shop*systemctl enable podman-restart.service*'
     answers 0 "no boot starts the podman container shop*succeeded" patch --nodes m2 --yes
+}
+
+# m1 is a stock machine with containers. m2 also has a lone database, containers that come and go, a moving port, short jobs
+# of cron and of a timer, and a site that is broken already.
+ordinary_machines_have_no_false_alarm() {
+    local number machine
+    install_from_debian m2 redis-server nginx cron openssh-server
+    library libevery 0
+    install_shipped "$MEMBERS" libevery
+    echo 'server { listen 8081; return 200; } server { listen 8082; return 502; }' >"$SITE/m2/etc/nginx/sites-available/default"
+    echo '* * * * * root sleep 10' >"$SITE/m2/etc/cron.d/report"
+    printf '%s\n' '[Service]' Type=oneshot 'ExecStart=/bin/sleep 2' >"$SITE/m2/etc/systemd/system/export.service"
+    printf '%s\n' '[Timer]' OnActiveSec=1 OnUnitInactiveSec=2 AccuracySec=1ms '[Install]' WantedBy=timers.target >"$SITE/m2/etc/systemd/system/export.timer"
+    add_listener m2 moving libevery 'listen 0'
+    add_listener m2 builder libevery 'while :; do env -u LD_PRELOAD podman run --rm --privileged --rootfs /srv/image /usr/bin/sleep 4; sleep 3; done'
+    start_user nginx libevery m2
+    printf '%s\n' '[Service]' Environment=LD_PRELOAD=/usr/lib/libevery.so |
+        install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/redis-server.service.d/library.conf"
+    on m2 sh -ec 'systemctl daemon-reload; systemctl --quiet enable --now export.timer; systemctl restart nginx redis-server'
+    for number in $(seq 30); do
+        echo "== night $number, after $SECONDS s"
+        case $((number % 3)) in
+            1) library libevery "$number" ;;
+            2) library libevery "$number" '[ "$(hostname)" = m1 ] || touch /run/reboot-required' ;;
+        esac
+        run_occurrence complete
+        for machine in $MEMBERS; do on $machine test ! -e /run/reboot-required; done
+        expect_package m2 libevery $((number - (number % 3 == 0)))
+    done
+    expect '' jq -r 'select(.type != "rollcall.finished").data.summary' "$SITE/messages"
 }

@@ -21,3 +21,10 @@ fn night_spares_the_containers_that_no_boot_starts() {
     machines_offering(&["podman", "crun", "libfaketime"])
         .run(". risks.sh; run_cases apt 'm1 m2' $CONTAINER_RISK_CASES");
 }
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn ordinary_machines_have_no_false_alarm_for_a_month() {
+    machines_offering(&["podman", "crun", "redis-server", "nginx", "cron", "openssh-server"])
+        .run(". risks.sh; run_cases apt 'm1 m2' $ORDINARY_CASES");
+}

@@ -6,9 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
-use crate::processes::{
-    age_of, all_pids, command_of, is_of_machine, name_of, parent_of, processes_by_unit, started_after_boot,
-};
+use crate::processes::{age_of, all_pids, is_of_machine, name_of, parent_of, processes_by_unit, started_after_boot};
 use crate::running_services::is_unit_among;
 use crate::systemd;
 use crate::units::Units;
@@ -19,14 +17,19 @@ const MAX_AGE: Duration = Duration::from_secs(24 * 3600);
 /// The names of the processes that start cron's jobs.
 const SCHEDULERS: [&str; 4] = ["cron", "crond", "CRON", "anacron"];
 
+/// The names of the processes that only start a job's program.
+const WRAPPERS: [&str; 7] = ["sh", "bash", "dash", "flock", "timeout", "chronic", "runuser"];
+
 /// The distributions' own jobs, by the name of the unit or the script. Each can be interrupted, and runs again.
-const HOUSEKEEPING: [&str; 29] = [
+const HOUSEKEEPING: [&str; 31] = [
     "0anacron",
     "anacron*",
-    "apt-*",
+    "apt-compat",
+    "apt-daily*",
+    "apt-listchanges*",
     "debian-sa1",
-    "dnf-*",
-    "dnf5-*",
+    "dnf*-automatic*",
+    "dnf*-makecache*",
     "dpkg",
     "dpkg-db-backup*",
     "e2scrub*",
@@ -40,7 +43,7 @@ const HOUSEKEEPING: [&str; 29] = [
     "[mp]locate*",
     "motd-news*",
     "phpsessionclean*",
-    "popularity-contest",
+    "popularity-cont*",
     "raid-check*",
     "sendmail",
     "sessionclean",
@@ -55,7 +58,7 @@ const HOUSEKEEPING: [&str; 29] = [
 /// One run of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningJob {
-    /// Its unit, or the program that cron has started. Arguments may be secret, and are left out.
+    /// Its unit, or the name of its process. Arguments may be secret, and are left out.
     pub name: String,
     run: Run,
 }
@@ -94,10 +97,10 @@ pub fn running_jobs() -> Result<Vec<RunningJob>> {
     }
     let of_cron = tree.jobs_of_cron().into_iter().filter(|pid| is_of_machine(*pid) && is_young(*pid));
     let of_cron = of_cron.filter_map(|pid| {
-        Some(RunningJob { name: program_in(&command_of(pid))?, run: Run::Process(pid, started_after_boot(pid)?) })
+        Some(RunningJob { name: tree.program_of(pid)?, run: Run::Process(pid, started_after_boot(pid)?) })
     });
     let mut jobs: Vec<RunningJob> = of_timers(&tree)?.into_iter().chain(of_cron).collect();
-    jobs.retain(|job| !is_unit_among(job.name.rsplit('/').next().unwrap_or_default(), &HOUSEKEEPING));
+    jobs.retain(|job| !is_unit_among(&job.name, &HOUSEKEEPING));
     Ok(jobs)
 }
 
@@ -121,20 +124,6 @@ fn of_timers(tree: &ProcessTree) -> Result<Vec<RunningJob>> {
         run: Run::Invocation(units.get(unit, "InvocationID").to_owned()),
     };
     Ok(processes.iter().filter(is_job).map(job).collect())
-}
-
-/// The program in a command of cron or in the arguments of a script's interpreter.
-fn program_in(command: &str) -> Option<String> {
-    let is_prelude = |word: &&str| {
-        let name = word.rsplit('/').next().unwrap_or_default();
-        ["sh", "bash", "dash", "env", "nice", "ionice", "flock", "exec"].contains(&name)
-            || word.starts_with('-')
-            || word.contains('=')
-            || word.parse::<u32>().is_ok()
-    };
-    // Only the last command of `test -x PROGRAM && PROGRAM` does the work.
-    let last = command.rsplit("&&").next()?;
-    last.split_whitespace().find(|word| !is_prelude(word)).or(command.split(' ').next()).map(str::to_owned)
 }
 
 #[derive(Default)]
@@ -167,6 +156,13 @@ impl ProcessTree {
 
     fn has_name(&self, pid: u32, is_wanted: impl Fn(&str) -> bool) -> bool {
         self.names.get(&pid).is_some_and(|name| is_wanted(name))
+    }
+
+    /// The name of the first process of the job that is no wrapper. A script's process has the script's name.
+    fn program_of(&self, first: u32) -> Option<String> {
+        let program =
+            self.family_of(first).into_iter().find(|pid| self.has_name(*pid, |name| !WRAPPERS.contains(&name)));
+        self.names.get(&program.unwrap_or(first)).cloned()
     }
 
     fn calls_rollcall(&self, pid: u32) -> bool {
@@ -202,17 +198,6 @@ mod tests {
             tree.add(pid.parse().unwrap(), parent.parse().unwrap(), name.to_owned());
         }
         assert_eq!(tree.jobs_of_cron(), [4, 9]);
-    }
-
-    #[test]
-    fn name_of_a_job_has_no_argument() {
-        for (command, expected) in [
-            ("/bin/sh -c /usr/local/bin/backup --password secret ", "/usr/local/bin/backup"),
-            ("/bin/sh -c PGPASSWORD=secret nice -n 19 pg_dump shop ", "pg_dump"),
-            ("/bin/sh -c command -v debian-sa1 > /dev/null && debian-sa1 1 1 ", "debian-sa1"),
-            ("/bin/sh /etc/cron.daily/apt-compat ", "/etc/cron.daily/apt-compat"),
-        ] {
-            assert_eq!(program_in(command).unwrap(), expected);
-        }
+        assert_eq!([4, 9].map(|first| tree.program_of(first).unwrap()), ["pg_dump", "backup"]);
     }
 }

@@ -38,11 +38,12 @@ pub(super) async fn risks_of_machines(
     let mut texts = Vec::from_iter(unasked.into_iter().map(|node| (node, "its risks were not asked for".to_owned())));
     for answer in answers {
         let Some(node) = answer.node_id.parse::<NodeId>().ok().and_then(|id| state.nodes().get(&id)) else { continue };
-        match answer.inventory.and_then(|inventory| inventory.risks) {
+        let v1::Inventory { risks, problem, .. } = answer.inventory.unwrap_or_default();
+        match risks {
             Some(risks) => {
                 texts.extend(risks.values.into_iter().map(|it| (node, in_words(&scan::put_off(it), schedule))))
             }
-            None => texts.push((node, "it has not named its risks in time".to_owned())),
+            None => texts.push((node, format!("its risks are unknown now, and each night looks again: {problem}"))),
         }
     }
     Ok(sentences_about(texts))

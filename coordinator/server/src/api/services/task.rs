@@ -39,7 +39,7 @@ impl TaskService for Services {
         } else {
             machine_plans(&self.api, &self.sessions, &view.state, &start)?
         };
-        Ok(Response::new(explained(State::clone(&view.state), start, answers)))
+        Ok(Response::new(explained(self.api.consensus()?, State::clone(&view.state), start, answers)))
     }
 
     async fn start(&self, request: Request<v1::TaskRequest>) -> Result<Response<v1::StartRolloutResponse>, Status> {

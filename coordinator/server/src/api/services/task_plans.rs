@@ -13,6 +13,7 @@ use tonic::Status;
 
 use super::{ResponseStream, inspection};
 use crate::api::calls::Api;
+use crate::consensus::raft::Consensus;
 use crate::duties::sessions::{NOT_CONNECTED, Sessions};
 use crate::host::environment::run_blocking;
 use crate::messages::convert;
@@ -66,6 +67,7 @@ pub(super) fn machine_plans(
 
 /// Adds what a person reads before the start: the effects on the services, and in the last answer the limits of `parallel`.
 pub(super) fn explained(
+    consensus: Consensus,
     state: State,
     start: StartTask,
     mut answers: ResponseStream<v1::MachinePlan>,
@@ -76,7 +78,10 @@ pub(super) fn explained(
         while let Some(mut answer) = answers.try_next().await? {
             answer_count += 1;
             if let Some((node, plan)) = turn_of(&state, &answer) {
-                answer.service_effects = service_effects(&state, &start.job, node, plan.as_ref());
+                // While it planned, the agent may have reported that its check proves less.
+                let latest = consensus.state().state;
+                let reported = latest.nodes().get(&node.id).unwrap_or(node);
+                answer.service_effects = service_effects(&state, &start.job, reported, plan.as_ref());
                 turns.push((node.id, plan));
             }
             if answer_count == start.nodes.len() && start.parallel > 1 {

@@ -57,15 +57,15 @@ async fn metrics_have_the_last_the_running_and_the_next_occurrence() {
 
     let due = run_until(peer, "complete").await.opens_at.unwrap().seconds;
     let last: &str = &format!("last_timestamp_seconds{{schedule=\"nightly\",status=\"complete\"}} {due}");
-    let counts = ["lacking", "unknown", "needs_person"]
+    let counts = ["lacking", "unknown", "put_off", "needs_person"]
         .map(|kind| format!("machines{{schedule=\"nightly\",kind=\"{kind}\"}} 0"));
-    let [lacking, unknown, needing_person] = counts.each_ref().map(String::as_str);
-    assert_eq!(series(peer).await, [lacking, unknown, needing_person, last, next, working]);
+    let [lacking, unknown, put_off, needing_person] = counts.each_ref().map(String::as_str);
+    assert_eq!(series(peer).await, [lacking, unknown, put_off, needing_person, last, next, working]);
 
     let _slow = Setup { is_slow: true, ..Setup::new(2, GROUP) }.start(&cluster.addresses()).await;
     let until = run_until(peer, "running").await.opens_at.unwrap().seconds + 3_600;
     let running: &str = &format!("window_end_timestamp_seconds{{schedule=\"nightly\"}} {until}");
-    assert_eq!(series(peer).await, [lacking, unknown, needing_person, last, running, next, working]);
+    assert_eq!(series(peer).await, [lacking, unknown, put_off, needing_person, last, running, next, working]);
 
     ScheduleServiceClient::new(peer.channel().await).remove(request()).await.unwrap();
     assert_eq!(series(peer).await, Vec::<String>::new());

@@ -63,7 +63,7 @@ impl Planner {
         }
         let risks = match self.risks(&[Risk::UnguardedDatabase.name().to_owned()]).await {
             Ok(risks) => risks,
-            Err(why) => return vec![format!("it is unknown what would not come back: {why}")],
+            Err(why) => return vec![format!("the risks could not be checked: {why}")],
         };
         let is_taken =
             |risk: &&FoundRisk| reboots || risk.units.iter().any(|unit| patch.restarted_units.contains(unit));

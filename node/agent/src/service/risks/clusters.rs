@@ -5,11 +5,13 @@ use rollcall_packages::{RunningUnit, is_unit_among};
 
 use super::{FoundRisk, Search};
 use crate::host::process::Exit;
-use crate::service::built_in_script::run_as_server;
+use crate::service::built_in_script::{Script, run_as_server, run_for_unit};
 
 const IS_ALONE: &str = include_str!("is-alone.sh");
 
+const CEPH: &str = "Ceph";
 const PACEMAKER: &str = "Pacemaker";
+const VAULT: &str = "Vault";
 
 /// Each kind of cluster, with the patterns of its members' units. A group on one of them guards all on its machine.
 const CLUSTERS: [(&str, &[&str]); 7] = [
@@ -19,10 +21,10 @@ const CLUSTERS: [(&str, &[&str]); 7] = [
     ),
     ("Nomad", &["nomad.service", "nomad-server.service", "nomad-client.service"]),
     ("Swarm", &["docker.service", "snap.docker.dockerd.service"]),
-    ("Ceph", &["ceph-mon@*", "ceph-osd@*", "ceph-mds@*", "ceph-*@mon.*", "ceph-*@osd.*", "ceph-*@mds.*"]),
+    (CEPH, &["ceph-mon@*", "ceph-osd@*", "ceph-mds@*", "ceph-*@mon.*", "ceph-*@osd.*", "ceph-*@mds.*"]),
     (PACEMAKER, &["pacemaker.service", "pacemaker_remote.service", "corosync.service"]),
     ("Proxmox", &["pve-cluster.service", "pve-ha-lrm.service", "pve-ha-crm.service", "pvedaemon.service"]),
-    ("Vault", &["vault.service", "vault-server.service", "openbao.service"]),
+    (VAULT, &["vault.service", "vault-server.service", "openbao.service"]),
 ];
 
 /// It serves Pacemaker and Proxmox alike, and is no member by itself.
@@ -54,16 +56,24 @@ impl Search<'_> {
             let first = patterns
                 .iter()
                 .find_map(|it| units.iter().filter(is_member).find(|unit| is_unit_among(&unit.name, &[it])));
-            let Some(first) = first.filter(|_| !self.is_guarded(patterns)) else { continue };
+            // A group has one unit on each machine, and a machine may have many OSDs.
+            let is_guarded = self.is_guarded(patterns) || (cluster == CEPH && self.is_guarded(&["ceph-*"]));
+            let Some(first) = first.filter(|_| !is_guarded) else { continue };
             let Ok(state) = self.bus.peek(&first.name).await else { continue };
-            if run_as_server(self.node, "generic", IS_ALONE, &state).await.is_ok_and(|end| end.exit == Exit::Code(0)) {
+            // Only Vault's question runs the server's own program. The others may need root's keys.
+            let asked = match cluster {
+                VAULT => run_as_server(self.node, "generic", IS_ALONE, &state).await,
+                _ => run_for_unit(self.node, "generic", Script::Text(IS_ALONE), &state, None).await,
+            };
+            if asked.is_ok_and(|end| end.exit == Exit::Code(0)) {
                 continue;
             }
             let name = &first.name;
-            let cause = format!("{name} may have partners in a cluster of {cluster}, and nothing checks or drains it");
+            let cause = format!("{name} may be part of a {cluster} cluster, and nothing checks or drains it");
+            let of_whole_machine = units.iter().find(|unit| cluster == CEPH && unit.name == "ceph-crash.service");
             let remedy = match self.node.group_of(&state) {
                 Some(group) => format!("run `rollcall upgrade {group} --check COMMAND`"),
-                None => self.adoption_of(first, "--check COMMAND").await,
+                None => self.adoption_of(of_whole_machine.unwrap_or(first), "--check COMMAND").await,
             };
             let mut members: Vec<&RunningUnit> =
                 units.iter().filter(|unit| is_unit_among(&unit.name, patterns)).collect();
@@ -83,7 +93,7 @@ impl Search<'_> {
             Some(manager) => self.adoption_of(manager, "--drain COMMAND").await,
             None => "stop them, or adopt the unit that manages them with `--drain COMMAND`".to_owned(),
         };
-        let cause = format!("guests of {} run, and nothing checks or drains them", kinds.join(" and "));
+        let cause = format!("{} guests are running, and nothing checks or drains them", kinds.join(" and "));
         Some(FoundRisk::new(Risk::RunningGuests, kind, cause, remedy))
     }
 }

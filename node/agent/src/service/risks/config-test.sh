@@ -35,4 +35,6 @@ case $? in
     0) exit 0 ;;
     126 | 127) exit 3 ;;
 esac
-fail "$(print_line "${output?}" | grep -viE 'notice|warn|AH00558' | head -n 2)"
+# Notices and warnings often precede the error.
+error=$(print_line "${output?}" | grep -vE '\[(NOTICE|WARNING|warn)\]|] (NOTICE|WARNING): |AH00558' | head -n 2)
+fail "${error:-${output:-it gives no cause}}"

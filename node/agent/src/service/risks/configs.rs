@@ -32,7 +32,9 @@ pub(crate) async fn test_config(
     let end = run_as_server(node, pack, SCRIPT, &state).await.ok()?;
     match end.exit {
         Exit::Code(0) => Some(Ok(())),
-        Exit::Code(1) => Some(Err(mask_secrets(end.last_line()?).chars().take(MAX_QUOTED_CHARS).collect())),
+        Exit::Code(1) => {
+            Some(Err(mask_secrets(end.last_line().unwrap_or_default()).chars().take(MAX_QUOTED_CHARS).collect()))
+        }
         _ => None,
     }
 }

@@ -26,17 +26,21 @@ has_connection() {
 }
 
 is_swarm_alone() {
-    case $(ask docker --context default info --format '{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}}') in
-        inactive* | "active 1") ;;
-        "") [ ! -e /var/lib/docker/swarm/state.json ] ;;
-        *) false ;;
-    esac
+    if state=$(ask docker --context default info --format '{{.Swarm.LocalNodeState}} {{.Swarm.Nodes}}'); then
+        case $state in inactive* | "active 1") return 0 ;; " "*) ;; *) return 1 ;; esac
+    fi
+    [ ! -e /var/lib/docker/swarm/state.json ]
+}
+
+is_nomad_alone() {
+    ask nomad server members | sed '1d; /^$/,$d' | is_one_line || return
+    clients=$(ask nomad node status -quiet) && [ "$(printf '%s\n' "$clients" | grep -c .)" -le 1 ]
 }
 
 case $ROLLCALL_UNIT in
     kubelet*) ask kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes --output name | is_one_line ;;
     k3s.service) ask k3s kubectl get nodes --output name | is_one_line ;;
-    nomad*) ask nomad server members | sed '1d; /^$/,$d' | is_one_line && [ "$(ask nomad node status -quiet | grep -c .)" -le 1 ] ;;
+    nomad*) is_nomad_alone ;;
     *docker*) is_swarm_alone ;;
     ceph-*) ask ceph node ls | sed -n 's/^ \{8\}"\(.*\)": \[$/\1/p' | sort -u | is_one_line ;;
     pacemaker*) ask crm_node --list | is_one_line ;;

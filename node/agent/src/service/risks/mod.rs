@@ -79,7 +79,7 @@ impl<'a> Search<'a> {
             return Ok(Vec::new());
         }
         let workload: Result<Workload, String> = ask(Question::Workload, LIMIT).await;
-        let Workload { units, containers, other_containers, guests, .. } =
+        let Workload { units, containers, other_containers, guests, unknown } =
             workload.map_err(|why| format!("can't tell what runs on the machine: {why}"))?;
         let counts = |risk: Risk| !accepted.iter().any(|name| name == risk.name());
         let mut risks = Vec::new();
@@ -104,6 +104,8 @@ impl<'a> Search<'a> {
         if counts(Risk::NoAutostart) {
             let is_named = |container: &&Container| units.iter().any(|it| Some(&it.name) == container.unit.as_ref());
             risks.extend(containers.iter().filter(|it| !is_named(it)).filter_map(container_left_off));
+            let remedy = || "repair the runtime, or install its command".to_owned();
+            risks.extend(unknown.into_iter().map(|why| FoundRisk::new(Risk::NoAutostart, "containers", why, remedy())));
             risks.extend(other_containers.iter().filter_map(container_without_starter));
         }
         Ok(risks)

@@ -88,8 +88,10 @@ impl PutOff {
     pub async fn job_before_reboot(folders: &Folders, rollout: &str, boot: BootId) -> Option<String> {
         let (mut record, boot) = (Self::load(folders), boot.to_string());
         if (record.rollout.as_str(), &record.boot) != (rollout, &boot) {
-            let jobs: Result<Vec<RunningJob>, String> = ask(Question::Jobs, LIMIT).await;
-            let jobs = jobs.inspect_err(|why| tracing::warn!(why, "the running jobs are unknown")).unwrap_or_default();
+            let jobs: Vec<RunningJob> = match ask(Question::Jobs, LIMIT).await {
+                Ok(jobs) => jobs,
+                Err(why) => return Some(format!("the failed search for running jobs ({why})")),
+            };
             let night_count = if record.boot == boot { record.night_count } else { 0 } + u32::from(!jobs.is_empty());
             record = Self { rollout: rollout.to_owned(), boot, jobs, night_count, ..record };
         }

@@ -52,6 +52,7 @@ pub(crate) async fn note_served(
     rollout: String,
     unchecked: &[String],
 ) -> Result<Vec<String>, String> {
+    let begun = Instant::now();
     make_first_answers_strict(node).await;
     if !is_running() {
         return Ok(Vec::new());
@@ -87,6 +88,7 @@ pub(crate) async fn note_served(
     // A damaged note has failed the earlier try, and this one replaces it.
     served.inherit(Served::load(&file).unwrap_or_default().unwrap_or_default());
     served.store(&file).map_err(failed)?;
+    tracing::info!(rollout = served.rollout, took = ?begun.elapsed(), "noted what the machine serves");
     Ok(unknown)
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rollcall_ident::{KeyId, UserName};
 use rollcall_rollout::{
-    Applied, LackedUpdate, MachineScan, PendingUpdates, Proposal, Report, ScannedUpdate, ScheduleVerb, SealedUrl,
-    SealingKeyId, UpdateObstacle,
+    Applied, LackedUpdate, MachineScan, PendingUpdates, Proposal, PutOff, Report, ScannedUpdate, ScheduleVerb,
+    SealedUrl, SealingKeyId, UpdateObstacle,
 };
 
 use super::super::UPGRADE;
@@ -24,7 +24,7 @@ pub fn upgrade_agents(world: &mut World, names: &str) {
 
 /// Brings the scans, as the leader does. Each word is like `ab=FINDING`, and a machine without one has a clean scan.
 ///
-/// A finding is `silent`, `failed`, `dead-source`, `no-marks`, `no-system`, `reboot`, `old:UNIT`, or a package with
+/// A finding is `silent`, `failed`, `dead-source`, `no-marks`, `no-system`, `reboot`, `old:UNIT`, `risk:NAME`, `job:NAME`, or a package with
 /// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:` or `unmarked:` before it. The agents also report their counts.
 pub fn bring_scans(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
     let schedule = world.state.schedules()[name].clone();
@@ -59,6 +59,16 @@ fn scan_with(world: &World, findings: &[&str]) -> MachineScan {
             "no-system" => scan.unoffered_system_package = Some("redhat-release".to_owned()),
             "reboot" => scan.reboot = Some("new kernel 6.1".to_owned()),
             "old" => scan.stale_units.push(subject.to_owned()),
+            "risk" | "job" => scan.put_off.push(PutOff {
+                risk: "no-autostart".to_owned(),
+                subject: subject.to_owned(),
+                cause: format!("{subject} is not enabled"),
+                remedy: "enable it".to_owned(),
+                ends_by_itself: kind == "job",
+                is_reboot_due: findings.contains(&"reboot"),
+                packages: vec![subject.to_owned()],
+                ..PutOff::default()
+            }),
             "pending" | "unmarked" => scan.updates.push(update(None)),
             "held" => scan.updates.push(update(Some(UpdateObstacle::Held))),
             "excluded" => scan.updates.push(update(Some(UpdateObstacle::Excluded))),
@@ -74,6 +84,8 @@ fn counts_of(scan: &MachineScan) -> PendingUpdates {
     PendingUpdates {
         problem: scan.problem.clone().unwrap_or_default(),
         security_count: scan.updates.iter().filter(|update| update.is_security).count().try_into().unwrap(),
+        reboot: scan.reboot.clone().unwrap_or_default(),
+        unclassified_count: scan.updates.iter().filter(|update| !update.is_security).count().try_into().unwrap(),
         has_dead_source: scan.has_dead_source,
         lacks_security_source: scan.lacks_security_source,
         unoffered_system_package: scan.unoffered_system_package.clone(),
@@ -113,6 +125,24 @@ fn level_9_waits_for_no_scan_and_has_no_ping_and_no_monthly_calendar() {
         .expect(&format!("{UPGRADE}; schedule scanning abcd; schedule set daily 03:00 3h; clock 3h; schedule no-work"));
     fleet.expect("? schedule outcomes => [complete]; schedule scans => level_too_low; schedule ping => level_too_low");
     fleet.expect("schedule set 2nd-tue 03:00 3h => level_too_low; window add last-sun 03:00 3h => level_too_low");
+}
+
+#[test]
+fn schedule_of_level_9_gets_the_guards_and_says_so_once() {
+    let puts_off_risks = |fleet: &Fleet| {
+        let schedule = fleet.world.state.schedules().values().next().unwrap();
+        schedule.patch_with(&fleet.world.state, Default::default()).terms.puts_off_risks
+    };
+    let mut fleet = Fleet::at_level(9);
+    fleet.expect(&format!("{UPGRADE}; receiver ops; schedule set daily 03:00 3h; clock 3h; schedule no-work"));
+    fleet.expect("? queue ops => []");
+    assert!(!puts_off_risks(&fleet));
+    fleet.world.raise_level();
+    assert!(puts_off_risks(&fleet));
+    fleet.expect(
+        "clock 1d; schedule no-work; ? queue ops => [finished]; ? schedule last => put a restart or a reboot off",
+    );
+    fleet.expect("clock 1d; schedule no-work; ? queue ops => [finished]");
 }
 
 #[test]
