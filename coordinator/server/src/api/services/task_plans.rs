@@ -80,8 +80,8 @@ pub(super) fn explained(
             if let Some((node, plan)) = turn_of(&state, &answer) {
                 // While it planned, the agent may have reported that its check proves less.
                 let latest = consensus.state().state;
-                let reported = latest.nodes().get(&node.id).unwrap_or(node);
-                answer.service_effects = service_effects(&state, &start.job, reported, plan.as_ref());
+                let effects = |node| service_effects(&latest, &start.job, node, plan.as_ref());
+                answer.service_effects = latest.nodes().get(&node.id).map(effects).unwrap_or_default();
                 turns.push((node.id, plan));
             }
             if answer_count == start.nodes.len() && start.parallel > 1 {
