@@ -23,7 +23,6 @@ machines_without_a_group_can_go_together() {
 
 unit_without_a_package_is_discovered_and_only_guarded() {
     local machine
-    cp serving/listen.pl "$SITE/shared"
     pending_library libvault "m2 m3"
     for machine in m2 m3; do
         add_listener $machine vault libvault 'listen 8200'

@@ -168,6 +168,7 @@ replicating_database_without_a_group_waits() {
 }
 
 container_that_no_boot_starts_puts_the_reboot_off() {
+    cp serving/listen.pl "$SITE/shared"
     on m2 systemd-run --quiet --wait --property KillMode=process \
         podman run --detach --privileged --name legacy --rootfs /srv/image /usr/bin/perl /mnt/listen.pl 8007
     run_container m2 idle

@@ -13,12 +13,12 @@ CONTAINER_CASES="shorten_deadline start_containers containers_that_come_and_go_a
 
 shorten_deadline() {
     local machine
-    cp serving/listen.pl "$SITE/shared"
     for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
 }
 
 # add_listener MACHINE NAME LIBRARY SCRIPT: the unit loads the library, and its script may call `listen PORT`.
 add_listener() {
+    cp serving/listen.pl "$SITE/shared"
     printf '%s\n' 'listen() { exec perl /mnt/listen.pl "$@"; }' "$4" >"$SITE/shared/$2.sh"
     add_unit "$1" "$2" "Environment=LD_PRELOAD=/usr/lib/$3.so" "ExecStart=/bin/sh /mnt/$2.sh"
 }

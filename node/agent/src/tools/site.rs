@@ -55,6 +55,12 @@ impl Site {
         Some(Self { name: name.map(str::to_owned), address, has_tls: scheme == "https" })
     }
 
+    /// Whether it is asked with TLS.
+    #[must_use]
+    pub fn has_tls(&self) -> bool {
+        self.has_tls
+    }
+
     /// The same site, asked with TLS.
     #[must_use]
     pub fn with_tls(&self) -> Self {

@@ -172,7 +172,7 @@ impl SiteChecks {
             for entry in &mut first.entries {
                 let Some((site, answer)) = answers.iter().find(|(site, _)| *site == entry.site) else { continue };
                 match entry.compare(answer) {
-                    Some(failure) => failures.push(failure),
+                    Some(failure) => failures.push((site.has_tls(), failure)),
                     // The work may still break it.
                     None if period == Period::Working => entry.verdict = Verdict::NotAsked,
                     None => _ = self.answered_at.insert(site.clone(), Instant::now()),
@@ -183,7 +183,9 @@ impl SiteChecks {
         if let Err(error) = updated {
             tracing::warn!(group = %context.group, %error, "can't store which sites have answered");
         }
-        Some(failures)
+        // A site without TLS often only redirects to the one that is broken.
+        failures.stable_sort_by_key(|(has_tls, _)| !has_tls);
+        Some(failures.into_iter().map(|(_, failure)| failure).collect())
     }
 
     fn is_due(&self, entry: &FirstAnswer, period: Period) -> bool {
