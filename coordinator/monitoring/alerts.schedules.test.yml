@@ -44,7 +44,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, schedule: missed}
             exp_annotations:
-              summary: Schedule missed in a has missed its occurrence of 1970-01-01 00:00:00 +0000 UTC.
+              summary: Schedule missed in a has missed the night of 1970-01-01 00:00:00 +0000 UTC.
               description: >-
                 Run `rollcall schedule list missed` for the cause, and `rollcall schedule start missed` to patch now.
       - alertname: RollcallProblem
@@ -86,9 +86,9 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, schedule: late, awaited: start}
             exp_annotations:
-              summary: The start of an occurrence of late in a is overdue.
+              summary: The start of a night of late in a is overdue.
               description: Run `rollcall schedule list late`, and check the clocks of the peers.
           - exp_labels: {severity: warning, job: a, schedule: stuck, awaited: end}
             exp_annotations:
-              summary: The end of an occurrence of stuck in a is overdue.
+              summary: The end of a night of stuck in a is overdue.
               description: Run `rollcall schedule list stuck`, and check the clocks of the peers.

@@ -146,7 +146,7 @@ tests:
           - exp_labels: {severity: warning, job: a, group: web}
             exp_annotations:
               summary: The rollout of web in a is blocked.
-              description: It can't continue without a person. Run `rollcall explain web`.
+              description: It can't continue without your help. Run `rollcall explain web`.
 
   # The rollout of a waits for approval. That of b waits for its window.
   - interval: 1m
@@ -176,7 +176,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: a, rollout: r7, kind: paused}
             exp_annotations:
-              summary: The patch, run or drain r7 in a has needed a person for an hour.
+              summary: The patch, run or drain r7 in a has been a concern for an hour.
               description: Its concern is `paused`. Run `rollcall explain r7`.
 
   # web stays down. db recovers at once.

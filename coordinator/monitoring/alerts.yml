@@ -85,7 +85,7 @@ groups:
           severity: warning
         annotations:
           summary: The rollout of {{ $labels.group }} in {{ $labels.job }} is blocked.
-          description: It can't continue without a person. Run `rollcall explain {{ $labels.group }}`.
+          description: It can't continue without your help. Run `rollcall explain {{ $labels.group }}`.
 
       - alert: RollcallRolloutAwaitsDecision
         expr: max by (job, group, reason) (rollcall_waiting_on{reason=~"approval|promotion|next"}) == 1
@@ -104,7 +104,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The patch, run or drain {{ $labels.rollout }} in {{ $labels.job }} has needed a person for an hour.
+          summary: The patch, run or drain {{ $labels.rollout }} in {{ $labels.job }} has been a concern for an hour.
           description: Its concern is `{{ $labels.kind }}`. Run `rollcall explain {{ $labels.rollout }}`.
 
   - name: rollcall-members
@@ -248,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: >-
-            Schedule {{ $labels.schedule }} in {{ $labels.job }} has missed its occurrence of
+            Schedule {{ $labels.schedule }} in {{ $labels.job }} has missed the night of
             {{ $value | humanizeTimestamp }}.
           description: >-
             Run `rollcall schedule list {{ $labels.schedule }}` for the cause, and
@@ -269,7 +269,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The {{ $labels.awaited }} of an occurrence of {{ $labels.schedule }} in {{ $labels.job }} is overdue.
+          summary: The {{ $labels.awaited }} of a night of {{ $labels.schedule }} in {{ $labels.job }} is overdue.
           description: Run `rollcall schedule list {{ $labels.schedule }}`, and check the clocks of the peers.
 
   - name: rollcall-notifications

@@ -64,12 +64,12 @@ await act(ann, "promote_full");
 await sees(ann.locator("h1"), "succeeded");
 await rollcall(["group", "apply", "-f", "-"], env, "[group]\nname = 'web.default'\n[policy]\nauto_promote = true\n");
 await ann.goto(home);
-await sees(ann, "Nothing needs a person");
+await sees(ann, "No concerns");
 
 // The new release loses its database. Both open pages say so.
 writeFileSync(`${setting.folder}/db-down`, "");
 for (const page of [ann, team]) {
-  await sees(page, "1 thing needs a person");
+  await sees(page, "1 concern");
   await sees(page.locator(".needs"), "cannot reach db");
 }
 await inspect(team, "overview-down-read-only");
@@ -95,7 +95,7 @@ await act(ann, "undo");
 await sees(ann.locator(".subtitle"), "acme/web/1.1/");
 await sees(ann.locator("h1"), "succeeded");
 await sees(ann.locator("#standings"), "3 up to date");
-await sees(team, "Nothing needs a person");
+await sees(team, "No concerns");
 
 // A page says when it is not live: without its script, and without its proxy.
 await ann.goto(`${site}/broken/`);

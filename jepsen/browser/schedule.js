@@ -13,7 +13,7 @@ const start = new Date(Date.now() + 12 * 3_600_000).toISOString().slice(11, 16);
 await rollcall(["schedule", "set", "nightly", "--start", start, "--length", "1h", "--time-zone", "UTC", "--yes"], env);
 await sees(page.locator("#schedule-nightly"), `${start}:00 UTC`);
 await page.locator("#schedule-nightly").getByRole("link", { name: "nightly" }).click();
-await sees(page, "It has had no occurrence.");
+await sees(page, "It has not run yet.");
 const ofPeer = await open(browser, `http://${setting.http}/schedule?name=nightly`);
 
 // Both pages follow the occurrences.

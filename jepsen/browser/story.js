@@ -36,11 +36,11 @@ const vic = await open(browser, (await dashboard(["--context", "vic"], env)).lin
 const home = ann.url();
 
 // The open overview shows the pause. The rollout's view has the cause.
-await sees(ann, "Nothing needs a person");
+await sees(ann, "No concerns");
 const bad = await start(2);
 await sees(ann.locator(".needs"), "is paused");
 await sees(ann.locator(".needs"), "rollcall rollback web.default");
-assert.match(await ann.title(), /needs? a person/);
+assert.match(await ann.title(), /\d concerns?/);
 await inspect(ann, "overview-failed");
 await ann.locator(".needs").getByRole("link", { name: bad }).first().click();
 await hasStatus(ann, "paused");

@@ -57,6 +57,6 @@ expect_degraded() {
     set_policy $'healthy_deadline = "19s"\nprogress_deadline = "20s"'
     eventually expect "*decision*: degraded*$1* $member_count healthy*" rollcall status
     "${@:2}"
-    eventually expect 'nothing needs a person*' rollcall status
+    eventually expect 'no concerns*' rollcall status
     set_policy $'healthy_deadline = "15m"\nprogress_deadline = "30m"'
 }

@@ -41,7 +41,7 @@ fn members_keep_what_they_run_after_a_restore_until_an_operator_chooses() {
     assert_eq!(steps(&catch_up, "skipped"), [json!("kept"), json!("kept"), Value::Null]);
     assert_eq!(cluster.trace("pre-stop 2"), [""; 0]);
     let watch = cluster.run(&["rollout", "status", "web.default", "--watch"]);
-    assert_mentions(&stderr(&watch), &["node-1 was skipped and keeps its release", "node-2 was skipped"]);
+    assert_mentions(&stderr(&watch), &["node-1 was not updated", "node-2 was not updated"]);
 
     let plan = cluster.run(&["rollout", "plan", "web.default", "--to", &ident("web", 1)]).stdout;
     assert_mentions(&String::from_utf8(plan).unwrap(), &["downgrade node-1, node-2", "`rollback = false`"]);

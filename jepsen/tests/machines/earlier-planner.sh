@@ -36,6 +36,6 @@ upgrade_across_releases() {
         rollcall upgrade plain --yes
     expect_running m1 plain 3
     answers 0 "forbids the hop" adopt late --nodes m2 --yes -o json
-    eventually answers 1 "m2: kept on*3.1 can't follow 1" status
+    eventually answers 1 "m2: not updated from*3.1 can't follow 1" status
     expect_running m2 late 1
 }

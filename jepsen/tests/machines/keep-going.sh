@@ -17,12 +17,12 @@ machine_with_a_full_disk_is_left_and_the_other_is_patched() {
     pending_library libuntried m2
     on m2 mount -t tmpfs -o nr_inodes=1 none /var/lib/apt/lists
     answers 1 "pass --keep-going*m2" patch --yes
-    answers 1 "m1: patched*m2: left for later*has left m2 for later" patch --yes --keep-going
+    answers 1 "m1: patched*m2: not updated, because*has not updated m2" patch --yes --keep-going
     expect_package m1 libeverywhere 2
     expect_package m2 libeverywhere 1
     first=$(rollcall rollout list | grep -om 1 '^r[0-9]*')
-    answers 0 "incomplete*1 left for later" rollout status "$first"
-    answers 0 "patch $first has left it for later" explain m2
+    answers 0 "incomplete*1 not updated" rollout status "$first"
+    answers 0 "patch $first has not updated it" explain m2
 
     start_patch --keep-going --until 5m
     eventually answers 0 "another try on m2" explain "$patch"
@@ -36,7 +36,7 @@ nothing_is_installed_after_the_time_and_like_takes_only_what_was() {
     pending_library libleft m2
     rollcall node hold m2 --reason test
     start_patch --keep-going --until 45s
-    answers 1 "m1: patched*m2: left for later*held it" rollout status "$patch" --watch --fail-on-pause
+    answers 1 "m1: patched*m2: not updated, because*held it" rollout status "$patch" --watch --fail-on-pause
     rollcall node release m2
     expect_package m2 libtried 1
     answers 0 succeeded patch --yes --like "$patch"
@@ -68,7 +68,7 @@ blocked_reboot_stays_due_and_is_no_damage() {
     pending_library libkernel m2 'touch /run/reboot-required'
     on m2 systemd-run --quiet --unit backup systemd-inhibit --what=shutdown --who=backup sleep infinity
     eventually expect '*backup*' on m2 systemd-inhibit --list
-    answers 1 "m2: left for later*its reboot stays due*backup" patch --yes --keep-going
+    answers 1 "m2: not updated, because*its reboot stays due*backup" patch --yes --keep-going
     expect_package m2 libkernel 2
     expect "$boot" boot_id m2
     expect "no release is in quarantine" rollcall quarantine list
@@ -82,7 +82,7 @@ machines_without_a_plan_begin_no_release_upgrade() {
     printf 'ID=debian\nVERSION_ID="99"\n' | with_file /usr/lib/os-release
     ship
     pending_library libnewer m2
-    answers 1 "m2: left for later*no release upgrade*has left m2" patch --yes --keep-going --nodes m2 --exclude base-files
+    answers 1 "m2: not updated, because*no release upgrade*has not updated m2" patch --yes --keep-going --nodes m2 --exclude base-files
     expect_package m2 libnewer 1
     withdraw base-files 99.1
     answers 0 succeeded patch --yes

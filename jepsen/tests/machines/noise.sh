@@ -36,7 +36,7 @@ machine_that_returns_with_old_lists_is_patched() {
     start_agent m2
     eventually expect succeeded phase_of m2
     rollcall node release m1
-    answers 0 "m2: nothing to do: 1 update left out" rollout status "$patch" --watch --fail-on-pause
+    answers 0 "m2: nothing to do: 1 update not installed" rollout status "$patch" --watch --fail-on-pause
     answers 0 "librare*succeeded" patch --yes
 }
 

@@ -141,14 +141,14 @@ leave_a_machine_two_hops_behind() {
 adopted_machine_takes_no_forbidden_hop() {
     local adoption
     adoption=$(rollcall adopt late --nodes m2 --yes -o json 2>&1)
-    eventually answers 1 "m2: kept on*3 can't follow 1*by hand" status
+    eventually answers 1 "m2: not updated from*3 can't follow 1*by hand" status
     expect_running m2 late 1
     expect '*forbids the hop*' echo "$adoption"
     answers 10 "forbidden hop m2*3 can't follow 1" rollout plan late --to "$(rollcall group get late -o json | jq -r .target)"
     install_shipped m2 --allow-change-held-packages late=2
     eventually answers 0 succeeded upgrade late --yes
     expect_running m2 late 3
-    eventually answers 0 "nothing needs a person" status
+    eventually answers 0 "no concerns" status
 }
 
 # Its release is only a placeholder, or names another version than the installed one.
@@ -162,7 +162,7 @@ installed_version_decides_the_hop_of_an_assigned_or_restored_machine() {
     answers 0 succeeded upgrade assigned --yes
     answers 0 succeeded upgrade assigned --yes
     printf '%s\n' '[group]' 'name = "assigned.default"' '[members]' 'nodes = ["m*"]' | rollcall group apply -f -
-    eventually answers 1 "m2: kept on*3 can't follow 1*by hand" status
+    eventually answers 1 "m2: not updated from*3 can't follow 1*by hand" status
     expect_running m2 assigned 1
     install_shipped m2 --allow-change-held-packages assigned=2
     eventually answers 0 succeeded upgrade assigned --yes
@@ -174,7 +174,7 @@ installed_version_decides_the_hop_of_an_assigned_or_restored_machine() {
     eventually expect '*m2 has local/assigned/4/*' rollcall events
     install_shipped m2 --allow-change-held-packages --allow-downgrades assigned=2
     rollcall node release m2
-    eventually answers 1 "m2: kept on*4 can't follow 2" status
+    eventually answers 1 "m2: not updated from*4 can't follow 2" status
     expect_package m2 assigned 2
 }
 

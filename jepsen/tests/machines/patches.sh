@@ -119,7 +119,7 @@ command_runs_drained_and_a_drained_machine_returns() {
     answers 0 "" node drain m2 --until 1h --reason "new disk" --yes
     expect_hooks busy m2 "drain 1"
     shut_down m2
-    answers 0 "m2: unpatched" patch --yes
+    answers 0 "m2: not updated" patch --yes
     boot m2
     answers 0 "" node in m2
     eventually expect_hooks busy m2 "drain 1 start*undrain 1"

@@ -30,7 +30,7 @@ forgotten_hold_is_named_once_and_becomes_a_decision() {
     mark_as_security libheld 2
     on m2 apt-mark hold libheld
     set_schedule --overdue-after 1s
-    night incomplete '*needs a person for 1 machine*m2: security updates are pending (libheld 2), because a hold*release the hold on m2*'
+    night incomplete '*needs your help with 1 machine*m2: security updates are pending (libheld 2), because a hold*release the hold on m2*'
     expect 'm2 held libheld true' jq -r '.data.occurrence.new_remainders[]? | "\(.nodes[]) \(.reason) \(.updates[].name) \(.needs_person)"' "$SITE/messages"
     night incomplete ''
     eventually answers 0 "security updates have been pending on m2" status
@@ -39,7 +39,7 @@ forgotten_hold_is_named_once_and_becomes_a_decision() {
     night complete '*pending (libheld 2), because the schedule excludes them*'
     set_schedule
     night complete '*installed: libheld*'
-    eventually answers 0 "nothing needs a person" status
+    eventually answers 0 "no concerns" status
     night complete ''
 }
 
@@ -51,8 +51,8 @@ blocked_update_keeps_its_cause_beside_an_installation_and_its_class_without_its_
     daemon top 2 : libbase
     mark_as_security top 2
     set_schedule --exclude libbase
-    night incomplete '*needs a person*pending (top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
-    answers 0 "nothing needs a person at once; a schedule has left work for one" status
+    night incomplete '*needs your help*pending (top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
+    answers 0 "a schedule needs your help to update some machines" status
     rm "$SITE"/m{1,2}/etc/apt/sources.list.d/security.list
     night incomplete ''
     set_schedule
@@ -224,7 +224,7 @@ mail_reaches_a_real_server_with_tls_and_a_login() {
     mark_as_security libmailed 2
     on m2 apt-mark hold libmailed
     night incomplete '*libmailed*'
-    eventually expect '*To: Jörg <ops@example.org>*Subject: Rollcall (Köln =*utf-8*needs a person*Pending on m2:*libmailed 2*' mails
+    eventually expect '*To: Jörg <ops@example.org>*Subject: Rollcall (Köln =*utf-8*needs your help*Pending on m2:*libmailed 2*' mails
     on m2 apt-mark unhold libmailed
     rollcall notify remove mail
     night complete '*installed: libmailed*'

@@ -28,17 +28,17 @@ disabled_unit_puts_the_reboot_off() {
     local cause='by-hand.service runs but is not enabled'
     add_unit m2 by-hand 'ExecStart=/bin/sleep infinity'
     on m2 systemctl --quiet disable by-hand
-    preview "m2: $cause*so a night puts off the reboot*--accept no-autostart"
+    preview "m2: $cause*so a night does not reboot the machine*--accept no-autostart"
     night complete ''
     pending_library libkernel m2 "$ASKS_FOR_REBOOT"
     set_schedule --overdue-after 1s
-    stays_up m2 night incomplete "*has put off a reboot*m2: its reboot is put off, because $cause*systemctl enable by-hand.service*installed: libkernel*"
+    stays_up m2 night incomplete "*has not done a due reboot*m2: not rebooted, because $cause*systemctl enable by-hand.service*installed: libkernel*"
     stays_up m2 night incomplete ''
     eventually answers 1 "a reboot or a restart has been due on m2 for 1s or more" status
     answers 0 "$cause" patch --nodes m2 --dry-run
     set_schedule --accept no_autostart
     night complete '*rebooted: m2*'
-    eventually answers 0 "nothing needs a person" status
+    eventually answers 0 "no concerns" status
     set_schedule
 }
 
@@ -51,7 +51,7 @@ typo_in_the_config_of_sshd_puts_its_restart_off() {
     before=$(process_of ssh m2)
     echo 'LogLevel WARNING' >"$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
     answers 0 "the configuration of ssh.service fails its test*WARNING" patch --nodes m2 --dry-run
-    night incomplete '*the restart of ssh.service is put off, because the configuration*WARNING*installed: libsecure*'
+    night incomplete '*ssh.service not restarted, because the configuration*WARNING*installed: libsecure*'
     expect "$before" process_of ssh m2
     rm "$SITE/m2/etc/ssh/sshd_config.d/typo.conf"
     night complete '*'
@@ -100,7 +100,7 @@ jobs_hold_the_reboot_for_two_nights() {
     start_timer backup '/bin/sleep infinity'
     pending_library libtimer m2 "$ASKS_FOR_REBOOT"
     stays_up m2 short_night
-    answers 0 "its reboot is put off, because the job backup.service was at work" schedule list nightly
+    answers 0 "not rebooted, because the job backup.service was at work" schedule list nightly
     stays_up m2 short_night
     night complete '*rebooted: m2*after two nights of waiting, which has ended backup.service*'
     night complete ''
@@ -115,7 +115,7 @@ member_of_another_cluster_waits_for_a_check_or_a_drain() {
     before=$(process_of kubelet m2)
     daemon kubelet 2
     pending_library libnode m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete "*its reboot is put off, because $cause*--package kubelet --unit kubelet.service --check*installed: libnode*"
+    stays_up m2 night incomplete "*not rebooted, because $cause*--package kubelet --unit kubelet.service --check*installed: libnode*"
     expect_package m2 kubelet 1
     answers 0 healthy adopt kubelet --nodes m2 --package kubelet --yes
     hurry kubelet
@@ -135,7 +135,7 @@ member_of_another_cluster_waits_for_a_check_or_a_drain() {
 running_guest_puts_the_reboot_off() {
     on m2 sh -ec 'cp /bin/sleep /usr/local/bin/qemu-system-x86_64; systemd-run --quiet --unit guest qemu-system-x86_64 infinity'
     pending_library libhost m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete '*its reboot is put off, because QEMU guests are running*'
+    stays_up m2 night incomplete '*not rebooted, because QEMU guests are running*'
     on m2 systemctl stop guest
     night complete '*rebooted: m2*'
 }
@@ -163,7 +163,7 @@ replicating_database_without_a_group_waits() {
         cp /etc/postgresql/17/main/pg_hba.conf standby && /usr/lib/postgresql/17/bin/pg_ctl -s -D standby -o "-p 5433" -l standby.log start'
     eventually preview "the database postgresql@17-main.service has no group, and replicates"
     pending_library libpair "$MEMBERS" "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete "*m1, m2: its reboot is put off, because $cause replicates*rollcall discover --adopt*"
+    stays_up m2 night incomplete "*m1, m2: not rebooted, because $cause replicates*rollcall discover --adopt*"
     expect 1 on m1 redis-cli get kept
 }
 

@@ -70,7 +70,7 @@ member_in_trouble_is_left_and_waits_for_the_next_occurrence() {
     eventually answers 0 "shop/4*1 of 2 done" rollout status shop
     rollcall key revoke brief
     eventually expect_groups 'shop.default incomplete: *'
-    answers 1 "incomplete*has left m2 for later" rollout status shop --watch
+    answers 1 "incomplete*has not updated m2" rollout status shop --watch
     expect '*shop.default*incomplete 1/2*' rollcall status
     start_agent m2
     eventually answers 0 "has not reached m2*to go before the schedule" explain shop
@@ -96,12 +96,12 @@ failed_version_is_tried_once_and_then_is_a_concern() {
     expect_groups 'shop.default left: *5 is the newest version*rolled back*'
     expect "$process" process_of shop m1 m2
     expect_installed shop 4 4
-    eventually answers 1 "in a row have left the upgrade of shop.default" status
+    eventually answers 1 "in a row have not updated all members of shop.default" status
     expect_groups 'shop.default left: *exclude the package from the schedule'
     set_schedule --exclude shop
     run_occurrence complete
     expect_groups 'shop.default withheld: *the schedule excludes shop'
-    eventually expect_not '*in a row have left*' rollcall status
+    eventually expect_not '*in a row have not updated*' rollcall status
     set_schedule
     daemon shop 6
     run_occurrence complete
@@ -147,7 +147,7 @@ patch_leaves_out_the_dependency_of_a_failed_upgrade() {
     set_schedule
     run_occurrence incomplete
     expect_installed libshop 2 2
-    answers 0 "suspect versions are left out: libshop 7" schedule list nightly
+    answers 0 "not updated, because these versions are suspect: libshop 7" schedule list nightly
 }
 
 SCHEDULED_UPGRADE_CASES="patchers_schedule_upgrades_a_group_beside_its_patch

@@ -27,7 +27,7 @@ schedule_begins_late_and_outlasts_the_reboot_of_its_only_peer() {
     boot=$(boot_id m1)
     library libnightly 2 'touch /run/reboot-required'
     opens_at=$((($(date +%s) + 80) / 60 * 60))
-    answers 0 "removal of old kernels*it reboots the machines that need it*2 machines now: m1, m2*m1: the peer is upgraded too*schedule nightly set" \
+    answers 0 "all updates, and removes old kernels*it reboots the machines that need it*2 machines now: m1, m2*m1: the peer is upgraded too*schedule nightly set" \
         schedule set nightly --start "$(TZ=Asia/Tokyo date -d @$opens_at +%H:%M)" --length 1h --time-zone Asia/Tokyo --yes
     on m1 systemctl stop rollcall-coordinator
     eventually eval '(($(date +%s) > opens_at))'
@@ -58,7 +58,7 @@ schedule_stops_with_its_key_and_the_printed_command_takes_it_over() {
     answers 1 schedule_halted schedule start nightly
     on m1 sh -c "$(rollcall schedule list nightly | grep '^  rollcall schedule set') --yes"
     [ "$options" = "$(rollcall schedule list -o json | jq '.items[0] | del(.set_by, .modified_revision)')" ]
-    eventually answers 0 "nothing needs a person" status
+    eventually answers 0 "no concerns" status
 }
 
 machine_that_is_left_twice_is_a_concern() {
@@ -66,13 +66,13 @@ machine_that_is_left_twice_is_a_concern() {
     on m2 mount -t tmpfs -o nr_inodes=1 none /var/lib/apt/lists
     run_occurrence incomplete
     run_occurrence incomplete
-    eventually answers 1 "in a row have left m2" status
+    eventually answers 1 "in a row have not updated m2" status
     rollcall status || true
     on m2 umount /var/lib/apt/lists
     rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --yes
     run_occurrence complete
     expect_package m2 libleft 2
-    eventually answers 0 "nothing needs a person" status
+    eventually answers 0 "no concerns" status
     rollcall schedule list nightly
     rollcall schedule remove nightly
     answers 0 "no schedules" schedule list

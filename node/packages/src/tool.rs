@@ -108,8 +108,9 @@ pub(crate) fn read(command: &mut Command) -> Result<String> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let errors = String::from_utf8_lossy(&output.stderr);
-    Err(Error::Failed(format!("{} failed: {}", command.get_program().display(), last_line(&errors))))
+    // apt names the cause in its first error, and only the consequence in its last.
+    let errors = Ended { code: output.status.code(), text: String::from_utf8_lossy(&output.stderr).into_owned() };
+    Err(Error::Failed(format!("{} failed: {}", command.get_program().display(), errors.quote(&["E: "]))))
 }
 
 pub(crate) fn cannot_run(command: &Command, error: &io::Error) -> Error {
@@ -145,6 +146,14 @@ impl Ended {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failed_query_names_the_full_disk_behind_apts_last_error() {
+        let errors = "E: Write error - write (28: No space left on device)\nE: IO Error saving source cache\n\
+                      E: The package lists or status file could not be parsed or opened.";
+        let error = read(&mut tool("sh", ["-c", r#"echo "$0" >&2; exit 100"#, errors])).unwrap_err();
+        assert!(error.to_string().contains("No space left on device"), "{error}");
+    }
 
     #[test]
     fn a_run_ends_although_a_background_process_has_its_output() {

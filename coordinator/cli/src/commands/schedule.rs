@@ -28,7 +28,7 @@ Examples:
   rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3
   rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt")]
     Set(Box<SetArgs>),
-    /// Show the schedules, or the recent occurrences of one
+    /// Show the schedules, or the recent nights of one
     #[command(after_help = "Example:\n  rollcall schedule list nightly")]
     List {
         /// Show this schedule in full
@@ -36,7 +36,7 @@ Examples:
         #[command(flatten)]
         read: ReadArgs,
     },
-    /// Begin an occurrence now, with the length of the window
+    /// Begin a night now, with the length of the window
     #[command(after_help = "Example:\n  rollcall schedule start nightly")]
     Start(NameArgs),
     /// Remove a schedule; the work that it has started goes on
@@ -76,7 +76,7 @@ pub struct SetArgs {
     /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights
     #[arg(long)]
     exclusive: bool,
-    /// Call the secret URL in this file (mode 0600) after each occurrence that needs nobody; needs an admin [default: keep it]
+    /// Call the secret URL in this file (mode 0600) after each night that needs no help; needs an admin [default: keep it]
     #[arg(long, value_name = "FILE")]
     ping_url_file: Option<PathBuf>,
     /// Remove the ping

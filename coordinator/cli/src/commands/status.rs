@@ -1,4 +1,4 @@
-//! `rollcall status`: what needs a person, then the groups and the peers.
+//! `rollcall status`: the concerns, then the groups and the peers.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -19,7 +19,7 @@ use crate::remote::client::views;
 /// The concerns to ask for at once.
 const CONCERNS_PER_PAGE: u32 = 200;
 
-/// Show what needs a person, then the groups and the peers; exit code 1 if something is broken
+/// Show the concerns, then the groups and the peers; exit code 1 if something is broken
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -113,7 +113,7 @@ async fn complete(mut view: v1::View, query: &v1::OverviewQuery, app: &App) -> R
     Ok(At { revision: view.revision, item: StatusView::of(view, overview) })
 }
 
-/// An older peer sends no concerns, which must not read as "nothing needs a person".
+/// An older peer sends no concerns, which must not read as "no concerns".
 fn take_overview(view: &mut v1::View) -> Result<v1::Overview, Failure> {
     let Some(Content::Overview(overview)) = view.content.take() else {
         return Err(Failure::incomplete_answer("the overview"));

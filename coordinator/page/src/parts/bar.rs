@@ -79,7 +79,7 @@ pub fn facts(group: &v1::GroupSummary) -> Markup {
                 div { dt { "Updated" } dd { (updated) " of " (group.member_count) } }
             }
             @if let Some(rollout) = group.rollout.as_ref().filter(|rollout| rollout.left_count > 0) {
-                div { dt { "Left for later" } dd { strong { (counted(rollout.left_count, "member")) } } }
+                div { dt { "Not updated" } dd { strong { (counted(rollout.left_count, "member")) } } }
             }
             @if let Some(healthy) = group.healthy { div { dt { "Healthy" } dd { (healthy) " of " (group.member_count) } } }
             @if group.with_updates > 0 { div { dt { "Package updates" } dd { strong { "on " (counted(group.with_updates, "member")) } } } }

@@ -80,7 +80,7 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
             @if !only.is_empty() { div { dt { "Only for" } dd { (group_link(only)) } } }
             @if task.parallel > 1 { div { dt { "At a time" } dd { (pace) (task.parallel) } } }
             @if !task.like.is_empty() { div { dt { "Versions of" } dd { (rollout_link(&task.like)) } } }
-            @if terms.keep_going { div { dt { "A machine in trouble" } dd { "is left for later" } } }
+            @if terms.keep_going { div { dt { "A machine that is not ready" } dd { "is not updated, and the others go on" } } }
             @if let Some(seconds) = until { div { dt { "No turn after" } dd { (time(Some(prost_types::Timestamp { seconds, nanos: 0 }))) } } }
             @if timeout_ms > 0 { div { dt { "Limit on a machine" } dd { (duration(timeout_ms)) } } }
         }

@@ -119,7 +119,7 @@ pub fn result(machine: &v1::MachineStep) -> Vec<String> {
     facts.extend((change_count > 0).then(|| counted(change_count, "update")));
     facts.extend((!restarts.is_empty()).then(|| format!("restart of {}", brief(&restarts))));
     facts.extend((!plan.reboot.is_empty()).then(|| "reboot".to_owned()));
-    facts.extend((left_out_count > 0).then(|| format!("{left_out_count} left out")));
+    facts.extend((left_out_count > 0).then(|| format!("{left_out_count} not installed")));
     facts.extend((!plan.reboot_left_out.is_empty()).then(|| "a reboot stays due".to_owned()));
     facts.extend(plan.dead_sources.first().map(|source| format!("updates unknown: {}", brief(source))));
     facts

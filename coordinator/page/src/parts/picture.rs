@@ -25,7 +25,7 @@ pub fn picture(schedule: &v1::Schedule) -> Markup {
     let month = |occurrence: &v1::Occurrence| in_utc(occurrence.opens_at, "%b");
     html! {
         div.picture {
-            table aria-label="Machines by occurrences" {
+            table aria-label="Machines by nights" {
                 thead {
                     tr.months {
                         td {}
@@ -100,7 +100,7 @@ fn legend(schedule: &v1::Schedule) -> Markup {
         ul.legend.signs {
             @for alike in statuses.chunk_by(|one, other| look(one) == look(other)) {
                 @let (tone, sign) = tone_of(alike[0]);
-                li { b.cell.(tone).solid[SOLID.contains(&alike[0])] aria-hidden="true" { (sign) } (spaced(&alike.join(", "))) }
+                li { b.cell.(tone).solid[SOLID.contains(&alike[0])] aria-hidden="true" { (sign) } (Vec::from_iter(alike.iter().copied().map(spaced)).join(", ")) }
             }
         }
     }

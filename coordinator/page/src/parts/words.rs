@@ -34,7 +34,11 @@ pub fn output(text: &str) -> String {
 
 /// `step_failed` as `step failed`.
 pub fn spaced(code: &str) -> String {
-    code.replace('_', " ")
+    match code {
+        "left" | "left_for_later" => "not updated".to_owned(),
+        "lacking" => "lacks security updates".to_owned(),
+        _ => code.replace('_', " "),
+    }
 }
 
 /// Advice, with what stands in backticks set as code. That is only markup: commands come from [`v1::Advice`].

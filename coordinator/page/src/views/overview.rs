@@ -26,10 +26,10 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     let urgent = if has_concerns { overview.concerns_total as usize } else { overview.needing_total as usize + errors };
     let list = if has_concerns { concerns(input, overview) } else { needing(input, overview) };
     let headline = match urgent {
-        0 if !input.view.current => "It is unknown what needs a person".to_owned(),
-        0 => "Nothing needs a person".to_owned(),
-        1 => "1 thing needs a person".to_owned(),
-        _ => format!("{urgent} things need a person"),
+        0 if !input.view.current => "The concerns are unknown".to_owned(),
+        0 => "No concerns".to_owned(),
+        1 => "1 concern".to_owned(),
+        _ => format!("{urgent} concerns"),
     };
     let parts = vec![
         ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),

@@ -93,7 +93,7 @@ fn machines(route: &Route, schedule: &v1::Schedule, range: Option<v1::Range>) ->
             h2 { "Machine " (node_link(&plain(&route.node))) }
         }
         @if schedule.occurrences.is_empty() {
-            p.empty { "It has had no occurrence. " code { "rollcall schedule start " (schedule.name) } " begins one now." }
+            p.empty { "It has not run yet. " code { "rollcall schedule start " (schedule.name) } " begins one now." }
         } @else {
             div.card #picture { (picture(schedule)) }
             (filters::pager(range, route))

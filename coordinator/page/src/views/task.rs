@@ -53,9 +53,14 @@ fn hint_at_output(rollout: &v1::Rollout, failures: &[v1::Step]) -> Markup {
     }
 }
 
+fn label_of(standing: &str) -> &str {
+    if standing == "left" { "not updated" } else { standing }
+}
+
 fn machines(input: &Input<'_>, rollout: &v1::Rollout, content: &v1::RolloutView) -> Markup {
     let route = input.route;
-    let standings: Vec<(&str, &str)> = [("", "any")].into_iter().chain(STANDINGS.map(|name| (name, name))).collect();
+    let standings: Vec<(&str, &str)> =
+        [("", "any")].into_iter().chain(STANDINGS.map(|name| (name, label_of(name)))).collect();
     let fields = html! {
         input type="hidden" name="id" value=(rollout.rollout_id);
         (filters::text("Name", "name", &route.name))

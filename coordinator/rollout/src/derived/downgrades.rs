@@ -25,7 +25,7 @@ pub(crate) fn kept_text(
             None => "the cluster was restored from a time when it ran nothing".to_owned(),
         },
     };
-    Some(format!("kept on {}, because {because}", service.release.as_ref()?))
+    Some(format!("not updated from {}, because {because}", service.release.as_ref()?))
 }
 
 fn hop_text(ForbiddenHop { rules, from, to, ban, .. }: ForbiddenHop<'_>) -> String {

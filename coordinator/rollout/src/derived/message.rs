@@ -63,7 +63,7 @@ impl Notice {
             Topic::Suspects { rollout, node, why, .. } => {
                 let advice = if state.suspects.contains_key(rollout) { suspects_advice(*rollout) } else { has_ended() };
                 (
-                    format!("--keep-going leaves them out, because {node} broke with them: {why}"),
+                    format!("--keep-going does not install them, because {node} broke with them: {why}"),
                     advice,
                     rollout.to_string(),
                 )
@@ -101,8 +101,8 @@ impl Notice {
                 )
             }
             Topic::ProblemEnded { lasted, .. } => {
-                let advice = Advice::shown_by("rollcall status", "what still needs a person");
-                (format!("it needed a person for {}", rounded(*lasted)), advice.into(), String::new())
+                let advice = Advice::shown_by("rollcall status", "the remaining concerns");
+                (format!("the concern lasted {}", rounded(*lasted)), advice.into(), String::new())
             }
             Topic::Agent { node } => {
                 let dead = state.node_named(node).filter(|node| node.session().is_none());
@@ -124,7 +124,7 @@ impl Notice {
                 (cause_of_lost_quorum(*lasted), advice.into(), String::new())
             }
             Topic::Ended(ended) => {
-                let advice = Advice::shown_by("rollcall status", "what still needs a person");
+                let advice = Advice::shown_by("rollcall status", "the remaining concerns");
                 (cause_of_end(ended, state), advice.into(), String::new())
             }
         };
@@ -221,7 +221,7 @@ fn cause_of_end(ended: &EndedConcern, state: &State) -> String {
         ended.task.as_ref().and_then(|facts| state.tasks.get(&facts.id)).filter(|task| Some(task.status) == status);
     let status = task.map(shown_status).or(status.map(|status| status.to_string()));
     let status = status.map(|status| format!("; its status is now {status}").replace('_', " "));
-    format!("it needed a person for {}{}", rounded(ended.lasted), status.unwrap_or_default())
+    format!("the concern lasted {}{}", rounded(ended.lasted), status.unwrap_or_default())
 }
 
 fn rounded(duration: Millis) -> Millis {

@@ -38,7 +38,7 @@ pub fn machine_results(state: &State, schedule: &Schedule, node: &Node) -> Vec<M
     let running = schedule.running.iter().map(|running| MachineResult {
         status: "running".to_owned(),
         rollout: running.patch.into_iter().chain(running.upgrade_ids()).find(has_step),
-        detail: "the occurrence has not ended".to_owned(),
+        detail: "the night has not ended".to_owned(),
     });
     let without_step = |status: String, detail: String| MachineResult { status, rollout: None, detail };
     let mut marks = schedule.marks.get(&node.id).into_iter().flatten();
@@ -93,7 +93,7 @@ fn detail_of(state: &State, result: &OccurrenceResult, node: &Node, mark: Machin
     let text = match mark.outcome {
         MachineOutcome::Left => match of_result().or_else(of_step).or_else(of_group) {
             Some(reason) => return reason,
-            None => "it was left, and the result does not have the reason",
+            None => "it was not updated, and the result does not have the reason",
         },
         MachineOutcome::Failed => "its step has failed, or it was not well afterwards",
         MachineOutcome::Unknown => "some of its updates are unknown",

@@ -77,7 +77,7 @@ pub(crate) fn overlaps(state: &State, name: &UserName) -> Vec<Overlap> {
     let overlaps = others.filter_map(|(other, its)| {
         let nodes = names_where(state, schedule, |node| its.spec.selects(node))?;
         let is_conflict = its.spec.patch.rules != schedule.spec.patch.rules;
-        let rules = if is_conflict { its.spec.patch.rules.description() } else { "the same".to_owned() };
+        let rules = if is_conflict { its.spec.patch.rules.in_words() } else { "the same".to_owned() };
         let text = format!("{nodes}: the schedule {other} patches there too, and installs {rules}");
         Some(Overlap { other: other.clone(), text, is_conflict })
     });

@@ -64,6 +64,22 @@ impl ProblemKey {
         [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK].contains(&check) || WITHHELD_CHECKS.contains(&check)
     }
 
+    /// Its subject, and what is wrong with that.
+    pub(crate) fn headline(&self) -> String {
+        let words = match self.check.as_str() {
+            "machines_left" => "machines are not updated",
+            "occurrence_missed" => "a night was missed",
+            "machines_overdue" => "updates are overdue",
+            "machines_out" => "updates are overdue on machines that are out",
+            "updates_held" => "held updates are overdue",
+            "schedule_needs_person" => "it can't do its work",
+            "not_recovered" => "it has not recovered",
+            "state_unsound" => "it breaks an invariant",
+            _ => return self.to_string(),
+        };
+        format!("{}: {words}", self.subject)
+    }
+
     pub(crate) fn of_degraded(group: &GroupName) -> Self {
         Self { check: DEGRADED_CHECK.to_owned(), subject: format!("group {group}") }
     }
@@ -74,6 +90,7 @@ impl ProblemKey {
     }
 }
 
+/// FORMAT: this is the label `problem` of a metric, which alert rules match.
 impl fmt::Display for ProblemKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.subject, self.check.replace('_', " "))
@@ -94,8 +111,8 @@ pub enum ProblemEvent {
 impl fmt::Display for ProblemEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Started(problem) => write!(f, "a problem has begun: {}: {}", problem.key, problem.text),
-            Self::Ended(key) => write!(f, "a problem has ended: {key}"),
+            Self::Started(problem) => write!(f, "a concern has begun: {}: {}", problem.key.headline(), problem.text),
+            Self::Ended(key) => write!(f, "a concern has ended: {}", key.headline()),
         }
     }
 }

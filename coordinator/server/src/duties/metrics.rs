@@ -173,7 +173,7 @@ fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     let mut durations = family("rollcall_rollout_duration_seconds", "How long that rollout has run, or ran");
     let mut paused = family("rollcall_rollout_paused_seconds", "How long the current pause has lasted");
     let mut waiting = family("rollcall_waiting_on", "1 for the reason why the group's active rollout doesn't move");
-    let mut blocked = family("rollcall_rollout_blocked", "1 if that rollout needs a person although it is not paused");
+    let mut blocked = family("rollcall_rollout_blocked", "1 if that rollout is a concern although it is not paused");
     let mut health = family("rollcall_node_health", "Members by their health");
     let mut down = family("rollcall_members_down", "Members that are down, except those that are out or in a turn");
     let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token");
@@ -246,7 +246,7 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
         };
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
     });
-    Family { name: "rollcall_concern", help: "1 for each thing that needs a person", values: values.collect() }
+    Family { name: "rollcall_concern", help: "1 for each concern", values: values.collect() }
 }
 
 fn of_schedules(state: &State) -> [Family; 5] {
@@ -283,22 +283,22 @@ fn of_schedules(state: &State) -> [Family; 5] {
     [
         Family {
             name: "rollcall_schedule_machines",
-            help: "The machines that lacked security updates, were unknown or needed a person after the last occurrence that has run",
+            help: "The machines that lacked security updates, were unknown or needed help after the last night that has run",
             values: machines.collect(),
         },
         Family {
             name: "rollcall_schedule_last_timestamp_seconds",
-            help: "When the schedule's last ended occurrence was due",
+            help: "When the schedule's last ended night was due",
             values: last.collect(),
         },
         Family {
             name: "rollcall_schedule_window_end_timestamp_seconds",
-            help: "When the window of the schedule's running occurrence ends",
+            help: "When the window of the schedule's running night ends",
             values: running.collect(),
         },
         Family {
             name: "rollcall_schedule_next_timestamp_seconds",
-            help: "When the schedule's next occurrence is due; absent while it is halted",
+            help: "When the schedule's next night is due; absent while it is halted",
             values: next.collect(),
         },
         Family {
@@ -312,7 +312,7 @@ fn of_schedules(state: &State) -> [Family; 5] {
 fn of_left_machines(state: &State) -> Family {
     let nodes = state.nodes().values().filter(|node| node.left_by_patch.is_some());
     let values = nodes.map(|node| (vec![("node", node.name.to_string())], 1));
-    let help = "1 from when a patch leaves the machine for later until one succeeds there";
+    let help = "1 from when a patch ends without updating the machine until one succeeds there";
     Family { name: "rollcall_node_left_for_later", help, values: values.collect() }
 }
 

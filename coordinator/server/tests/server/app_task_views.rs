@@ -143,7 +143,8 @@ async fn patch_shows_its_packages_its_machines_and_its_failure() {
         let task = v1::TaskReport { rollout_id: id.clone(), event: Some(event), ..Default::default() };
         session.report(report::Kind::Task(task)).await;
     }
-    let texts = ["1 update · restart of ssh.service · 1 left out", "the patch could not be prepared", "&lt;b&gt;404"];
+    let texts =
+        ["1 update · restart of ssh.service · 1 not installed", "the patch could not be prepared", "&lt;b&gt;404"];
     expect(peer, &view, &texts, &["<b>"]).await;
     let rows = [1, 2].map(|number| format!("machine-{}", Identity::new(number, "web.default").id));
     expect(peer, &format!("{view}&standing=failed"), &[&rows[1]], &[&rows[0]]).await;

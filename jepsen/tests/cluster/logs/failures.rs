@@ -52,7 +52,7 @@ fn status_and_logs_explain_four_failures() {
         assert_eq!(status.status.code(), Some(1));
         let screen = String::from_utf8(status.stdout).unwrap().split_whitespace().collect::<Vec<_>>().join(" ");
         let logs = format!("logs {service}.default node-{}{options}", index + 1);
-        assert_mentions(&screen, &["1 thing needs a person", last_line, &format!("`rollcall {logs}`")]);
+        assert_mentions(&screen, &["1 concern", last_line, &format!("`rollcall {logs}`")]);
         assert_mentions(&cluster.cli(&logs), &[last_line, in_log]);
     }
     let events = cluster.json("events --limit 1000").to_string();

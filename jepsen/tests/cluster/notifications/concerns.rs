@@ -34,7 +34,7 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
     cluster.add_node(&["db"]);
     cluster.roll("db", 1);
     cluster.roll("db", 2);
-    assert_mentions(&cluster.cli("status"), &["nothing needs a person", "db.default", "2 healthy", "leader"]);
+    assert_mentions(&cluster.cli("status"), &["no concerns", "db.default", "2 healthy", "leader"]);
     let (all, _) = add(&cluster, "all --kinds group_down,agent_dead,blocked", &[]);
     let (pager, _) = add(&cluster, "pager --kinds paused", &[]);
 
@@ -45,10 +45,7 @@ fn group_that_is_down_a_dead_agent_and_a_block_show_everywhere_until_they_end() 
     let last_advice = answer["concerns"][0]["advice_list"].as_array().unwrap().last().unwrap();
     assert_eq!((&last_advice["action"], code), (&json!("undo"), 1));
     let table = String::from_utf8(cluster.run(&["status"]).stdout).unwrap();
-    assert_mentions(
-        &table,
-        &["1 thing needs a person", "2 of 2 members down", "cannot reach db", "rollback db.default"],
-    );
+    assert_mentions(&table, &["1 concern", "2 of 2 members down", "cannot reach db", "rollback db.default"]);
     let (other, code) = status(&cluster, &["web"]);
     assert_eq!((&other["concerns"], other["groups"].as_array().unwrap().len(), code), (&json!([]), 1, 0));
     assert_mentions(&fails(&cluster.run(&["status", "wbe"]), 1), &["unknown_group"]);
@@ -138,7 +135,7 @@ fn degraded_group_is_a_decision_everywhere_and_its_members_stay_healthy() {
     assert_mentions(&receiver.await_requests(1)[0].body.to_string(), &words);
     let table = cluster.cli("status");
     assert_mentions(&table, &words);
-    assert_mentions(&table, &["1 thing needs a person", "decision", "1 healthy"]);
+    assert_mentions(&table, &["1 concern", "decision", "1 healthy"]);
     assert_mentions(&cluster.cli("doctor"), &words);
     eventually("the page shows it", || {
         let page = get(&cluster.peers.machines[0], "/");

@@ -19,7 +19,7 @@ const SOURCE_FORMAT: &str = "$(SITE)\t$(RELEASE)\t$(ORIGIN)\t$(DESCRIPTION)";
 /// The versions of these packages, with their priorities and sources.
 pub(super) fn policy_of<'a>(names: impl IntoIterator<Item = &'a String>) -> Result<BTreeMap<String, Listed>> {
     let policy = read(tool("apt-cache", [FRESH_STATUS, "policy", "--"]).args(names))
-        .map_err(|_| Error::Failed("apt can't read its package lists: run apt-get update".to_owned()))?;
+        .map_err(|error| Error::Failed(format!("apt can't read its package lists: {error}")))?;
     Ok(parse::policy(&policy))
 }
 

@@ -168,7 +168,7 @@ impl fmt::Display for Omission {
             Self::NotOffered => f.write_str("not offered"),
             Self::Suspect => f.write_str("suspect"),
             Self::DeadSource => f.write_str("affected by a dead source"),
-            Self::PutOff => f.write_str("put off with the restart of its service"),
+            Self::PutOff => f.write_str("its service must not restart now"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

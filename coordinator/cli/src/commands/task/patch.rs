@@ -29,7 +29,7 @@ Examples:
   rollcall patch --like r412 --min-age 24h --label env=prod
 
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`. A patch has no way
-back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is left for later,
+back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is not updated,
 is offline or has an older agent. Ctrl-C ends only the watching.")]
 pub struct PatchArgs {
     #[command(flatten)]
@@ -37,7 +37,7 @@ pub struct PatchArgs {
     /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
     #[arg(long)]
     remove_old_kernels: bool,
-    /// Leave a machine that can't take its turn for later, go on with the others, and install no suspect version
+    /// Go on with the other machines if one can't take its turn, and install no suspect version
     #[arg(long)]
     keep_going: bool,
     /// Begin no installation after a duration like 3h, or after a time like 2026-12-01T06:00:00Z
@@ -162,9 +162,9 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
     let awaited: BTreeSet<&String> = postponed(task).map(|(machine, _)| &machine.node_id).collect();
     let skipped =
         task.machines.iter().filter(|machine| machine.skipped.is_some() && !awaited.contains(&machine.node_id));
-    blocks.push(skipped_lines(page, &Vec::from_iter(skipped.cloned()), "unpatched").join("\n"));
+    blocks.push(skipped_lines(page, &Vec::from_iter(skipped.cloned()), "not updated").join("\n"));
     let reasons = postponed(task)
-        .map(|(machine, why)| (machine.node_name.as_str(), format!("left for later, unless this ends in time: {why}")));
+        .map(|(machine, why)| (machine.node_name.as_str(), format!("not updated, unless this ends in time: {why}")));
     blocks.push(machine_lines(page, reasons).join("\n"));
     if has_work {
         let warning = "A patch has no way back: Rollcall does not downgrade these packages.".to_owned();

@@ -59,7 +59,7 @@ impl View for At<GroupDetailView> {
                 ("waiting on", group.waiting_on.as_ref().map(|waiting| waiting.text()).unwrap_or_default()),
                 ("drift", drift_lines(group, page)),
                 ("out", some_of(page, &out, "\n")),
-                ("left out", group.left_out_nodes.join(" ")),
+                ("skipped", group.left_out_nodes.join(" ")),
                 ("a step takes", group.typical_step_ms.map(|ms| format!("about {}", millis(ms))).unwrap_or_default()),
                 ("revision", format!("{} (declared at {})", self.revision, group.modified_revision)),
             ],

@@ -39,7 +39,7 @@ fn plan_rows(page: &Page, plan: &PatchPlanView, services: &[String]) -> [(&'stat
     [
         ("installs", change_lines(page, plan)),
         ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),
-        ("left out", left_out_lines(page, plan)),
+        ("not updated", left_out_lines(page, plan)),
         ("unknown", Vec::from_iter(plan.dead_sources.iter().map(|source| escape_controls(source))).join("\n")),
         ("services", Vec::from_iter(services.iter().map(|line| escape_controls(line))).join("\n")),
         ("restarts", list(&plan.restarted_units)),
@@ -118,7 +118,7 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
         (!plan.removed.is_empty()).then(|| format!("{} removed", counted(plan.removed.len(), "package"))),
         (!restarts.is_empty()).then(|| format!("restart of {}", some_of(page, &restarts, ", "))),
         plan.reboot.as_ref().map(|_| "reboot".to_owned()),
-        (plan.left_out_count() > 0).then(|| format!("{} left out", counted(plan.left_out_count(), "update"))),
+        (plan.left_out_count() > 0).then(|| format!("{} not installed", counted(plan.left_out_count(), "update"))),
         (!plan.listed_units.is_empty())
             .then(|| format!("still on replaced files: {}", some_of(page, &plan.listed_units, ", "))),
         plan.reboot_left_out.as_ref().map(|why| format!("a reboot is due: {why}")),
@@ -152,7 +152,7 @@ pub fn pending_cells(pending: Option<&PendingView>) -> [String; 4] {
             (_, false, true) => format!("{count}+?"),
             (_, false, false) => count.to_string(),
         };
-        if left_out_count > 0 { format!("{known}+{left_out_count}kept") } else { known }
+        if left_out_count > 0 { format!("{known}+{left_out_count}not-updated") } else { known }
     };
     let updates =
         cell(pending.updates, false, pending.held.saturating_add(pending.phased).saturating_add(pending.blocked));

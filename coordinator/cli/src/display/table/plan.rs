@@ -26,7 +26,7 @@ impl At<PlanView> {
             ("updates", waves),
             ("downgrade", notes_text(&plan.notes, "downgrade")),
             ("forbidden hop", notes_text(&plan.notes, "forbidden_hop")),
-            ("kept", notes_text(&plan.notes, "kept")),
+            ("not updated", notes_text(&plan.notes, "kept")),
             ("takes", takes),
             ("window", window),
             ("blocked by", some_of(page, &blockers, "\n")),

@@ -1,4 +1,4 @@
-//! What needs a person, then the groups and the peers.
+//! The concerns, then the groups and the peers.
 
 use rollcall_ident::escape_controls;
 
@@ -73,13 +73,14 @@ fn heading(status: &StatusView, page: &Page) -> String {
     let tone = if status.concerns.iter().any(ConcernView::is_error) { Tone::Bad } else { Tone::Warning };
     let verdict = match status.concerns.len() {
         _ if !status.current => Tone::Bad.paint("no leader is known; without one, no rollout moves"),
-        0 if status.other_error_count > 0 => Tone::Warning.paint("no group, rollout or agent needs a person"),
-        0 if status.schedules.iter().any(has_left_work) => {
-            Tone::Warning.paint("nothing needs a person at once; a schedule has left work for one")
+        0 if status.other_error_count > 0 => {
+            Tone::Warning.paint(&format!("`rollcall doctor` finds {}", counted(status.other_error_count, "error")))
         }
-        0 => Tone::Good.paint("nothing needs a person"),
-        1 => tone.paint("1 thing needs a person"),
-        count => tone.paint(&format!("{count} things need a person")),
+        0 if status.schedules.iter().any(has_left_work) => {
+            Tone::Warning.paint("a schedule needs your help to update some machines; see below")
+        }
+        0 => Tone::Good.paint("no concerns"),
+        count => tone.paint(&counted(count, "concern")),
     };
     let name = status.cluster_name.as_deref().map(|name| format!("{}: ", escape_controls(name))).unwrap_or_default();
     let mut lines = vec![format!("{name}{verdict}")];
@@ -89,7 +90,7 @@ fn heading(status: &StatusView, page: &Page) -> String {
         lines.extend(indented(&format!("Services keep running. The rest is what peer {peer} last knew."), page));
         lines.extend(indented("→ start the peers that are unreachable, until a majority runs; if they run or are lost, see `rollcall doctor`", page));
     } else if status.concerns.is_empty() && status.other_error_count > 0 {
-        lines.extend(indented("→ `rollcall doctor` finds other errors", page));
+        lines.extend(indented("→ run it for the details; an error that lasts becomes a concern", page));
     }
     // Within the budget, an unhealthy member raises a concern only once that has lasted.
     let unwell = status.groups.iter().filter(|group| group.needs.is_none());
@@ -178,4 +179,21 @@ fn group_row(group: &GroupSummaryView) -> [Cell; 5] {
         cell(group.needs.as_deref().unwrap_or_default().replace('_', " "), Tone::Warning),
         cell(members, if has_trouble { Tone::Bad } else { Tone::Plain }),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use rollcall_proto::v1;
+
+    use super::*;
+
+    #[test]
+    fn heading_does_not_reassure_while_doctor_finds_an_error() {
+        let page = Page { width: usize::MAX, colour: false, is_terminal: false, is_wide: false };
+        let mut status = StatusView::of(v1::View { current: true, ..v1::View::default() }, v1::Overview::default());
+        assert!(heading(&status, &page).contains("no concerns"));
+        status.other_error_count = 2;
+        let text = heading(&status, &page);
+        assert!(text.contains("`rollcall doctor` finds 2 errors") && !text.contains("no concerns"), "{text}");
+    }
 }

@@ -54,7 +54,7 @@ fn job_note(step: &StepView) -> Option<String> {
 /// The clauses for what a patch leaves on a machine.
 fn left_undone(plan: &PatchPlanView) -> String {
     let clauses = [
-        (plan.left_out_count() > 0).then(|| format!("; {} left out", plan.left_out_count())),
+        (plan.left_out_count() > 0).then(|| format!("; {} not installed", plan.left_out_count())),
         (!plan.listed_units.is_empty())
             .then(|| format!("; {} on replaced files", counted(plan.listed_units.len(), "unit"))),
         plan.reboot_left_out.as_ref().map(|_| "; a reboot is due".to_owned()),

@@ -139,10 +139,13 @@ pub fn task_summary(page: &Page, rollout: &RolloutView) -> String {
 
 fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
     let (done, undone) = match kind {
-        "patch" => ("patched", "unpatched"),
+        "patch" => ("patched", "not updated"),
         "drain" => ("drained", "not drained"),
         _ => ("done", "not run"),
     };
+    if let Some(why) = step.left_detail().filter(|_| step.phase == "skipped") {
+        return format!("not updated, because {why}");
+    }
     let exit = step.exit_code().map(|code| format!("exit code {code}"));
     let unit_problem = step.machine.as_ref().and_then(|machine| machine.unit_problem.clone());
     let (result, detail) = match step.phase.as_str() {
@@ -154,7 +157,6 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
             let exit = exit.filter(|_| step.exit_code() != Some(0));
             ("failed", exit.or_else(|| step.failure.as_ref().map(|failure| failure.reason.replace('_', " "))))
         }
-        "skipped" if step.left_detail().is_some() => ("left for later", step.left_detail().map(str::to_owned)),
         "skipped" if step.failure.is_some() => ("skipped after a failure", exit),
         "skipped" => (undone, step.skipped.as_deref().map(skip_reason)),
         "queued" => (undone, Some("queued".to_owned())),

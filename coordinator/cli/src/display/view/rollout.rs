@@ -218,8 +218,7 @@ impl RolloutView {
     /// `2 of 6 done`.
     pub fn progress(&self) -> String {
         let word = if self.is_going_back() { "back" } else { "done" };
-        let left =
-            if self.left_count() > 0 { format!(", {} left for later", self.left_count()) } else { String::new() };
+        let left = if self.left_count() > 0 { format!(", {} not updated", self.left_count()) } else { String::new() };
         format!("{} of {} {word}{left}", self.done_count(), self.step_count())
     }
 

@@ -157,20 +157,20 @@ impl StepView {
         self.machine.as_ref()?.left_detail.as_deref()
     }
 
-    /// Why it was left out, in words.
+    /// Why it was skipped. It follows that word.
     pub fn skipped_text(&self) -> Option<String> {
         Some(match self.skipped.as_deref()? {
-            "operator" => "left out by an operator".to_owned(),
-            "offline" => "left out: it had departed".to_owned(),
+            "operator" => "by an operator".to_owned(),
+            "offline" => "it had departed".to_owned(),
             "out" => "its node is out".to_owned(),
-            "left" => "left out: no member any more".to_owned(),
-            "left_for_later" => format!("left for later: {}", self.left_detail().unwrap_or_default()),
-            "kept" => "keeps its release; see `rollcall explain`".to_owned(),
-            "unmanaged" => "left out: its node is not managed".to_owned(),
-            "agent_too_old" => "left out: its agent is too old".to_owned(),
+            "left" => "it is no member any more".to_owned(),
+            "left_for_later" => format!("not updated, because {}", self.left_detail().unwrap_or_default()),
+            "kept" => "not updated; see `rollcall explain`".to_owned(),
+            "unmanaged" => "its node is not managed".to_owned(),
+            "agent_too_old" => "its agent is too old".to_owned(),
             "not_begun" => "had not begun".to_owned(),
             "nothing_before" => "ran nothing before".to_owned(),
-            other => format!("left out: {}", other.replace('_', " ")),
+            other => other.replace('_', " "),
         })
     }
 

@@ -316,7 +316,7 @@ async fn outcome_of(rollout: &RolloutView, app: &App) -> Outcome {
         }
         for step in rollout.steps.iter().filter(|step| step.skipped.as_deref() == Some("kept")) {
             let advice = format!("`rollcall explain {}` says why, and how to move it", rollout.group);
-            app.output.note(&format!("warning: {} was skipped and keeps its release; {advice}", step.node_name));
+            app.output.note(&format!("warning: {} was not updated; {advice}", step.node_name));
         }
         return Ok(Exit::Done);
     }

@@ -52,7 +52,7 @@ pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
     let (id, names) = (&rollout.rollout_id, some_of(page, &missed, ", "));
     if rollout.left_count() > 0 {
         return Err(Failure::Failed(format!(
-            "{id} has left {names} for later\n  `rollcall rollout status {id}` says why"
+            "{id} has not updated {names}\n  `rollcall rollout status {id}` says why"
         )));
     }
     Err(Failure::Failed(format!("{id} has missed {names}\n  nothing repeats it later; start it again with --nodes")))

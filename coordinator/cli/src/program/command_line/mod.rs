@@ -90,7 +90,7 @@ Examples:
     /// Manage change freezes, which block updates for a period
     #[command(subcommand)]
     Freeze(freeze::FreezeCommand),
-    /// Send a webhook or a Slack message when a rollout needs a person
+    /// Send a webhook or a Slack message for each concern
     #[command(subcommand)]
     Notify(notify::NotifyCommand),
     /// Connect Alertmanager, so that turns are silenced and alerts hold or fail rollouts

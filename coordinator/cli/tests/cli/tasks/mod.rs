@@ -121,7 +121,7 @@ fn missed_machines_decide_the_exit_code() {
         ("operator", 0, 1),
         ("left", 0, 1),
     ] {
-        for (job, expected, verdict) in [(&patch, of_patch, "m1: unpatched"), (&run, of_run, "m1: not run")] {
+        for (job, expected, verdict) in [(&patch, of_patch, "m1: not updated"), (&run, of_run, "m1: not run")] {
             let fake =
                 cluster(Vec::new(), vec![task(job.clone(), RolloutStatus::Succeeded, vec![skipped_step("m1", why)])]);
             let text = stdout(&exits(&fake, "rollout status r42 --watch", expected));

@@ -28,7 +28,11 @@ fn nodes_show_what_is_pending_and_never_count_unknown_updates_as_zero() {
         (counted(3, 2), "12 3+? 0 3h", "(3 security, 2 unclassified)"),
         (new_kernel, "unknown unknown reboot never", "were never refreshed a reboot: a new kernel"),
         (PendingUpdates { lists_refreshed_at: None, ..counted(3, 0) }, "≥12 ≥3 0 never", "at least 12 updates"),
-        (PendingUpdates { held: 2, left_out_security: 1, ..counted(0, 0) }, "12+2kept 0+1kept", "2 held (1 security)"),
+        (
+            PendingUpdates { held: 2, left_out_security: 1, ..counted(0, 0) },
+            "12+2not-updated 0+1not-updated",
+            "2 held (1 security)",
+        ),
         (blind, "? ? ? ?", "unknown: apt fails"),
     ] {
         let fake = Fake::start();

@@ -54,7 +54,7 @@ pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
                 Severity::Error,
                 of_schedule(name),
                 text,
-                advice.or(Advice::wait("the next occurrence ends this too")),
+                advice.or(Advice::wait("the next night ends this too")),
             );
         }
     }
@@ -68,10 +68,10 @@ pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
         let groups = schedule.group_left_counts.keys().filter_map(|group| state.groups.get(group));
         let groups = groups
             .filter(|group| times_group_left(state, schedule, &group.name) >= 2 && schedule.upgrades(state, group));
-        let groups = few(groups.map(|group| group.name.as_str())).map(|groups| format!("the upgrade of {groups}"));
+        let groups = few(groups.map(|group| group.name.as_str())).map(|groups| format!("all members of {groups}"));
         let left = Vec::from_iter(nodes.flatten().into_iter().chain(groups)).join(", and ");
         if !left.is_empty() {
-            let text = format!("two or more occurrences in a row have left {left}");
+            let text = format!("two or more nights in a row have not updated {left}");
             let first = schedule.machines_in(state).find(|node| node.hold.is_none() && is_left(node));
             let remedy = first
                 .and_then(|node| Some(remedy(state, name, node, &schedule.remainders_of(node.id).first()?.reason)));

@@ -111,7 +111,7 @@ pub(super) fn freeze_advice(freeze: FreezeId, until: Option<WallTime>) -> Advice
 /// What to do about a member that can't be drained, or lacks its hooks.
 pub(super) fn make_drainable(state: &State, on: &WaitingOn) -> AdviceList {
     let WaitingOn::HooksMissing { node, .. } = on else {
-        return Advice::manual("remove the cause, for example by adding a replica").into();
+        return Advice::manual("remove that cause on the service").into();
     };
     if state.node_named(node).is_some_and(|node| node.knows(Feature::DrainFacts)) {
         Advice::wait("wait until its agent has fetched that release")
@@ -206,8 +206,8 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             .or(skip(node)),
         WaitingOn::Patch(own) => match own.node() {
             Some(node) => Advice::manual(format!("remove that cause on {node}; the upgrade tries again by itself"))
-                .or(Advice::wait("at the end of its window, the schedule leaves the member for later")),
-            None => wait("wait for the next occurrence of the schedule"),
+                .or(Advice::wait("at the end of its window, the schedule goes on without this member")),
+            None => wait("wait for the schedule's next night"),
         },
         WaitingOn::HookSwap { node } => {
             AdviceList::from(Advice::manual(format!("let the other work on {node} end, or release its hold")))

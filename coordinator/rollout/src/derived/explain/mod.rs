@@ -211,7 +211,7 @@ impl Chain<'_> {
                     (_, Some(names)) => format!("its target is {target}, which has not reached {names}"),
                     (None, None) => format!("it runs its target, {target}"),
                     (Some(names), None) => {
-                        format!("it runs its target, {target}, except for the members left out: {names}")
+                        format!("it runs its target, {target}, except for the skipped members: {names}")
                     }
                 };
                 let since = self.last_end(&group.name).unwrap_or(now);
@@ -375,7 +375,7 @@ impl Chain<'_> {
                 with_detail(text, last_line.filter(|line| !reason.ends_with(line)).as_ref())
             }
             (WaitingOn::Ended, phase) => match step.skipped {
-                Some(cause) => format!("it was left out of {}: {cause}", rollout.id),
+                Some(cause) => format!("it was skipped in {}: {cause}", rollout.id),
                 None => format!("its step in {} has {phase}", rollout.id),
             },
             (WaitingOn::StepRuns { .. }, phase) => format!("its step to {} is {phase}", rollout.target_of(step)),

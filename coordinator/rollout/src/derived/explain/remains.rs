@@ -47,7 +47,8 @@ fn dead_sources_in_words(state: &State, task: &Task) -> Vec<String> {
 pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
     let mut clauses = Vec::new();
     if task.ends_by_itself() && !task.is_active() {
-        let reason_of = |step: &Step| Some(format!("{}: {}", state.name_of(step.node), step.left_reason()?));
+        let reason_of =
+            |step: &Step| Some(format!("{}: not updated, because {}", state.name_of(step.node), step.left_reason()?));
         clauses.extend(task.steps.values().filter_map(reason_of).take(MAX_DESCRIBED));
         clauses.extend(dead_sources_in_words(state, task));
     }
@@ -95,7 +96,7 @@ impl Chain<'_> {
     }
 
     fn left_step(&mut self, kind: &str, id: RolloutId, step: &Step, depth: u32) {
-        let text = format!("{kind} {id} has left it for later: {}", step.left_reason().unwrap_or_default());
+        let text = format!("{kind} {id} has not updated it, because {}", step.left_reason().unwrap_or_default());
         let subject = format!("node {}", self.state.name_of(step.node));
         self.link(
             depth,

@@ -16,8 +16,8 @@ impl Notice {
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
             Topic::Outage(facts) => return format!("{} {}", self.group_names(), facts.loss()),
-            Topic::Problem(problem) => return problem.key.to_string(),
-            Topic::ProblemEnded { problem, .. } => return format!("a problem has ended: {problem}"),
+            Topic::Problem(problem) => return problem.key.headline(),
+            Topic::ProblemEnded { problem, .. } => return format!("a concern has ended: {}", problem.headline()),
             Topic::Suspects { rollout, versions, .. } => {
                 return format!("{rollout} has suspect versions: {versions}");
             }
@@ -29,7 +29,7 @@ impl Notice {
         };
         let what = match (self.kind, status) {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => "needs a promotion",
-            (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for a person to allow its next step",
+            (NoticeKind::NeedsApproval, status) if status.is_moving() => "waits for you to allow its next step",
             (NoticeKind::NeedsApproval, _) => "needs an approval",
             (NoticeKind::Paused, _) => "is paused",
             (NoticeKind::Stalled, _) => "has stalled",
@@ -65,12 +65,12 @@ impl Notice {
                 | ConcernKind::StillDrained,
                 Ending::Removed,
             ) => format!("{node} was removed"),
-            (ConcernKind::GroupDrained, _) => format!("the drains in {group} no longer need a person"),
+            (ConcernKind::GroupDrained, _) => format!("the drains in {group} are no longer a concern"),
             (ConcernKind::SuspectVersions, _) => format!("{rollout} no longer has suspect versions"),
             (ConcernKind::Stalled, _) => format!("{rollout} is no longer stalled"),
-            (ConcernKind::Problem, _) => "a problem has ended".to_owned(),
+            (ConcernKind::Problem, _) => "a concern has ended".to_owned(),
             (ConcernKind::DrainMismatch | ConcernKind::StillDrained, _) => {
-                format!("the drain of {node} no longer needs a person")
+                format!("the drain of {node} is no longer a concern")
             }
             (ConcernKind::MissedWork, _) => format!("the return of {node} is no longer blocked"),
             (ConcernKind::AgentDead | ConcernKind::StuckLock, Ending::TakenOut) => format!("{node} was taken out"),
@@ -81,7 +81,7 @@ impl Notice {
             (ConcernKind::Blocked, _) => format!("{rollout} is no longer blocked"),
             (ConcernKind::Approval, _) => format!("{rollout} no longer needs an approval"),
             (ConcernKind::Promotion, _) => format!("{rollout} no longer needs a promotion"),
-            (ConcernKind::Next, _) => format!("{rollout} no longer waits for a person"),
+            (ConcernKind::Next, _) => format!("{rollout} no longer waits for you"),
         }
     }
 

@@ -118,8 +118,8 @@ pub enum ScheduleRejection {
         "the schedule {0} has stopped; `rollcall schedule list {0}` says why, and `rollcall schedule set` takes it over"
     )]
     ScheduleHalted(UserName),
-    #[error("the occurrence has changed since its machines were asked")]
+    #[error("the night has changed since its machines were asked")]
     OccurrenceChanged,
-    #[error("its upgrade brings more than newer versions, so a person must run `rollcall upgrade {0}`")]
+    #[error("its upgrade brings more than newer versions, so you must run `rollcall upgrade {0}`")]
     UpgradeNeedsPerson(GroupName),
 }

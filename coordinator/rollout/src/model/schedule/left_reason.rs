@@ -50,6 +50,13 @@ pub enum LeftReason {
     InterruptedJobs(Vec<String>),
 }
 
+impl LeftReason {
+    /// What to say of a machine that is unfinished for this reason. A step may have failed after its installation.
+    pub(super) fn as_verdict(&self) -> String {
+        if *self == Self::Failed { self.to_string() } else { format!("not updated, because {self}") }
+    }
+}
+
 impl fmt::Display for LeftReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

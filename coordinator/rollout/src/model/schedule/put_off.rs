@@ -37,16 +37,16 @@ impl PutOff {
         self.is_reboot_due || !self.units.is_empty()
     }
 
-    /// The largest thing that waits, as the subject of a sentence.
-    pub(super) fn work(&self) -> String {
+    /// The largest thing that is not done, as a clause about the machine.
+    pub(super) fn undone_work(&self) -> String {
         let listed = |names: &[String]| {
             let more = if names.len() > MAX_IN_SENTENCE { " and more" } else { "" };
             format!("{}{more}", names[..names.len().min(MAX_IN_SENTENCE)].join(", "))
         };
         match (self.is_reboot_due, &self.units[..]) {
-            (true, _) => "its reboot".to_owned(),
-            (false, []) => format!("the update of {}", listed(&self.packages)),
-            (false, units) => format!("the restart of {}", listed(units)),
+            (true, _) => "not rebooted".to_owned(),
+            (false, []) => format!("{} not updated", listed(&self.packages)),
+            (false, units) => format!("{} not restarted", listed(units)),
         }
     }
 }

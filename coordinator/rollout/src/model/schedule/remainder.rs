@@ -224,7 +224,8 @@ impl fmt::Display for Remainder {
                 self.updates_in_words()
             ),
             RemainderKind::PutOff | RemainderKind::Unfinished | RemainderKind::Remark => match reason {
-                LeftReason::PutOff(put_off) => write!(f, "{} is put off, because {reason}", put_off.work()),
+                LeftReason::PutOff(put_off) => write!(f, "{}, because {reason}", put_off.undone_work()),
+                _ if *kind == RemainderKind::Unfinished => f.write_str(&reason.as_verdict()),
                 _ => reason.fmt(f),
             },
         }
@@ -248,10 +249,10 @@ impl Remainders {
     pub(super) fn lead(&self) -> Option<String> {
         let machines = |count: u32| if count == 1 { "1 machine".to_owned() } else { format!("{count} machines") };
         let clauses = [
-            ("needs a person for", self.needing_person_count),
-            ("has left security updates on", self.lacking_count),
+            ("needs your help with", self.needing_person_count),
+            ("has not installed security updates on", self.lacking_count),
             ("can't tell what is pending on", self.unknown_count),
-            ("has put off a reboot or a restart on", self.put_off_count),
+            ("has not done a due reboot or restart on", self.put_off_count),
         ];
         let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
         let clauses: Vec<String> = clauses.map(|(words, count)| format!("{words} {}", machines(count))).collect();

@@ -1,7 +1,7 @@
 //! What an occurrence has done, and what remains.
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, NodeName, RolloutId, StableSort as _, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeName, RolloutId, StableSort as _, WallTime};
 
 use super::{GroupOutcome, GroupPart, LeftReason, Occurrence, Remainders, SharedRemainder};
 use crate::model::answer::{NameList, Reason};
@@ -10,6 +10,9 @@ use crate::model::policy::in_words;
 
 /// BOUND: the machines, and the groups, whose reasons a message has.
 const MAX_DESCRIBED: usize = 5;
+
+/// A leader records the end of a window within this time.
+const PROMPT_RECORD: Millis = Millis::from_secs(10);
 
 /// How an occurrence has ended. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
@@ -210,8 +213,15 @@ impl OccurrenceResult {
         let Self { patched_count, machine_count, left_count, .. } = *self;
         let due = in_words(self.occurrence.opens_at);
         let machines = if machine_count == 1 { "1 machine".to_owned() } else { format!("{machine_count} machines") };
-        let left = if left_count == 0 { String::new() } else { format!(", and left {left_count}") };
-        let work = format!("has patched {patched_count} of {machines}{left}");
+        let work = match (patched_count, left_count) {
+            (0, 0) if self.outcome == OccurrenceOutcome::Incomplete => {
+                format!("has found nothing that it can install on {machines}")
+            }
+            (0, 0) => "has patched no machine".to_owned(),
+            (0, _) => format!("has not updated {left_count} of {machines}"),
+            (_, 0) => format!("has patched {patched_count} of {machines}"),
+            (_, _) => format!("has patched {patched_count} of {machines}, and has not updated {left_count}"),
+        };
         match self.outcome {
             OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete if machine_count == 0 => {
                 "had no machine to patch".to_owned()
@@ -235,9 +245,9 @@ impl OccurrenceResult {
                 Some(by) => format!("{work}; its patch was stopped by {}", by.0),
                 None => format!("{work}; its patch was stopped"),
             },
-            OccurrenceOutcome::Missed => format!("has missed its occurrence of {due}"),
-            OccurrenceOutcome::Frozen => format!("has skipped its occurrence of {due} for a freeze"),
-            OccurrenceOutcome::Halted => format!("has skipped its occurrence of {due}, because it had stopped"),
+            OccurrenceOutcome::Missed => format!("has missed the night of {due}"),
+            OccurrenceOutcome::Frozen => format!("has skipped the night of {due} for a freeze"),
+            OccurrenceOutcome::Halted => format!("has skipped the night of {due}, because it had stopped"),
         }
     }
 
@@ -254,10 +264,16 @@ impl OccurrenceResult {
         let known = self.remainders.listed.iter().filter(|shared| !shared.remainder.is_new);
         match known.map(|shared| shared.nodes.len() + shared.more_node_count as usize).sum() {
             0_usize => {}
-            1 => clauses.push("1 earlier finding is unchanged".to_owned()),
-            count => clauses.push(format!("{count} earlier findings are unchanged")),
+            1 => clauses.push("1 note from an earlier night still holds".to_owned()),
+            count => clauses.push(format!("{count} notes from earlier nights still hold")),
         }
         clauses
+    }
+
+    /// A cluster that works on an occurrence records the miss as soon as the window ends.
+    fn was_noticed_late(&self) -> bool {
+        self.outcome == OccurrenceOutcome::Missed
+            && self.ended_at.0.saturating_sub(self.occurrence.until.0) > PROMPT_RECORD.0
     }
 
     fn clauses(&self, is_wanted: impl Fn(&SharedRemainder) -> bool) -> Vec<String> {
@@ -270,13 +286,18 @@ impl OccurrenceResult {
         {
             clauses.push(match self.occurrence.problem.as_str() {
                 "" if self.occurrence.is_cut_short => "it has ended early, before its patch".to_owned(),
-                "" => "no leader has started its patch in time".to_owned(),
+                "" if self.was_noticed_late() => format!(
+                    "the cluster got to it only at {}, after its window: the peers had no leader, the night before \
+                     still ran, or the clock has jumped",
+                    in_words(self.ended_at)
+                ),
+                "" => "its window has ended before the machines had planned their patch".to_owned(),
                 problem => format!("its patch could not start: {problem}"),
             });
         }
         clauses.extend(troubles.iter().map(ToString::to_string));
         if self.remainders.more_count > 0 {
-            clauses.push(format!("{} more findings are not listed", self.remainders.more_count));
+            clauses.push(format!("{} more notes are not listed", self.remainders.more_count));
         }
         if !self.with_security_updates.named().is_empty() {
             clauses.push(format!("security updates are pending on {}", self.with_security_updates));
@@ -294,13 +315,15 @@ impl OccurrenceResult {
         clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
         // A result of feature level 9 has no remainders.
         if self.remainders.listed.is_empty() {
-            clauses.extend(self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason)));
+            clauses.extend(
+                self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason.as_verdict())),
+            );
             if self.left_count as usize > MAX_DESCRIBED {
-                clauses.push(format!("{} more were left", self.left_count as usize - MAX_DESCRIBED));
+                clauses.push(format!("{} more were not updated", self.left_count as usize - MAX_DESCRIBED));
             }
         }
         if !self.suspect_versions.is_empty() {
-            clauses.push(format!("suspect versions are left out: {}", self.suspect_versions));
+            clauses.push(format!("not updated, because these versions are suspect: {}", self.suspect_versions));
         }
         if !self.with_dead_source.named().is_empty() {
             clauses.push(format!("a source could not be read on {}", self.with_dead_source));
@@ -312,7 +335,7 @@ impl OccurrenceResult {
         clauses.extend(remarks.iter().map(ToString::to_string));
         if self.announces_guards {
             clauses.push(
-                "from now on, agents from version 0.7 put a restart or a reboot off if something would not come back, \
+                "from now on, agents from version 0.7 do not restart or reboot what would not come back, \
                  unless the schedule's `--accept` names that risk"
                     .to_owned(),
             );

@@ -185,9 +185,11 @@ impl fmt::Display for GroupPart {
             (None, GroupOutcome::UpToDate) => f.write_str("is up to date"),
             (None, GroupOutcome::Incomplete) => f.write_str("has members that keep another release"),
             (None, _) => match self.other_rollout {
-                Some(other) => write!(f, "was left, because its rollout {other} has not ended"),
-                None if verdict.why.is_empty() => f.write_str("was left, because the time was over before its plan"),
-                None => f.write_str("was left"),
+                Some(other) => write!(f, "was not updated, because its rollout {other} has not ended"),
+                None if verdict.why.is_empty() => {
+                    f.write_str("was not updated, because the time was over before its plan")
+                }
+                None => f.write_str("was not updated"),
             },
         }?;
         if let Some(by) = &self.halted_by {

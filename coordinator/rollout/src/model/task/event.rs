@@ -154,9 +154,9 @@ impl fmt::Display for TaskEvent {
                 StepChange::Failed(StepFailure { phase, reason, detail, .. }) => {
                     write!(f, "{name} failed while {}: {reason}: {detail}", kind.word_for(*phase))
                 }
-                StepChange::Skipped(cause) => write!(f, "{name} left out of {rollout}: {cause}"),
+                StepChange::Skipped(cause) => write!(f, "{name} skipped in {rollout}: {cause}"),
                 StepChange::SetBack(why) => write!(f, "{name} is queued last: {why}"),
-                StepChange::Left(on) => write!(f, "{name} is left for later, waiting on {on}"),
+                StepChange::Left(on) => write!(f, "{name} is not updated, because it waited on {on}"),
                 StepChange::Revoked(fence) => write!(f, "the token of {name} with fence {fence} was revoked"),
             },
         }

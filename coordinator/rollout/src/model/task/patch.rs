@@ -187,7 +187,34 @@ impl PendingUpdates {
 }
 
 impl PatchRules {
-    /// The rules in words.
+    /// It completes a sentence that begins with "it installs".
+    #[must_use]
+    pub fn in_words(&self) -> String {
+        let listed = |names: &[String]| Vec::from_iter(names.iter().map(|name| quoted(name))).join(" ");
+        let mut updates = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
+        if !self.excluded.is_empty() {
+            updates += &format!(" except {}", listed(&self.excluded));
+        }
+        let mut clauses = vec![updates];
+        clauses.extend(self.removes_old_kernels.then(|| "removes old kernels".to_owned()));
+        if !self.not_restarted.is_empty() {
+            clauses.push(format!("does not restart {}", listed(&self.not_restarted)));
+        }
+        if !self.accepted_risks.is_empty() {
+            clauses.push(format!("accepts the risk of {}", self.accepted_risks.join(" ")));
+        }
+        if self.reboot != RebootRule::IfNeeded {
+            clauses.push(format!("{} reboots", self.reboot));
+        }
+        match clauses.split_last() {
+            Some((last, others)) if !others.is_empty() => format!("{}, and {last}", others.join(", ")),
+            _ => clauses.concat(),
+        }
+    }
+
+    /// The rules as a list, for the title of a patch.
+    ///
+    /// FORMAT: events store this text.
     #[must_use]
     pub fn description(&self) -> String {
         let mut text = if self.is_security_only { "security updates" } else { "all updates" }.to_owned();
@@ -227,5 +254,20 @@ impl PatchPlan {
             && self.groups.is_empty()
             && self.restarted_units.is_empty()
             && self.reboot.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_complete_a_sentence() {
+        let usual = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
+        assert_eq!(usual.in_words(), "all updates, and removes old kernels");
+        let strict =
+            PatchRules { is_security_only: true, excluded: vec!["vim".to_owned()], reboot: RebootRule::Never, ..usual };
+        assert_eq!(strict.in_words(), "security updates except vim, removes old kernels, and never reboots");
+        assert_eq!(PatchRules::default().in_words(), "all updates");
     }
 }

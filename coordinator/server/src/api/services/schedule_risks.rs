@@ -53,6 +53,6 @@ fn in_words(PutOff { risk, cause, remedy, units, .. }: &PutOff, schedule: &Sched
     if schedule.spec.patch.rules.accepted_risks.contains(risk) {
         return format!("{cause}; the schedule accepts that");
     }
-    let work = if units.is_empty() { "the reboot" } else { "its updates, its restart and the reboot" };
-    format!("{cause}, so a night puts off {work}; {remedy}, or pass `--accept {risk}`")
+    let work = if units.is_empty() { "reboot the machine" } else { "update or restart it, or reboot the machine" };
+    format!("{cause}, so a night does not {work}; {remedy}, or pass `--accept {risk}`")
 }

@@ -124,7 +124,7 @@ fn keep_going_order(state: &State, node: &Node, start: &StartTask) -> KeepGoingO
 
 /// One warning for each patch whose suspect versions the plan has.
 fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan, keeps_going: bool) -> Vec<String> {
-    let verdict = if keeps_going { "this patch does not install them" } else { "--keep-going would leave them out" };
+    let verdict = if keeps_going { "this patch does not install them" } else { "--keep-going would not install them" };
     let records = state.suspects_for(node);
     records
         .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))

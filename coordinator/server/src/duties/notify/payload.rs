@@ -134,7 +134,7 @@ impl Payload {
                 paragraphs.extend(result.news().iter().map(|clause| format!("- {}", for_json(clause))));
                 paragraphs.extend(result.remainders.news().filter_map(all_updates_in_words));
             }
-            None => paragraphs.extend((!cause.is_empty()).then(|| format!("Cause: {}", for_json(cause)))),
+            None => paragraphs.extend((!cause.is_empty()).then(|| format!("Details: {}", for_json(cause)))),
         }
         paragraphs.push(format!("Next: {}", for_json(&advice.to_string())));
         paragraphs.extend(self.url.as_ref().map(|url| format!("Page: {url}")));
@@ -161,12 +161,12 @@ impl Payload {
         let Message { summary, cause, advice } = &self.message;
         let [summary, cause, advice] = [summary, cause, &advice.to_string()].map(|text| for_slack(text));
         let name = self.cluster_name.as_ref().map(|name| format!(" ({})", for_slack(name))).unwrap_or_default();
-        let cause = if cause.is_empty() { String::new() } else { format!("\nCause: {cause}") };
+        let details = if cause.is_empty() { String::new() } else { format!("\nDetails: {cause}") };
         // The page's URL has no character that Slack needs escaped.
         let link = self.url.as_ref().map(|url| format!("\nPage: {url}")).unwrap_or_default();
         // Without `mrkdwn`, users' text can't change the formatting either.
         json!({
-            "text": format!("Rollcall{name}: {summary}{cause}\nNext: {advice}{link}"),
+            "text": format!("Rollcall{name}: {summary}{details}\nNext: {advice}{link}"),
             "mrkdwn": false,
             "unfurl_links": false,
             "unfurl_media": false,

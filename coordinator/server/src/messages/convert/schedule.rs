@@ -39,7 +39,7 @@ pub fn parse_spec(spec: Option<v1::ScheduleSpec>) -> Result<ScheduleSpec, FieldE
     let default_rules = PatchRules { removes_old_kernels: true, ..PatchRules::default() };
     let patch = patch.map_or(Ok(PatchJob { rules: default_rules, ..PatchJob::default() }), parse_patch_job)?;
     if !patch.sets.is_empty() {
-        return Err(FieldError::new("patch.sets", "must be empty, because each occurrence chooses its versions"));
+        return Err(FieldError::new("patch.sets", "must be empty, because each night chooses its versions"));
     }
     Ok(ScheduleSpec {
         window: window(given.ok_or_else(|| missing("window"))?)?,
@@ -107,7 +107,7 @@ pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision
         machines: machines.iter().take(MAX_MACHINES).map(|node| node.name.to_string()).collect(),
         machine_count: u32::try_from(machines.len()).unwrap_or(u32::MAX),
         groups: groups.into_iter().map(ToString::to_string).collect(),
-        installs: schedule.spec.patch.rules.description(),
+        installs: schedule.spec.patch.rules.in_words(),
         effects: schedule_effects(state, schedule),
         ..v1::PreviewScheduleResponse::default()
     }

@@ -88,7 +88,7 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
         "/",
         &[
             VIEW,
-            "incomplete</span> It needs a person for 1 machine; it has patched 1 of 2 machines",
+            "incomplete</span> It needs your help with 1 machine; it has patched 1 of 2 machines",
             "Next</dt><dd><time",
         ],
         &[],
@@ -97,7 +97,10 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
 
     let (_, page) = get(peer, VIEW).await;
     let statuses = page.split("tabindex=\"-1\" aria-label=\"").skip(1).filter_map(|rest| rest.split('"').next());
-    assert_eq!(Vec::from_iter(statuses), ["complete", "incomplete", "not covered", "left", "changed", "changed"]);
+    assert_eq!(
+        Vec::from_iter(statuses),
+        ["complete", "incomplete", "not covered", "not updated", "changed", "changed"]
+    );
     let cells = page.split("<a class=\"cell").skip(1).filter_map(|rest| rest.split('"').nth(2));
     let links: Vec<String> = cells.map(|href| href.trim_start_matches('.').replace("&amp;", "&")).collect();
 

@@ -10,7 +10,7 @@ use crate::display::output::{WIDEST, wrap};
 
 /// The commands of `--help`, which fits a screen of 80 by 24. Their own descriptions are too long for that.
 const EVERYDAY: [(&str, &str); 15] = [
-    ("status", "Show what needs a person, and the state of each group"),
+    ("status", "Show the concerns, and the state of each group"),
     ("explain", "Say what a group, a rollout or a node waits for, and what helps"),
     ("logs", "Read the log of a service, a hook or a run"),
     ("discover", "Find the services on the machines"),

@@ -212,7 +212,7 @@ causes! {
     115 NothingToLetGo { node: NodeName } => "node {node} runs no unhealthy service that waits for other members";
 
     // Downgrades
-    116 MembersKept { nodes: NameList } => "kept on another release: {nodes}";
+    116 MembersKept { nodes: NameList } => "not updated, because they must keep their release: {nodes}";
 
     // System packages
     117 NeighbourChecked { group: GroupName } => "{group} to pass a health check after the change of packages";
@@ -275,7 +275,7 @@ causes! {
     149 NotSoakedAgain => "it was stopped or restarted, and has not soaked again within healthy_deadline";
 
     // Patches that keep going
-    150 MachinesLeft { nodes: NameList } => "left for later: {nodes}";
+    150 MachinesLeft { nodes: NameList } => "not updated: {nodes}";
     151 NoProgress { limit: Millis } => "its turn made no progress for {limit} while others waited";
     152 TurnNotReady => "its turn had not begun to install when the time was over";
     153 TryFailed => "it could not begin";
@@ -294,7 +294,7 @@ causes! {
     165 NotSelected => "the schedule does not select it, or its group has opted out";
     166 OneWayHop => "it would take a one-way hop";
     167 UpgradePaused => "the upgrade was paused";
-    168 CatchUpDeferred => "its catch-up waits for an occurrence of a schedule";
+    168 CatchUpDeferred => "its catch-up waits for a schedule's night";
     169 MovesOtherGroup { group: GroupName } => "its plan also upgrades {group}, which has opted out, follows another group or is not covered";
     170 UpgradedMemberUnwell { node: NodeName } => "{node} runs these versions, and is not healthy";
     171 FailedInOtherGroup { group: GroupName } => "the upgrade of {group} to the same version has failed or was aborted";

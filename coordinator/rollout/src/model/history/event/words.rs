@@ -99,7 +99,7 @@ impl fmt::Display for Event {
             Self::FreezeLifted { freeze } => write!(f, "freeze {freeze} lifted"),
             Self::ReleaseQuarantined { release, why } => write!(f, "{release} quarantined: {why}"),
             Self::QuarantineLifted { release } => write!(f, "{release} is out of quarantine"),
-            Self::StepSkipped { rollout, name, cause, .. } => write!(f, "{name} left out of {rollout}: {cause}"),
+            Self::StepSkipped { rollout, name, cause, .. } => write!(f, "{name} skipped in {rollout}: {cause}"),
             Self::StepForced { name, timeout, .. } => {
                 write!(f, "{name} continues without waiting for the hook: {timeout}")
             }

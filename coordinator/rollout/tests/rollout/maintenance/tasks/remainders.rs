@@ -140,7 +140,7 @@ fn schedule_of_level_9_gets_the_guards_and_says_so_once() {
     fleet.world.raise_level();
     assert!(puts_off_risks(&fleet));
     fleet.expect(
-        "clock 1d; schedule no-work; ? queue ops => [finished]; ? schedule last => put a restart or a reboot off",
+        "clock 1d; schedule no-work; ? queue ops => [finished]; ? schedule last => do not restart or reboot what",
     );
     fleet.expect("clock 1d; schedule no-work; ? queue ops => [finished]");
 }
