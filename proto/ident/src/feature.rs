@@ -281,6 +281,8 @@ features! {
         UngroupedParallel,
         /// A schedule puts a restart or a reboot off if something would not come back.
         MachineGuards,
+        /// A group remembers the releases that were demoted from its channel.
+        Demotions,
     }
 }
 

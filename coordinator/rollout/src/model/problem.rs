@@ -1,6 +1,6 @@
 //! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
 //! peer's full disk, so it logs the start and the end of each. Some warnings are problems too: the reminder, a degraded group,
-//! hooks that lack a guard for data, and overdue updates that a person has withheld.
+//! hooks that lack a guard for data, a demoted release that still runs, and overdue updates that a person has withheld.
 
 use std::fmt;
 
@@ -20,6 +20,9 @@ pub(crate) const DEGRADED_CHECK: &str = "degraded";
 
 /// The check for hooks from an older pack. It is a problem only if they lack a guard for data. Since feature level 10.
 pub(crate) const OUTDATED_PACK_CHECK: &str = "pack_outdated";
+
+/// The check for members that run a demoted release. It finds some since feature level 10.
+pub(crate) const DEMOTED_CHECK: &str = "release_demoted";
 
 /// The checks for overdue machines that a person holds or has taken out. They find some since feature level 10.
 pub(crate) const WITHHELD_CHECKS: [&str; 2] = ["updates_held", "machines_out"];
@@ -61,7 +64,8 @@ impl ProblemKey {
     /// Whether it is only a warning of `doctor`.
     pub(crate) fn is_decision(&self) -> bool {
         let check = self.check.as_str();
-        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK].contains(&check) || WITHHELD_CHECKS.contains(&check)
+        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK, DEMOTED_CHECK].contains(&check)
+            || WITHHELD_CHECKS.contains(&check)
     }
 
     /// Its subject, and what is wrong with that.
@@ -73,6 +77,7 @@ impl ProblemKey {
             "machines_out" => "updates are overdue on machines that are out",
             "updates_held" => "held updates are overdue",
             "schedule_needs_person" => "it can't do its work",
+            DEMOTED_CHECK => "members run a demoted release",
             "not_recovered" => "it has not recovered",
             "state_unsound" => "it breaks an invariant",
             _ => return self.to_string(),

@@ -189,6 +189,7 @@ impl Transition<'_> {
             astray: Map::default(),
             not_serving: Map::default(),
             deferred: Map::default(),
+            demoted: Map::default(),
             left_out: Map::default(),
             target: None,
             declined: None,

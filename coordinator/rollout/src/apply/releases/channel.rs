@@ -1,6 +1,8 @@
 //! Channel commands, and their effect on the groups that follow the channel.
 
-use rollcall_ident::{ChannelName, Digest, GroupName, ReleaseIdent, RolloutId};
+use std::collections::BTreeSet;
+
+use rollcall_ident::{ChannelName, Digest, Feature, GroupName, ReleaseIdent, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason, Rejection, Reply};
@@ -9,6 +11,9 @@ use crate::model::policy::OnDemote;
 use crate::model::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
 use crate::rules::releases::downgrade::Choice;
 use crate::rules::releases::follow::{followers, release_to_follow};
+
+/// BOUND: a group with this many demotions forgets those that don't concern its members.
+const MAX_DEMOTIONS: usize = 32;
 
 impl Transition<'_> {
     pub(in crate::apply) fn create_channel(&mut self, channel: &ChannelName) -> Result<Reply, Rejection> {
@@ -92,6 +97,7 @@ impl Transition<'_> {
                 return Err(Rejection::NotInChannel { release: release.clone(), channel: channel.clone() });
             }
             self.forget_promoter(channel, release);
+            self.note_demotion(release, channel);
             self.emit(Event::ReleaseDemoted { release: release.clone(), channel: channel.clone() });
         }
         let mut ended = Vec::new();
@@ -110,6 +116,26 @@ impl Transition<'_> {
             }
         }
         Ok(Reply::Demoted(ended))
+    }
+
+    /// The channel forgets the release, so only its followers can tell later that it was demoted.
+    fn note_demotion(&mut self, release: &ReleaseIdent, channel: &ChannelName) {
+        if !self.state.has(Feature::Demotions) {
+            return;
+        }
+        for name in followers(self.state, channel, std::slice::from_ref(release)) {
+            let group = &self.state.groups[&name];
+            let mut demoted = group.demoted.clone();
+            if demoted.len() >= MAX_DEMOTIONS {
+                let running = self.state.members(group).filter_map(|(_, service)| service.release.as_ref());
+                let in_use: BTreeSet<ReleaseIdent> = running.chain(&group.target).map(ReleaseIdent::bare).collect();
+                for unused in group.demoted.keys().filter(|earlier| !in_use.contains(earlier)) {
+                    demoted.remove(unused);
+                }
+            }
+            demoted.insert(release.clone(), channel.clone());
+            self.group_mut(&name).demoted = demoted;
+        }
     }
 
     /// Applies the policy's `on_demote`.

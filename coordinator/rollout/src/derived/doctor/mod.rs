@@ -77,7 +77,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 90] = [
+const CHECKS: [(&str, Check); 91] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -114,6 +114,7 @@ const CHECKS: [(&str, Check); 90] = [
     ("member_kept", kept::member_kept),
     ("drift", releases::drift),
     ("pack_outdated", releases::pack_outdated),
+    ("release_demoted", releases::release_demoted),
     ("awaits_finalize", releases::awaits_finalize),
     ("group_without_members", groups::group_without_members),
     ("unknown_group", groups::unknown_group),

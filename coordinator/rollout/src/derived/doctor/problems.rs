@@ -1,5 +1,5 @@
 //! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder,
-//! degraded groups and hooks without a guard for data take the same way.
+//! degraded groups, demoted releases and hooks without a guard for data take the same way.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,8 +11,8 @@ use super::{Finding, Severity, of_group};
 use crate::derived::explain::Degradation;
 use crate::model::concern::Subject;
 use crate::model::problem::{
-    DEGRADED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey, REMINDER_CHECK,
-    WITHHELD_CHECKS,
+    DEGRADED_CHECK, DEMOTED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey,
+    REMINDER_CHECK, WITHHELD_CHECKS,
 };
 use crate::model::state::{Group, State};
 use crate::rules::concerns::{concerns, groups_with_errors};
@@ -81,7 +81,7 @@ impl LastingErrors {
         let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
         let counts = |finding: &Finding| {
             finding.severity == Severity::Error
-                || finding.check == REMINDER_CHECK
+                || [REMINDER_CHECK, DEMOTED_CHECK].contains(&finding.check)
                 || WITHHELD_CHECKS.contains(&finding.check)
                 || names_missing_guard(state, finding)
         };

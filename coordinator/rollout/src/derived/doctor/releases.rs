@@ -1,12 +1,12 @@
 //! Checks of what the members really run.
 
-use rollcall_ident::{lacks_data_guard, pack_revision};
+use rollcall_ident::{ReleaseIdent, lacks_data_guard, pack_revision};
 
 use super::{Context, Findings, Severity, of_group};
-use crate::derived::advice::Advice;
-use crate::derived::explain::drift_advice;
+use crate::derived::advice::{Advice, AdviceList};
+use crate::derived::explain::{any_release, drift_advice, undo_of_last_rollout};
 use crate::derived::plan::notes_of_kind;
-use crate::model::state::{Group, Service, State};
+use crate::model::state::{Group, Rollout, Service, State};
 use crate::rules::gates::finalization::members_behind;
 
 pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
@@ -15,6 +15,37 @@ pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
             let text = format!("drift on {}: {}", note.nodes, note.text);
             found.add(Severity::Warning, of_group(group), text, drift_advice(context.state, group));
         }
+    }
+}
+
+/// One finding for each group, because a concern has only the check and the group as its key.
+pub(super) fn release_demoted(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    for (group, _) in context.groups().filter(|(group, _)| !group.demoted.is_empty()) {
+        let Some(channel) = group.channel.as_ref().and_then(|name| state.channels.get(name)) else { continue };
+        let is_demoted = |release: &ReleaseIdent| {
+            group.demoted.get(release) == Some(&channel.name) && !channel.releases.contains_key(release)
+        };
+        let is_replacing = |rollout: &Rollout| rollout.going_back.is_some() || !is_demoted(&rollout.target.bare());
+        if state.active_update(&group.name).is_some_and(is_replacing) {
+            continue;
+        }
+        let demoted_release = |service: &Service| {
+            let release = service.release.as_ref().map(ReleaseIdent::bare).filter(is_demoted);
+            release.map(|release| release.to_string()).unwrap_or_default()
+        };
+        let notes = notes_of_kind(state, group, "demoted", demoted_release);
+        let Some(first) = notes.first() else { continue };
+        let clauses = notes
+            .iter()
+            .map(|note| format!("{} was demoted from {}, and still runs on {}", note.text, channel.name, note.nodes));
+        let is_target_demoted = group.target.as_ref().is_some_and(|target| is_demoted(&target.bare()));
+        let promotion = format!("rollcall package promote {} {}", first.text, channel.name);
+        let advice = AdviceList::from(undo_of_last_rollout(state, group).filter(|_| is_target_demoted))
+            .or(Advice::new("roll out a good release with", any_release(group)))
+            .or(Advice::run_line(promotion).when("if it is good after all,"))
+            .accepted_by(state);
+        found.add(Severity::Warning, of_group(group), Vec::from_iter(clauses).join("; "), advice);
     }
 }
 

@@ -110,6 +110,8 @@ pub struct Group {
     pub target: Option<ReleaseIdent>,
     /// A release that was denied, rolled back or passed over by an operator. It does not start automatically.
     pub declined: Option<ReleaseIdent>,
+    /// The releases that were demoted from a channel while it followed that. Some may be back in it. Since feature level 10.
+    pub(crate) demoted: Map<ReleaseIdent, ChannelName>,
     /// Whether the last rollout reached its target. Catch-ups start only if it did.
     pub settled: bool,
     /// The rollout that has not ended.

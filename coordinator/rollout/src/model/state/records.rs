@@ -44,7 +44,7 @@ record! { Group {
         25 has_limited_author, 26 assignment, 27 proposed_assignment, 28 discounted, 29 guarded, 30 unprovisioned,
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
-        42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving, 46 deferred,
+        42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving, 46 deferred, 47 demoted,
     ],
 }}
 

@@ -44,6 +44,7 @@ const NOTIFY_AT_LEVEL_6: &str = include_str!("../../maintenance/notify_level_6.t
 const CONCERNS: &str = include_str!("../../maintenance/concerns.txt");
 const CONCERN_MESSAGES: &str = include_str!("../../maintenance/concern_messages.txt");
 const VIGILANCE: &str = include_str!("../../maintenance/vigilance.txt");
+const DEMOTIONS: &str = include_str!("../../maintenance/demotions.txt");
 const DEGRADED: &str = include_str!("../../maintenance/degraded.txt");
 const WAY_BACK: &str = include_str!("../../maintenance/way_back.txt");
 const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
@@ -304,6 +305,23 @@ fn scenarios_with_the_start_and_end_of_concerns_hold() {
 #[test]
 fn scenarios_with_degraded_groups_hold() {
     run(SUBSCRIBED, DEGRADED);
+}
+
+#[test]
+fn scenarios_with_demoted_releases_hold() {
+    run(&format!("{SUBSCRIBED}; group channel=stable"), DEMOTIONS);
+}
+
+#[test]
+fn many_demotions_do_not_hide_the_release_that_runs() {
+    let later = String::from_iter((3..40).map(|version| format!("promote {version}; demote {version}; ")));
+    let script = format!("promote 2; settle; group auto_start=false; demote 2; {later}? doctor => release_demoted");
+    run("group channel=stable", &script);
+}
+
+#[test]
+fn level_9_remembers_no_demotion() {
+    run_on(Fleet::at_level(9), "group channel=stable", "promote 2; settle; demote 2; ? doctor => not release_demoted");
 }
 
 #[test]
