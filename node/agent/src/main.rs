@@ -11,7 +11,7 @@ use rollcall_node::duties::lock;
 use rollcall_node::duties::task::run_keeper_if_called;
 use rollcall_node::host::process::{raise_open_file_limit, withhold_inherited_files};
 use rollcall_node::program::cli::{Args, Command, LogFormat};
-use rollcall_node::program::{app, check, init, join, retire};
+use rollcall_node::program::{app, check, init, join, retire, survey};
 use rollcall_node::tools::contain::run_launcher_if_called;
 use rollcall_node::tools::logs::run_log_reader_if_called;
 use rollcall_node::tools::package_worker::run_worker_if_called;
@@ -58,6 +58,10 @@ fn run(args: &Args) -> Result<ExitCode> {
     if let Some(Command::Describe(command)) = &args.command {
         command.run(Args::command())?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if let Some(Command::Survey { output }) = &args.command {
+        withhold_inherited_files();
+        return survey::run(args.config.as_deref(), args.overrides(), *output);
     }
     if let Some(Command::Lock(options)) = &args.command {
         // ORDER: before the config is read. In a hook, ROLLCALL_CONFIG names the service's config.

@@ -91,6 +91,9 @@ pub struct ServiceConfig {
     pub config: toml::Table,
 }
 
+/// Where the package has the config.
+pub const DEFAULT_CONFIG: &str = "/etc/rollcall/node.toml";
+
 /// Values from options and environment variables. They override the file.
 #[derive(Debug, Clone, Default)]
 pub struct Overrides {
@@ -244,6 +247,14 @@ impl Config {
     pub fn load(path: &Path, overrides: Overrides) -> Result<Self, ConfigError> {
         let text = read_bounded(path).map_err(|source| ConfigError::Unreadable { path: path.to_owned(), source })?;
         Self::parse(path, &text, overrides)
+    }
+
+    /// The config of a machine that has just got the package.
+    ///
+    /// # Errors
+    /// An override is wrong.
+    pub fn of_new_machine(overrides: Overrides) -> Result<Self, ConfigError> {
+        Self::parse(Path::new(DEFAULT_CONFIG), "data_dir = '/var/lib/rollcall-node'", overrides)
     }
 
     fn parse(path: &Path, text: &str, overrides: Overrides) -> Result<Self, ConfigError> {

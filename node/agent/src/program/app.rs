@@ -1,9 +1,10 @@
 //! The composition root: the only place that knows every part.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rollcall_ident::{Fence, MachineId};
+use rollcall_ident::{BootId, Fence, MachineId, NodeId};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -134,8 +135,7 @@ pub(crate) fn node_context(
     layout: &Layout,
     memory: &mut SessionMemory,
 ) -> Result<NodeContext, DiskError> {
-    let machine_id = config.machine_id.clone().map_or_else(machine_id, MachineId::Given);
-    let identity = Identity::load_or_create(layout.root(), machine_id.as_str())?;
+    let identity = Identity::load_or_create(layout.root(), machine_id_of(config).as_str())?;
     let journalled = highest_fence(layout)?.max(TaskFolder::of(layout).load_journal()?.fence);
     let boot_id = boot_id()?;
     let Located { locus, is_from_elsewhere } = memory.locate(layout, &identity.place);
@@ -157,21 +157,40 @@ pub(crate) fn node_context(
         );
     }
     Ok(NodeContext {
-        name: config.name.clone(),
-        node_id: identity.node_id,
         identity_locus: locus,
-        machine_id,
+        fence: FenceFloor::new(journalled, memory.fence()),
+        is_confirmed: watch::Sender::new(!is_from_elsewhere),
+        ..unconnected_context(config, identity.node_id, boot_id, layout.packages())
+    })
+}
+
+fn machine_id_of(config: &Config) -> MachineId {
+    config.machine_id.clone().map_or_else(machine_id, MachineId::Given)
+}
+
+/// The context before anything is known of a cluster. It needs no data folder.
+pub(super) fn unconnected_context(
+    config: &Config,
+    node_id: NodeId,
+    boot_id: BootId,
+    script_folder: PathBuf,
+) -> NodeContext {
+    NodeContext {
+        name: config.name.clone(),
+        node_id,
+        identity_locus: String::new(),
+        machine_id: machine_id_of(config),
         hosts_peer: config.hosts_peer.clone(),
         boot_id,
         labels: config.labels.clone(),
         units: Mutex::new(config.services.iter().filter_map(|it| Some((it.unit.clone()?, it.group.clone()))).collect()),
         spared_units: config.no_restart.clone(),
         serving_deadline: Duration::from_millis(config.serving_deadline.0),
-        script_folder: layout.packages(),
+        script_folder,
         rebooter: config.rebooter(),
         outbox: Outbox::default(),
-        fence: FenceFloor::new(journalled, memory.fence()),
-        is_confirmed: watch::Sender::new(!is_from_elsewhere),
+        fence: FenceFloor::default(),
+        is_confirmed: watch::Sender::new(false),
         fetching: tokio::sync::Mutex::default(),
         downloader: Downloader::new(config.download.clone()),
         in_use: Mutex::default(),
@@ -179,5 +198,5 @@ pub(crate) fn node_context(
         sites: Default::default(),
         look_timing: Default::default(),
         metrics: Metrics::default(),
-    })
+    }
 }

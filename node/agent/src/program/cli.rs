@@ -10,10 +10,8 @@ use rollcall_ident::{GroupName, NodeName};
 use rollcall_tls::secret_input::redact;
 use rollcall_tls::{Invitation, InvitationKind};
 
-use crate::context::config::Overrides;
+use crate::context::config::{DEFAULT_CONFIG, Overrides};
 use crate::tools::peers::{JOIN_VARIABLE, JoinSource};
-
-const DEFAULT_CONFIG: &str = "/etc/rollcall/node.toml";
 
 /// The Rollcall agent: installs releases, runs hooks and the service, reports to the coordinator.
 #[derive(Debug, Parser)]
@@ -22,6 +20,7 @@ const DEFAULT_CONFIG: &str = "/etc/rollcall/node.toml";
     version = rollcall_ident::version_text(),
     after_help = "\
 Examples:
+  sudo rollcall-node survey
   rollcall-node --config /etc/rollcall/node.toml --log-format json
   rollcall-node check ./acme-redis-7.4"
 )]
@@ -88,6 +87,19 @@ Examples:
         /// Do not let the cluster's admins assign services to this node
         #[arg(long)]
         unmanaged: bool,
+        /// How to print the result
+        #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "text")]
+        output: Output,
+    },
+    /// Show this machine's updates, services and risks; it needs no cluster, and changes nothing
+    #[command(after_help = "\
+Examples:
+  sudo rollcall-node survey
+  sudo rollcall-node survey -o json | jq -r '.risks[].cause'
+
+It reads the present package lists, and refreshes none. Without root or without lists, it says what is unknown; in JSON,
+that is null. The risks are those of a schedule without --accept. The exit code is 0 whatever it finds.")]
+    Survey {
         /// How to print the result
         #[arg(short, long, value_enum, value_name = "FORMAT", default_value = "text")]
         output: Output,

@@ -13,3 +13,4 @@ pub(crate) mod pending;
 pub mod retire;
 pub mod session;
 mod shortcomings;
+pub mod survey;

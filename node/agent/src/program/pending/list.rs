@@ -100,14 +100,14 @@ fn select(pending: &Pending, query: &v1::UpdatesQuery) -> Result<v1::UpdateList,
             && !(query.security && update.urgency == Urgency::Other)
     });
     Ok(v1::UpdateList {
-        packages: selected.by_ref().take(MAX_PACKAGES).map(|update| row(pending, update)).collect(),
+        packages: selected.by_ref().take(MAX_PACKAGES).map(|update| update_row(pending, update)).collect(),
         more_packages: selected.count().try_into().unwrap_or(u32::MAX),
         matched_patterns,
         ..v1::UpdateList::default()
     })
 }
 
-fn row(pending: &Pending, update: &Update) -> v1::PackageUpdate {
+pub(in crate::program) fn update_row(pending: &Pending, update: &Update) -> v1::PackageUpdate {
     let (status, units) = match &update.status {
         UpdateStatus::Pending => ("pending", Vec::new()),
         UpdateStatus::Held => ("held", Vec::new()),

@@ -17,6 +17,7 @@ use tokio::sync::{Notify, oneshot, watch};
 
 use self::changes::Changes;
 pub use self::list::Looks;
+pub(super) use self::list::update_row;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::backoff::Backoff;
