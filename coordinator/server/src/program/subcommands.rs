@@ -12,7 +12,10 @@ use crate::consensus::storage::ExportedKey;
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Make the running, blank peer the first of a secure cluster, and print invitations.
-    #[command(after_help = "Example:\n  sudo rollcall-coordinator init --admin ann")]
+    #[command(after_help = "\
+Examples:
+  sudo rollcall-coordinator init --join-agent    a whole cluster on this machine; others can join later
+  sudo rollcall-coordinator init --admin ann     prints the lines to paste on the other machines")]
     Init(InitArgs),
     /// Make the running peer a voter of a secure cluster. Without arguments, it asks for the invitation.
     #[command(after_help = "Example:\n  sudo rollcall-coordinator join --file peer.invitation")]
@@ -40,9 +43,12 @@ pub enum Command {
 /// The options of `init`.
 #[derive(Debug, ClapArgs)]
 pub struct InitArgs {
-    /// The name of the first admin.
-    #[arg(long, value_name = "NAME", default_value = "admin")]
-    pub admin: UserName,
+    /// Also join this machine's agent, and log sudo's caller in as the admin. It prints no invitations, and is safe to repeat.
+    #[arg(long, conflicts_with_all = ["peers", "nodes", "out"])]
+    pub join_agent: bool,
+    /// The name of the first admin [default: admin, or with --join-agent the name of sudo's caller]
+    #[arg(long, value_name = "NAME")]
+    pub admin: Option<UserName>,
     /// How many further peers the printed invitation admits.
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub peers: u32,

@@ -4,6 +4,7 @@ mod earlier_release;
 mod estate;
 mod exclusive;
 mod expectations;
+mod first_run;
 mod nights;
 mod observer;
 mod patches;

@@ -1,5 +1,6 @@
 //! The three invitations of `init`. They replace those of an earlier `init`.
 
+use rollcall_ident::UserName;
 use rollcall_proto::v1;
 use rollcall_proto::v1::access_service_client::AccessServiceClient;
 use rollcall_tls::{Invitation, InvitationKind, Secret};
@@ -18,24 +19,41 @@ pub(super) struct Invitations {
     /// The keys that the admin had before a restore.
     pub revoked_keys: Vec<String>,
     revoked_count: usize,
+    ids: [String; 3],
 }
 
 impl Invitations {
-    pub async fn create(channel: Channel, args: &InitArgs, options: &v1::WriteOptions) -> Result<Self, SetupError> {
+    pub async fn create(
+        channel: Channel,
+        args: &InitArgs,
+        admin: &UserName,
+        options: &v1::WriteOptions,
+    ) -> Result<Self, SetupError> {
         let mut client = Client::new(channel);
         let with_uses = |uses| v1::InviteRequest { uses, options: Some(options.clone()), ..Default::default() };
         let grant = Some(v1::Grant { roles: vec![String::from("admin")], groups: Vec::new() });
-        let admin = v1::InviteRequest { user: args.admin.to_string(), grant, ..with_uses(1) };
+        let admin = v1::InviteRequest { user: admin.to_string(), grant, ..with_uses(1) };
         // ORDER: the person's first. The cluster refuses it if the person has other roles, and nothing has changed then.
         let (user, for_user) = invite(&mut client, InvitationKind::User, admin).await?;
         let (peer, for_peer) = invite(&mut client, InvitationKind::Peer, with_uses(args.peers)).await?;
         let (node, for_node) = invite(&mut client, InvitationKind::Node, with_uses(args.nodes)).await?;
-        let revoked_count = revoke_earlier(&mut client, &[for_user.id, for_peer.id, for_node.id], options).await?;
-        Ok(Self { peer, node, user, revoked_keys: for_user.revoked_key_ids, revoked_count })
+        let ids = [for_user.id, for_peer.id, for_node.id];
+        // Those of `--join-agent` end with the command, so they take no other's place.
+        let revoked_count = if args.join_agent { 0 } else { revoke_earlier(&mut client, &ids, options).await? };
+        Ok(Self { peer, node, user, revoked_keys: for_user.revoked_key_ids, revoked_count, ids })
     }
 
-    pub fn lines_to_paste(&self, args: &InitArgs) -> String {
-        let InitArgs { admin, peers, nodes, .. } = args;
+    /// Revokes those that are still open.
+    pub async fn revoke(&self, channel: Channel, options: &v1::WriteOptions) -> Result<(), SetupError> {
+        let mut client = Client::new(channel);
+        for id in &self.ids {
+            revoke(&mut client, id.clone(), options).await?;
+        }
+        Ok(())
+    }
+
+    pub fn lines_to_paste(&self, args: &InitArgs, admin: &UserName) -> String {
+        let InitArgs { peers, nodes, .. } = args;
         let [peer, node, user] = [&self.peer, &self.node, &self.user].map(Invitation::reveal);
         let earlier = if self.revoked_count > 0 { " Those of the earlier `init` are revoked." } else { "" };
         format!(
@@ -68,14 +86,18 @@ async fn revoke_earlier(
     let (new, others): (Vec<_>, Vec<_>) = list(client).await?.into_iter().partition(|it| new_ids.contains(&it.id));
     let mut count = 0;
     for earlier in others.into_iter().filter(|other| new.iter().any(|new| replaces(new, other))) {
-        match client.revoke_invitation(v1::RevokeRequest { id: earlier.id, options: Some(options.clone()) }).await {
-            Ok(_) => count += 1,
-            // Somebody else has just revoked it.
-            Err(status) if status.code() == Code::NotFound => {}
-            Err(status) => return Err(status.into()),
-        }
+        count += usize::from(revoke(client, earlier.id, options).await?);
     }
     Ok(count)
+}
+
+/// Returns false if it is used up, or if somebody else has just revoked it.
+async fn revoke(client: &mut Client, id: String, options: &v1::WriteOptions) -> Result<bool, SetupError> {
+    match client.revoke_invitation(v1::RevokeRequest { id, options: Some(options.clone()) }).await {
+        Ok(_) => Ok(true),
+        Err(status) if status.code() == Code::NotFound => Ok(false),
+        Err(status) => Err(status.into()),
+    }
 }
 
 /// Whether the same actor has made `other` on the same terms, and it ends sooner. The admin's name may differ.

@@ -2,6 +2,7 @@
 
 mod invitation_folder;
 mod invitations;
+mod own_machine;
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use tonic::transport::Channel;
 use crate::program::config::InitArgs;
 use invitation_folder::InvitationFolder;
 use invitations::Invitations;
+use own_machine::OwnMachine;
 
 /// BOUND: the wait for a peer that is still starting.
 const STARTUP_WAIT: Duration = Duration::from_secs(5);
@@ -53,6 +55,20 @@ pub enum SetupError {
         .0.display()
     )]
     OtherCluster(PathBuf),
+    /// `--join-agent` lacks a program.
+    #[error("--join-agent needs the program {0}; install the package of that name")]
+    NotInstalled(&'static str),
+    /// `SUDO_UID` names no user.
+    #[error("sudo's caller has the id {0}, which belongs to no user; run `init` without --join-agent")]
+    UnknownCaller(u32),
+    /// A command of `--join-agent` has failed.
+    #[error("the cluster exists, but `{command}` has failed: {why}\n  remove that cause, and repeat this command")]
+    Unfinished {
+        /// The program and its subcommand.
+        command: String,
+        /// What it has said.
+        why: String,
+    },
     /// The peer's refusal.
     #[error("{0}")]
     Refused(String),
@@ -68,13 +84,16 @@ impl From<Status> for SetupError {
 }
 
 /// Creates a secure cluster, and returns the text to print. The invitations go to the folder `out`, or else into that
-/// text. JSON holds no secret, so without `out` it makes none.
+/// text. JSON holds no secret, so without `out` it makes none. `--join-agent` uses them itself.
 ///
 /// # Errors
 /// [`SetupError`] names the cause and the remedy.
 pub async fn init(data_dir: &Path, args: &InitArgs) -> Result<String, SetupError> {
     let (out, output) = (args.out.as_deref(), args.output);
     let channel = connect(data_dir).await?;
+    let own_machine = args.join_agent.then(OwnMachine::find).transpose()?;
+    let admin = args.admin.clone().or_else(|| own_machine.as_ref()?.caller_name());
+    let admin = admin.unwrap_or_else(|| "admin".parse().expect("this is a person's name"));
     let folder = out.map(InvitationFolder::open).transpose()?;
     let was_member = is_member(&channel).await;
     // A peer with a new disk must join the folder's cluster, and not found another.
@@ -89,35 +108,45 @@ pub async fn init(data_dir: &Path, args: &InitArgs) -> Result<String, SetupError
 
     let needs_invitations = match &folder {
         Some(folder) => !folder.is_filled_for(&cluster_id)?,
-        None => output == Output::Text,
+        None => output == Output::Text || args.join_agent,
     };
     let mut created = None;
     if needs_invitations {
-        created = Some(Invitations::create(channel, args, &options).await?);
+        created = Some(Invitations::create(channel.clone(), args, &admin, &options).await?);
     }
     if let (Some(folder), Some(created)) = (&folder, &created) {
         folder.fill(&cluster_id, created)?;
     }
+    let mut joined = None;
+    if let (Some(own_machine), Some(created)) = (&own_machine, &created) {
+        let outcome = own_machine.join(channel.clone(), &cluster_id, created).await;
+        let revocation = created.revoke(channel, &options).await;
+        joined = Some(outcome?);
+        revocation?;
+    }
     if output == Output::Json {
         let files = folder.as_ref().map(InvitationFolder::to_json);
-        let changed = !was_member || created.is_some();
+        let changed = !was_member || joined.as_ref().map_or(created.is_some(), |joined| joined.changed);
         let revoked_key_ids = created.map(|created| created.revoked_keys).unwrap_or_default();
-        let result = json!({
+        let mut result = json!({
             "changed": changed,
             "cluster_id": cluster_id,
             "peer_id": peer_id.to_string(),
             "files": files,
             "revoked_key_ids": revoked_key_ids,
         });
+        if let Some(joined) = &joined {
+            result["joined"] = joined.to_json();
+        }
         return Ok(format!("{result:#}"));
     }
     let invitations = match (out.map(Path::display), &created) {
-        (None, Some(created)) => created.lines_to_paste(args),
+        (None, Some(created)) => joined.map_or_else(|| created.lines_to_paste(args, &admin), |joined| joined.to_text()),
         (Some(out), Some(_)) => format!("The invitations in {out} are secret and expire in one hour."),
         (_, None) => "An earlier run has made the invitations. `rollcall invite` makes more.".to_owned(),
     };
     let revoked = match created.filter(|created| !created.revoked_keys.is_empty()) {
-        Some(_) => format!("{} was suspended, and their earlier keys are now revoked.\n", args.admin),
+        Some(_) => format!("{admin} was suspended, and their earlier keys are now revoked.\n"),
         None => String::new(),
     };
     Ok(format!("This is peer {peer_id} of the secure cluster {cluster_id}.\n{revoked}{invitations}"))

@@ -192,7 +192,13 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     let (severity, text, advice) = match (quorum_margin(&evidence.members), voters) {
         // `no_leader` reports this case.
         (i32::MIN..=-1, _) => return,
-        (0, 1) => (Severity::Warning, "a single peer: the cluster is lost with its disk".to_owned(), add("two more")),
+        (0, 1) => (
+            Severity::Warning,
+            "a single peer: the cluster is lost with its disk; while it is down, services keep running, but nothing is \
+             patched and no message is sent"
+                .to_owned(),
+            add("two more").or(Advice::run_line("rollcall snapshot save FILE").when("to keep a backup,")),
+        ),
         (0, 2) => (Severity::Warning, "two voters: nothing moves once either is down".to_owned(), add("a third")),
         (0, voters) => (
             Severity::Error,
