@@ -70,6 +70,7 @@ impl Inspected {
             packages: inventory.packages.into_iter().map(installed).collect(),
             unit_packages: inventory.unit_packages.into_iter().map(installed).collect(),
             units: units.collect(),
+            oneshot_units: inventory.oneshot_units,
             outdated_process: unless_empty(inventory.outdated_process),
             stale_units: inventory.stale_units,
             lacks_user: inventory.lacks_user,

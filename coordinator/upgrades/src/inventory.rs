@@ -15,6 +15,8 @@ pub struct Inventory {
     pub unit_packages: Vec<Installed>,
     /// The units that were asked for, or else those of the first package.
     pub units: Vec<Unit>,
+    /// Those with `Type=oneshot`, which `units` leaves out.
+    pub oneshot_units: Vec<String>,
     /// Why the service's process does not run the installed version.
     pub outdated_process: Option<String>,
     /// The other units that still use files which a package has replaced.

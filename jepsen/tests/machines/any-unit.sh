@@ -29,6 +29,8 @@ unit_without_a_package_is_discovered_and_only_guarded() {
         eventually listens $machine 8200
     done
     answers 2 "the package systemd ships systemd-journald.service" adopt journal --nodes m2 --unit systemd-journald --yes
+    add_unit m2 compose Type=oneshot RemainAfterExit=yes ExecStart=/bin/true
+    answers 1 "m2: compose.service has Type=oneshot, so*stays in the foreground" adopt compose --nodes m2 --unit compose --yes
     answers 0 "rollcall adopt vault --nodes m2,m3 --set listen_port=8200 --unit vault.service" discover
     answers 0 "the group only guards it" discover --adopt --yes
     hurry vault

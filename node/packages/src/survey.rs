@@ -59,6 +59,8 @@ pub struct Survey {
     pub unit_packages: Vec<FoundPackage>,
     /// The services.
     pub units: Vec<FoundService>,
+    /// The services with `Type=oneshot`, which `units` leaves out.
+    pub oneshot_units: Vec<String>,
     /// What went wrong without ending the survey.
     pub warnings: Vec<String>,
 }
@@ -186,18 +188,17 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
         }
         units => units?,
     };
-    let mut oneshot = None;
     for mut unit in units {
         let mut property = |name: &str| unit.remove(name).unwrap_or_default();
         let id = property("Id");
         if property("Type") == "oneshot" {
-            oneshot = Some(id);
+            survey.oneshot_units.push(id);
         } else if property("LoadState") != "not-found" && !survey.units.iter().any(|known| known.name == id) {
             let user = if property("DynamicUser") == "yes" { String::new() } else { property("User") };
             survey.units.push(FoundService { name: id, state: property("ActiveState"), user, owner: None });
         }
     }
-    if let Some(id) = oneshot.filter(|_| survey.units.is_empty()) {
+    if let Some(id) = survey.oneshot_units.last().filter(|_| survey.units.is_empty()) {
         survey.warnings.push(format!("{id} has Type=oneshot: name the unit that runs the server"));
     }
     Ok(())

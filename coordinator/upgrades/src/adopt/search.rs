@@ -115,6 +115,12 @@ impl Search {
                 Err(format!("{name} already belongs to {group}"))
             }
             [unit] => Ok(unit.name.clone()),
+            [] if !inventory.oneshot_units.is_empty() => Err(format!(
+                "{} has Type=oneshot, so it has no process that the agent could watch; name the unit that runs the \
+                 server with --unit, or give this one Type=exec and a command that stays in the foreground, such as \
+                 Compose's `up` without `-d`",
+                inventory.oneshot_units[0]
+            )),
             [] if self.units.is_empty() => {
                 let package = inventory.first_package_beside(&self.extra_packages).map_or("it", |own| &own.name);
                 Err(format!("{package} has no systemd service; name the unit with --unit"))

@@ -47,6 +47,14 @@ fn the_running_unit_is_chosen_and_doubt_is_an_error() {
 }
 
 #[test]
+fn oneshot_unit_is_refused_with_its_cause() {
+    let compose = Inventory { oneshot_units: vec!["shop.service".to_owned()], ..Inventory::default() };
+    let by_unit = Search { units: vec!["shop".to_owned()], takes_unpackaged: true, ..Search::default() };
+    let refusal = find(&by_unit, &compose).unwrap_err();
+    assert!(refusal.starts_with("shop.service has Type=oneshot") && refusal.contains("without `-d`"), "{refusal}");
+}
+
+#[test]
 fn omitted_unit_is_that_of_the_member_or_of_the_group() {
     let again = Search { usual_unit: Some("b".to_owned()), ..search() };
     let unit = |units: &[&str]| find(&again, &node("web 1, mod 1", units)).unwrap().unit;

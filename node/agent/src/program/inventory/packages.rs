@@ -119,5 +119,6 @@ fn add_survey(survey: Survey, inventory: &mut Inventory) {
         FoundUnit { name, state, user, group: String::new(), unpackaged, package: owner.unwrap_or_default() }
     };
     inventory.units = survey.units.into_iter().take(MAX_ITEMS).map(unit).collect();
+    inventory.oneshot_units = survey.oneshot_units.into_iter().take(MAX_ITEMS).collect();
     inventory.warnings.extend(survey.warnings.iter().take(MAX_ITEMS).map(|warning| short(warning)));
 }
