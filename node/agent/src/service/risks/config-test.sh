@@ -37,4 +37,6 @@ case $? in
 esac
 # Notices and warnings often precede the error.
 error=$(print_line "${output?}" | grep -vE '\[(NOTICE|WARNING|warn)\]|] (NOTICE|WARNING): |AH00558' | head -n 2)
+# Without PHP's time and HAProxy's process id, machines with the same error share one sentence.
+error=$(print_line "$error" | sed -E 's/^\[[0-9]+-[^]]*\] //; s/^\[ALERT\] +\([0-9]+\) : //')
 fail "${error:-${output:-it gives no cause}}"
