@@ -9,7 +9,10 @@
 ASKS_FOR_REBOOT='[ -z "$2" ] || touch /run/reboot-required'
 MACHINE_RISK_CASES="begin_listening disabled_unit_puts_the_reboot_off typo_in_the_config_of_sshd_puts_its_restart_off
     config_that_the_update_breaks_is_damage jobs_hold_the_reboot_for_two_nights
-    member_of_another_cluster_waits_for_a_check_or_a_drain running_guest_puts_the_reboot_off"
+    unknown_risks_are_named_and_hide_no_other"
+CLUSTER_RISK_CASES="begin_listening member_of_another_cluster_waits_for_a_check_or_a_drain
+    further_units_of_a_member_restart_only_while_it_is_drained guests_put_off_their_packages_and_the_reboot
+    guest_in_a_unit_of_its_own_puts_the_restart_off"
 DATABASE_RISK_CASES="begin_listening lone_databases_put_nothing_off replicating_database_without_a_group_waits"
 CONTAINER_RISK_CASES="begin_listening shorten_deadline start_containers container_that_no_boot_starts_puts_the_reboot_off"
 ORDINARY_CASES="begin_listening shorten_deadline start_containers ordinary_machines_have_no_false_alarm"
@@ -131,13 +134,97 @@ member_of_another_cluster_waits_for_a_check_or_a_drain() {
     test -e "$SITE/shared/cordoned"
 }
 
-# The guest is a copy of `sleep` with the name of QEMU.
-running_guest_puts_the_reboot_off() {
-    on m2 sh -ec 'cp /bin/sleep /usr/local/bin/qemu-system-x86_64; systemd-run --quiet --unit guest qemu-system-x86_64 infinity'
-    pending_library libhost m2 "$ASKS_FOR_REBOOT"
-    stays_up m2 night incomplete '*not rebooted, because QEMU guests are running*'
-    on m2 systemctl stop guest
+# The units only have the names of Ceph's.
+further_units_of_a_member_restart_only_while_it_is_drained() {
+    local before
+    pending_library libmonitor m2
+    add_unit m2 ceph-crash 'ExecStart=/bin/sleep infinity'
+    printf '%s\n' '[Install]' WantedBy=multi-user.target '[Service]' Environment=LD_PRELOAD=/usr/lib/libmonitor.so \
+        'ExecStart=/bin/sleep infinity' "ExecStopPost=/bin/sh -c 'echo stop >>/mnt/ceph'" >"$SITE/m2/etc/systemd/system/ceph-mon@.service"
+    on m2 systemctl --quiet enable --now ceph-mon@m2
+    night incomplete '*ceph-mon@m2.service not restarted*--unit ceph-crash.service*'
+    answers 0 healthy adopt ceph --nodes m2 --unit ceph-crash.service --yes --drain 'echo drain >>/mnt/ceph' --undrain 'echo undrain >>/mnt/ceph'
+    hurry ceph
+    run_occurrence complete
+    expect 'drain stop undrain' xargs -a "$SITE/shared/ceph"
+
+    # No plan foresees this restart, which an unrelated package asks for.
+    before=$(process_of ceph-mon@m2 m2)
+    pending_library libnosy m2 '[ -z "$2" ] || systemctl restart "$(echo ceph)-mon@m2.service"'
+    answers 0 succeeded patch --nodes m2 --yes
+    expect "$before" process_of ceph-mon@m2 m2
+    run_occurrence complete
+    expect 'drain stop undrain drain stop undrain' xargs -a "$SITE/shared/ceph"
+
+    answers 0 healthy adopt monitor --nodes m2 --unit ceph-mon@m2.service --yes
+    preview 'ceph-mon@m2.service may be part of a Ceph cluster*rollcall upgrade monitor.default --check'
+    answers 0 "nothing was restarted" upgrade monitor --check true --yes
+    hurry monitor
+    expect_not '*Ceph cluster*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+}
+
+# emulator VERSION: its program is a copy of `sleep` with the name of QEMU.
+emulator() {
+    package emulator "$1"
+    with_file /usr/bin/qemu-system-x86_64 755 <"$SITE/m2/usr/bin/sleep"
+    ship
+}
+
+# The package `virtlxcd` only has a unit with the name of one of libvirt's.
+guests_put_off_their_packages_and_the_reboot() {
+    local before cause='QEMU guests are running'
+    emulator 1
+    daemon virtlxcd 1
+    pending_library libmanager m2 "$ASKS_FOR_REBOOT"
+    install_shipped m2 emulator virtlxcd
+    printf '%s\n' '[Service]' Environment=LD_PRELOAD=/usr/lib/libmanager.so |
+        install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/virtlxcd.service.d/library.conf"
+    on m2 sh -ec 'systemctl daemon-reload; systemctl --quiet enable --now virtlxcd
+        setsid -f systemd-run --quiet --scope --unit guest qemu-system-x86_64 infinity >/dev/null 2>&1'
+    before=$(process_of virtlxcd m2)
+    emulator 2
+    daemon virtlxcd 2
+    eventually preview "m2: $cause"
+    stays_up m2 night incomplete "*not rebooted, because $cause*--package virtlxcd --unit virtlxcd.service --drain*"
+    expect_package m2 libmanager 2
+    expect_package m2 emulator 1
+    expect_package m2 virtlxcd 1
+    expect "$before" process_of virtlxcd m2
+    on m2 systemctl stop guest.scope
     night complete '*rebooted: m2*'
+    expect_package m2 emulator 2
+    expect_package m2 virtlxcd 2
+}
+
+guest_in_a_unit_of_its_own_puts_the_restart_off() {
+    local before
+    pending_library libguest m2
+    add_unit m2 appliance Environment=LD_PRELOAD=/usr/lib/libguest.so 'ExecStart=/usr/bin/qemu-system-x86_64 infinity'
+    before=$(process_of appliance m2)
+    night incomplete '*appliance.service not restarted, because QEMU guests*--unit appliance.service --drain*'
+    expect "$before" process_of appliance m2
+    answers 0 healthy adopt appliance --nodes m2 --unit appliance.service --drain 'touch /mnt/migrated' --yes
+    hurry appliance
+    run_occurrence complete
+    expect_not "$before" process_of appliance m2
+    test -e "$SITE/shared/migrated"
+}
+
+# This `podman` never answers.
+unknown_risks_are_named_and_hide_no_other() {
+    local unknown='its risks are unknown now, and each night looks again'
+    add_unit m2 forgotten 'ExecStart=/bin/sleep infinity'
+    printf '#!/bin/sh\nexec sleep infinity\n' | install /dev/stdin "$SITE/m2/usr/local/bin/podman"
+    on m2 sh -ec 'systemctl --quiet disable forgotten; mkdir /run/libpod'
+    preview "m2: forgotten.service runs but is not enabled*m2: some of $unknown: its containers"
+    on m2 sh -ec 'rm -r /usr/local/bin/podman /run/libpod; systemctl stop forgotten'
+    on m2 systemctl kill --kill-whom main --signal STOP rollcall-node
+    preview "m2: $unknown"
+    on m2 sh -ec 'systemctl kill --kill-whom main --signal CONT rollcall-node; systemctl stop rollcall-node'
+    eventually expect '*m2*away*' rollcall node list
+    preview "m2: $unknown: its agent is not connected"
+    on m2 systemctl start rollcall-node
+    eventually expect_not '*risks are unknown*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
 }
 
 lone_databases_put_nothing_off() {

@@ -58,5 +58,6 @@ pub use systemd::{has_quit_after_new_start, was_killed_at_end_of_boot};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
 pub use workload::{
-    Container, OtherContainer, RunningJob, RunningUnit, Runtime, Workload, container_problems, running_jobs, workload,
+    Container, Containers, Guest, OtherContainer, RunningJob, RunningUnit, Runtime, Workload, container_problems,
+    program_of, running_containers, running_jobs, workload,
 };

@@ -1,6 +1,7 @@
 //! `rollcall schedule`: the times at which the cluster patches its machines by itself.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use rollcall_ident::{Length, Risk, UserName};
@@ -16,7 +17,10 @@ use crate::input::args::{ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::maintenance::time_zone_warning;
 use crate::remote::app::App;
-use crate::remote::client::schedules;
+use crate::remote::client::{SlowRead, schedules};
+
+/// The further time for a preview, in which the peer asks the machines for their risks.
+const RISKS_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The `schedule` subcommands.
 #[derive(Debug, Subcommand)]
@@ -136,7 +140,11 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         ping_url: read_if_named("ping URL", args.ping_url_file.as_deref())?,
         remove_ping: args.no_ping,
     };
-    let preview = app.client.call(request.clone(), async |channel, it| schedules(channel).preview(it).await).await?;
+    let client = app.with_more_time(RISKS_PATIENCE).client;
+    let preview = client.call(SlowRead(request.clone()), async |channel, sent| {
+        schedules(channel).preview(sent.map(|SlowRead(request)| request)).await
+    });
+    let preview = preview.await?;
     let mut view = SchedulePreviewView::from(preview);
     // An older peer would set the schedule without the ping.
     if !request.ping_url.is_empty() && !view.schedule.has_ping {

@@ -26,8 +26,16 @@ impl<'a> Remarks<'a> {
     }
 
     fn into_sentences(self) -> Vec<String> {
-        let remarks = self.0.into_iter().take(MAX_SENTENCES);
-        remarks.map(|(text, names)| format!("{}: {text}", NameList::of(names.iter().copied(), names.len()))).collect()
+        let sentence = |(text, names): (String, Vec<&NodeName>)| {
+            format!("{}: {text}", NameList::of(names.iter().copied(), names.len()))
+        };
+        let mut remarks = self.0.into_iter();
+        let mut sentences: Vec<String> = remarks.by_ref().take(MAX_SENTENCES).map(sentence).collect();
+        let others: BTreeSet<&NodeName> = remarks.flat_map(|(_, names)| names).collect();
+        if !others.is_empty() {
+            sentences.push(sentence(("there is more than this list can show".to_owned(), Vec::from_iter(others))));
+        }
+        sentences
     }
 }
 

@@ -1,11 +1,18 @@
 //! A schedule puts off what would not come back. The cases are in `risks.sh`.
 
+use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
-fn night_spares_disabled_units_broken_configs_jobs_clusters_and_guests() {
+fn night_spares_disabled_units_broken_configs_and_jobs() {
     machines_offering(&["openssh-server", "cron"]).run(". risks.sh; run_cases apt 'm1 m2' $MACHINE_RISK_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn night_spares_clusters_and_guests() {
+    SystemdMachines::start().run(". risks.sh; run_cases apt 'm1 m2' $CLUSTER_RISK_CASES");
 }
 
 #[test]

@@ -8,7 +8,6 @@ use std::process::Command;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::Workload;
 use super::inspected::{Inspected, PolicyStarter, Starter};
 use crate::error::{Error, Result};
 use crate::patch::CheckTime;
@@ -42,6 +41,17 @@ pub enum Runtime {
     Podman,
 }
 
+/// The containers that run on the machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Containers {
+    /// Those that a restart policy or a unit keeps running.
+    pub kept: Vec<Container>,
+    /// The others.
+    pub others: Vec<OtherContainer>,
+    /// Why the containers of a runtime are unknown.
+    pub unknown: Vec<String>,
+}
+
 /// A container that a restart policy or a unit keeps running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Container {
@@ -72,6 +82,24 @@ pub struct OtherContainer {
     pub pid_in_own_network: Option<u32>,
 }
 
+/// Asks the runtimes that are in use. Without systemd, it asks none.
+///
+/// # Errors
+/// `/proc` can't be read. A runtime that does not answer is no error.
+pub fn running_containers() -> Result<Containers> {
+    let mut found = Containers::default();
+    if !systemd::is_running() {
+        return Ok(found);
+    }
+    let processes = processes_by_unit()?;
+    for runtime in Runtime::in_use(&processes) {
+        if let Err(error) = runtime.add_containers(&processes, &mut found) {
+            found.unknown.push(format!("the containers of {runtime} are unknown: {error}"));
+        }
+    }
+    Ok(found)
+}
+
 impl fmt::Display for Runtime {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(self.program())
@@ -80,7 +108,7 @@ impl fmt::Display for Runtime {
 
 impl Runtime {
     /// Those that may have a running container. A question to an idle Docker would start it.
-    pub(super) fn in_use(processes: &BTreeMap<String, Vec<u32>>) -> Vec<Self> {
+    fn in_use(processes: &BTreeMap<String, Vec<u32>>) -> Vec<Self> {
         let has_podman = Path::new(PODMAN_STATE).exists() && find_program("podman").is_some();
         unit_of_docker(processes).map(|_| Self::Docker).into_iter().chain(has_podman.then_some(Self::Podman)).collect()
     }
@@ -127,7 +155,7 @@ impl Runtime {
         parsed.map(Option::unwrap_or_default).map_err(|error| Error::Failed(format!("{self} prints no list: {error}")))
     }
 
-    pub(super) fn add_containers(self, processes: &BTreeMap<String, Vec<u32>>, workload: &mut Workload) -> Result<()> {
+    fn add_containers(self, processes: &BTreeMap<String, Vec<u32>>, found: &mut Containers) -> Result<()> {
         let ids = self.ask(self.command().args(["ps", "--quiet", "--no-trunc"]))?;
         let mut running = self.inspect(&ids.split_whitespace().collect::<Vec<_>>())?;
         running.retain(|container| !container.is_infra);
@@ -141,8 +169,8 @@ impl Runtime {
         for container in &running {
             let steady = Some(container).filter(is_steady);
             match steady.and_then(|container| container.kept_by(self, &by_policy, &starters)) {
-                Some(kept) => workload.containers.push(kept),
-                None => workload.other_containers.push(container.as_other(self, steady.is_some(), Timestamp::now())),
+                Some(kept) => found.kept.push(kept),
+                None => found.others.push(container.as_other(self, steady.is_some(), Timestamp::now())),
             }
         }
         Ok(())

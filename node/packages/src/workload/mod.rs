@@ -4,10 +4,10 @@ mod containers;
 mod inspected;
 mod jobs;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub use containers::{Container, OtherContainer, Runtime, container_problems};
+pub use containers::{Container, Containers, OtherContainer, Runtime, container_problems, running_containers};
 pub use jobs::{RunningJob, running_jobs};
 use serde::{Deserialize, Serialize};
 
@@ -28,19 +28,24 @@ const LASTING_AFTER: Duration = Duration::from_secs(3600);
 /// BOUND: the processes of one unit. Servers open their listeners before they fork workers.
 const MAX_PROCESSES: usize = 16;
 
-/// What runs on the machine. It is empty without systemd.
+/// What runs on the machine, apart from its [`Containers`]. It is empty without systemd.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Workload {
     /// The services, without jobs, sessions and that of the caller.
     pub units: Vec<RunningUnit>,
-    /// The containers that a restart policy or a unit keeps running.
-    pub containers: Vec<Container>,
-    /// The other running containers.
-    pub other_containers: Vec<OtherContainer>,
-    /// The kinds of virtual machines and system containers that run, such as `QEMU`.
-    pub guests: BTreeSet<String>,
-    /// Why the containers of a runtime are unknown.
-    pub unknown: Vec<String>,
+    /// The virtual machines and the system containers. Those that are alike have one entry.
+    pub guests: BTreeSet<Guest>,
+}
+
+/// A virtual machine or a system container that runs.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Guest {
+    /// Such as `QEMU`.
+    pub kind: String,
+    /// The path of the program that runs it, or empty.
+    pub program: String,
+    /// The service whose restart would end it.
+    pub unit: Option<String>,
 }
 
 /// A service that runs.
@@ -65,7 +70,7 @@ pub struct RunningUnit {
 /// Looks at the machine.
 ///
 /// # Errors
-/// systemd or `/proc` can't be read. A container runtime that does not answer is no error.
+/// systemd or `/proc` can't be read.
 pub fn workload() -> Result<Workload> {
     if !systemd::is_running() {
         return Ok(Workload::default());
@@ -85,15 +90,31 @@ pub fn workload() -> Result<Workload> {
         }
     };
     let is_service = |name: &&String| Some(*name) != own.as_ref() && !details.is_job(name) && !details.is_session(name);
-    let guests = all_pids()?.into_iter().filter_map(kind_of_guest).map(str::to_owned).collect();
-    let mut workload =
-        Workload { units: details.names().filter(is_service).map(describe).collect(), guests, ..Workload::default() };
-    for runtime in Runtime::in_use(&processes) {
-        if let Err(error) = runtime.add_containers(&processes, &mut workload) {
-            workload.unknown.push(format!("the containers of {runtime} are unknown: {error}"));
-        }
-    }
-    Ok(workload)
+    let units: Vec<RunningUnit> = details.names().filter(is_service).map(describe).collect();
+    let guest = |pid: u32| {
+        let kind = kind_of_guest(pid)?.to_owned();
+        let program = program_of(pid).unwrap_or_default();
+        let unit = units.iter().map(|unit| &unit.name).find(|unit| ends_with_unit(pid, unit, details, &processes));
+        Some(Guest { kind, program, unit: unit.cloned() })
+    };
+    let guests = all_pids()?.into_iter().filter_map(guest).collect();
+    Ok(Workload { units, guests })
+}
+
+/// The path of the process's program, even if an update has replaced that file.
+#[must_use]
+pub fn program_of(pid: u32) -> Option<String> {
+    let link = std::fs::read_link(format!("/proc/{pid}/exe")).ok()?;
+    Some(link.to_string_lossy().trim_end_matches(" (deleted)").to_owned())
+}
+
+fn ends_with_unit(pid: u32, unit: &str, units: &Units, processes: &BTreeMap<String, Vec<u32>>) -> bool {
+    let is_member = processes.get(unit).is_some_and(|pids| pids.contains(&pid));
+    is_member && (units.main_pid(unit) == Some(pid) || !stops_only_its_main_process(units, unit))
+}
+
+fn stops_only_its_main_process(units: &Units, unit: &str) -> bool {
+    matches!(units.get(unit, "KillMode"), "process" | "none")
 }
 
 /// The kernel's own threads have no arguments.
@@ -116,7 +137,7 @@ fn lasting_among(
 ) -> Vec<u32> {
     let main = units.main_pid(unit);
     // Its other processes are work that it has started for others, as those of cron, Docker and Pacemaker are.
-    if main.is_some() && matches!(units.get(unit, "KillMode"), "process" | "none") {
+    if main.is_some() && stops_only_its_main_process(units, unit) {
         return Vec::from_iter(main);
     }
     let latest_start = units.time_of(unit, "InactiveExit") + STARTS_WITH_UNIT;

@@ -25,6 +25,7 @@ use tonic::{Request, Response, Status};
 use tonic_types::StatusExt as _;
 use tracing::debug;
 
+pub use request::SlowRead;
 pub use services::{
     access, alerts, assignments, authority, channels, clusters, events, groups, logs, nodes, notifications, packages,
     rollouts, schedules, stores, tasks, tokens, upgrades, views, windows,

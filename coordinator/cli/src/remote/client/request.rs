@@ -27,6 +27,16 @@ impl ApiRequest for v1::UploadHeader {
     }
 }
 
+/// A read that waits for agents, although other calls with its type of request don't.
+#[derive(Clone)]
+pub struct SlowRead<T>(pub T);
+
+impl<T: Send + Sync> ApiRequest for SlowRead<T> {
+    fn is_slow(&self) -> bool {
+        true
+    }
+}
+
 macro_rules! reads {
     ($($request:ident),+ $(,)?) => {
         $(impl ApiRequest for v1::$request {})+

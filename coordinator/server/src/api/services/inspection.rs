@@ -119,9 +119,8 @@ impl Inspection {
     fn ask(&self, state: &State, nodes: Vec<&Node>) -> Answers {
         let (limit, at_once) = match &self.query {
             query if query.refresh => (REFRESH_TIMEOUT, MAX_ASKED_AT_ONCE),
-            query if query.updates.is_some() || (query.risks && self.group.is_none()) => {
-                (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES)
-            }
+            query if query.updates.is_some() => (UPDATES_TIMEOUT, MAX_ASKED_FOR_UPDATES),
+            query if query.risks && self.group.is_none() => (QUERY_TIMEOUT, MAX_ASKED_FOR_UPDATES),
             _ => (QUERY_TIMEOUT, MAX_ASKED_AT_ONCE),
         };
         let me = self.consensus.peer_id();

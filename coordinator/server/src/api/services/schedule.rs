@@ -50,8 +50,13 @@ impl ScheduleService for Services {
         let request = request.into_inner();
         let view = self.api.read(&caller, None).await?;
         let (name, _, after) = try_set(&self.api, &caller, &view, &request).await?;
+        let schedule = &after.schedules()[&name];
+        let risks = risks_of_machines(&self.api, &self.sessions, &after, schedule, caller.deadline).await?;
+        // ORDER: the agents have asked their sites meanwhile, and their reports say what verifies each service.
+        let view = self.api.read(&caller, None).await?;
+        let (name, _, after) = try_set(&self.api, &caller, &view, &request).await?;
         let mut preview = schedule::preview(&after, &name, caller.wall_time(), view.revision);
-        preview.effects.extend(risks_of_machines(&self.api, &self.sessions, &after, &after.schedules()[&name]).await?);
+        preview.effects.extend(risks);
         preview.obstacles = warnings(&after, &name, caller.wall_time());
         preview.replaced = schedule::named(&view.state, &name, caller.wall_time(), 0);
         Ok(Response::new(preview))

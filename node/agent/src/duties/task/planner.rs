@@ -212,6 +212,7 @@ impl Planner {
         let by_unit = self.groups_by_unit().await?;
         groups.extend(patch.restarted_units.iter().filter_map(|unit| by_unit.get(unit).cloned()));
         groups.extend(self.groups_with(&patch.processes));
+        groups.extend(self.guards_of(&patch.restarted_units).await?);
         let others = patch.restarted_units.iter().filter(|unit| !by_unit.contains_key(*unit)).cloned();
         let init = (patch.is_init_stale && systemd::is_running()).then(|| INIT.to_owned());
         let change = |change: &rollcall_packages::Change| PatchChange {

@@ -1,11 +1,18 @@
 //! What the machine's risks mean for a patch: a schedule's does less, and a person's plan warns.
+//!
+//! A member of another cluster restarts as a whole: its further units restart only in a turn that drains and restarts the
+//! group that guards it.
 
-use rollcall_ident::Risk;
-use rollcall_packages::PatchWish;
-use rollcall_steps::{Job, PatchJob, PatchPlan, PatchRules, TaskOrder};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use rollcall_ident::{GroupName, Risk};
+use rollcall_packages::{PatchWish, is_unit_among};
+use rollcall_steps::{Job, PatchJob, PatchPlan, PatchRules, TaskOrder, TaskTurn};
+use tokio::time::Instant;
 
 use super::planner::Planner;
-use crate::service::risks::{FoundRisk, PutOff, Search};
+use crate::service::risks::{Findings, FoundRisk, PutOff, Search, guards_of_further_units};
 use crate::service::sample::has_own_guard;
 
 /// `None` if the patch puts nothing off.
@@ -15,9 +22,55 @@ pub(super) fn accepted_risks(rules: &PatchRules) -> Option<&[String]> {
 
 impl Planner {
     /// The risks that are not `accepted`.
-    pub async fn risks(&self, accepted: &[String]) -> Result<Vec<FoundRisk>, String> {
-        let has_guard = |group: &_| self.services.managed[group].current_release().is_ok_and(|it| has_own_guard(&it));
-        Search::new(&self.node, self.units_of(has_guard), self.started_units()).find(accepted).await
+    pub async fn risks(&self, accepted: &[String], deadline: Option<Instant>) -> Findings {
+        let node = Arc::clone(&self.node);
+        let search = Search { node, guarded_units: self.guarded_units(), started_units: self.started_units() };
+        search.find(accepted, deadline).await
+    }
+
+    fn guarded_units(&self) -> Vec<String> {
+        self.units_of(|group| self.services.managed[group].current_release().is_ok_and(|it| has_own_guard(&it)))
+    }
+
+    /// The groups that guard each further unit of a cluster's member.
+    async fn guards_by_unit(&self) -> Result<BTreeMap<String, Vec<GroupName>>, String> {
+        let groups_with = |guards: Vec<String>| {
+            let has_guard = |group: &&GroupName| self.unit_of(group).is_some_and(|unit| guards.contains(&unit));
+            self.services.managed.keys().filter(has_guard).cloned().collect()
+        };
+        let guards = guards_of_further_units(&self.guarded_units()).await?;
+        Ok(guards.into_iter().map(|(unit, guards)| (unit, groups_with(guards))).collect())
+    }
+
+    fn unit_of(&self, group: &GroupName) -> Option<String> {
+        self.units_of(|other| other == group).pop()
+    }
+
+    /// The groups that must restart with these units.
+    pub(super) async fn guards_of(&self, units: &[String]) -> Result<BTreeSet<GroupName>, String> {
+        let guards = self.guards_by_unit().await?;
+        Ok(units.iter().filter_map(|unit| guards.get(unit)).flatten().cloned().collect())
+    }
+
+    /// The rules that also spare each further unit of a member whose guard can't restart.
+    async fn spare_unless(
+        &self,
+        rules: &PatchRules,
+        can_restart: impl Fn(&GroupName) -> bool,
+    ) -> Result<PatchRules, String> {
+        let mut rules = rules.clone();
+        for (unit, guards) in self.guards_by_unit().await? {
+            if !guards.iter().all(&can_restart) {
+                rules.no_restart.push(glob::Pattern::escape(&unit));
+            }
+        }
+        Ok(rules)
+    }
+
+    /// The job for the restarts in `turn`. A further unit whose restart no plan has foreseen waits for the next patch.
+    pub(super) async fn job_for_restarts(&self, job: &PatchJob, turn: &TaskTurn) -> Result<PatchJob, String> {
+        let job = self.restricted_job(job)?;
+        Ok(PatchJob { rules: self.spare_unless(&job.rules, |group| turn.covers_group(group)).await?, ..job })
     }
 
     /// Looks for risks anew if the patch puts anything off. Returns the rules and the wish that they leave.
@@ -27,10 +80,20 @@ impl Planner {
         rollout: &str,
     ) -> Result<(PatchRules, PatchWish), String> {
         let put_off = match accepted_risks(rules) {
-            Some(accepted) => PutOff::note(&self.folders, self.risks(accepted).await?, rules.reboot, rollout)?,
+            Some(accepted) => {
+                let Findings { risks, unknown } = self.risks(accepted, None).await;
+                if let Some(unknown) = unknown.first() {
+                    return Err(format!("can't tell the risks of {unknown}"));
+                }
+                PutOff::note(&self.folders, risks, rules.reboot, rollout)?
+            }
             None => PutOff::default(),
         };
         let rules = put_off.restrict(rules);
+        let spared = self.spared_units(&rules);
+        let is_spared =
+            |unit: String| is_unit_among(&unit, &spared) || is_unit_among(unit.trim_end_matches(".service"), &spared);
+        let rules = self.spare_unless(&rules, |group| !self.unit_of(group).is_some_and(is_spared)).await?;
         let wish = PatchWish { put_off: put_off.packages(), ..self.wish(&rules).await? };
         Ok((rules, wish))
     }
@@ -61,10 +124,8 @@ impl Planner {
         if !reboots && patch.restarted_units.is_empty() {
             return Vec::new();
         }
-        let risks = match self.risks(&[Risk::UnguardedDatabase.name().to_owned()]).await {
-            Ok(risks) => risks,
-            Err(why) => return vec![format!("the risks could not be checked: {why}")],
-        };
+        let Findings { risks, unknown } = self.risks(&[Risk::UnguardedDatabase.name().to_owned()], None).await;
+        let unknown = unknown.iter().map(|what| format!("can't tell the risks of {what}"));
         let is_taken =
             |risk: &&FoundRisk| reboots || risk.units.iter().any(|unit| patch.restarted_units.contains(unit));
         let is_new = |risk: &&FoundRisk| {
@@ -72,6 +133,6 @@ impl Planner {
         };
         let of_jobs = if reboots { PutOff::warnings_about_jobs().await } else { Vec::new() };
         let warning = |risk: &FoundRisk| format!("{}; {}", risk.cause, risk.remedy);
-        risks.iter().filter(is_taken).filter(is_new).map(warning).chain(of_jobs).collect()
+        risks.iter().filter(is_taken).filter(is_new).map(warning).chain(unknown).chain(of_jobs).collect()
     }
 }

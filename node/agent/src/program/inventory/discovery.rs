@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_packages::{Runtime, Workload};
+use rollcall_packages::{Containers, Runtime};
 use rollcall_proto::v1::{DiscoveredContainer, DiscoveredService, Discovery};
 
 use crate::context::node::NodeContext;
@@ -14,13 +14,14 @@ const LIMIT: Duration = Duration::from_secs(30);
 const MAX_CONTAINERS: usize = 1_000;
 
 pub(super) async fn discovery_of(node: &NodeContext) -> Result<Discovery, String> {
-    let (services, workload) = tokio::join!(discover(node, |_| true), ask(Question::Workload, LIMIT));
-    let unknown = |why| Workload { unknown: vec![format!("its containers are unknown: {why}")], ..Workload::default() };
-    let Workload { containers, other_containers, unknown, .. } = workload.unwrap_or_else(unknown);
+    let (services, containers) = tokio::join!(discover(node, |_| true), ask(Question::Containers, LIMIT));
+    let unknown =
+        |why| Containers { unknown: vec![format!("its containers are unknown: {why}")], ..Containers::default() };
+    let Containers { kept, others, unknown } = containers.unwrap_or_else(unknown);
     let container =
         |runtime: Runtime, name, checked| DiscoveredContainer { runtime: runtime.to_string(), name, checked };
-    let checked = containers.into_iter().map(|kept| container(kept.runtime, kept.name, true));
-    let others = other_containers.into_iter().map(|other| container(other.runtime, other.name, false));
+    let checked = kept.into_iter().map(|kept| container(kept.runtime, kept.name, true));
+    let others = others.into_iter().map(|other| container(other.runtime, other.name, false));
     Ok(Discovery {
         services: services?.into_iter().map(to_wire).collect(),
         has_links: true,

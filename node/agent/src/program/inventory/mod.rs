@@ -5,10 +5,12 @@ mod discovery;
 mod packages;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use rollcall_proto::v1::agent_message::Kind;
 use rollcall_proto::v1::{AgentMessage, Inventory, InventoryQuery};
 use tokio::sync::{Mutex, mpsc};
+use tokio::time::{Instant, timeout};
 
 use self::discovery::discovery_of;
 use crate::context::assignments::Assignments;
@@ -67,10 +69,21 @@ impl Inspector {
         let node = Arc::clone(&self.node);
         let contexts: Vec<_> = services.managed.values().map(|service| Arc::clone(service.context())).collect();
         spawn(async move {
-            if query.patch.is_some() || query.risks || !query.packages.is_empty() {
-                // ORDER: first, so that the cluster has the new status when it shows the plan.
-                probe_sites(&contexts).await;
-            }
+            let limit = query.risks_limit_ms.map(|millis| Duration::from_millis(millis.into()));
+            let deadline = limit.map(|limit| Instant::now() + limit);
+            let probes_sites = query.patch.is_some() || query.risks || !query.packages.is_empty();
+            // ORDER: first, so that the cluster has the new status when it shows the plan.
+            let probe = async {
+                if probes_sites {
+                    let _ = timeout(limit.unwrap_or(Duration::MAX), probe_sites(&contexts)).await;
+                }
+            };
+            let risks = async {
+                if let Some(planner) = planner.as_ref().filter(|_| query.risks && inventory.managed) {
+                    packages::add_risks(&query.group, deadline, planner, &mut inventory).await;
+                }
+            };
+            tokio::join!(probe, risks);
             if query.discover && inventory.managed {
                 match discovery_of(&node).await {
                     Ok(found) => inventory.discovery = Some(found),
@@ -84,9 +97,6 @@ impl Inspector {
                     Ok(list) => inventory.updates = Some(list),
                     Err(problem) => inventory.problem = rollcall_ident::mask_secrets(&problem),
                 }
-            }
-            if let Some(planner) = planner.as_ref().filter(|_| query.risks && inventory.managed) {
-                packages::add_risks(&query.group, planner, &mut inventory).await;
             }
             if let Some((asked, planner)) = query.patch.as_ref().zip(planner) {
                 let _turn = turn.lock().await;

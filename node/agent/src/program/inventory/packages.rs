@@ -6,10 +6,12 @@ use rollcall_packages::{FoundPackage, FoundService, Plan, Survey, SurveyRequest}
 use rollcall_proto::v1::{
     FoundUnit, InstalledPackage, Inventory, InventoryQuery, MachineRisks, PackagePlan, PatchQuery, PlanQuery,
 };
+use tokio::time::Instant;
 
 use crate::context::service::ServiceContext;
 use crate::duties::task::Planner;
 use crate::host::process::Account;
+use crate::service::risks::Findings;
 use crate::tools::package_worker::{Question, ask, wanted_by_wire};
 
 /// BOUND: the time for a query, without and with a refresh. The peer waits a little longer.
@@ -66,15 +68,13 @@ pub(super) async fn add_patch(asked: &PatchQuery, planner: &Planner, inventory: 
     }
 }
 
-/// With a `group`, only the risks of its unit.
-pub(super) async fn add_risks(group: &str, planner: &Planner, inventory: &mut Inventory) {
-    match planner.risks(&[]).await {
-        Ok(risks) => {
-            let wanted = risks.iter().filter(|risk| group.is_empty() || risk.groups.iter().any(|own| own == group));
-            inventory.risks =
-                Some(MachineRisks { values: wanted.take(MAX_ITEMS).map(|risk| risk.to_wire()).collect() });
-        }
-        Err(problem) => inventory.problem = short(&problem),
+/// With a `group`, only the risks of its unit. The `problem` names what may have further ones.
+pub(super) async fn add_risks(group: &str, deadline: Option<Instant>, planner: &Planner, inventory: &mut Inventory) {
+    let Findings { risks, unknown } = planner.risks(&[], deadline).await;
+    let wanted = risks.iter().filter(|risk| group.is_empty() || risk.groups.iter().any(|own| own == group));
+    inventory.risks = Some(MachineRisks { values: wanted.take(MAX_ITEMS).map(|risk| risk.to_wire()).collect() });
+    if !unknown.is_empty() {
+        inventory.problem = short(&unknown.join(", "));
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use rollcall_ident::{NodeName, mask_secrets};
-use rollcall_packages::{Pending, RunningUnit, Runtime, UpdateStatus, Workload};
+use rollcall_packages::{Containers, Pending, RunningUnit, Runtime, UpdateStatus};
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -155,14 +155,14 @@ impl ServiceRow {
 }
 
 impl ContainerRow {
-    pub fn all_in(workload: &Workload) -> Vec<Self> {
+    pub fn all_in(containers: &Containers) -> Vec<Self> {
         let row = |runtime: Runtime, name: &str, checked| Self {
             runtime: runtime.to_string(),
             name: name.to_owned(),
             checked,
         };
-        let checked = workload.containers.iter().map(|container| row(container.runtime, &container.name, true));
-        let others = workload.other_containers.iter().map(|container| row(container.runtime, &container.name, false));
+        let checked = containers.kept.iter().map(|container| row(container.runtime, &container.name, true));
+        let others = containers.others.iter().map(|container| row(container.runtime, &container.name, false));
         checked.chain(others).collect()
     }
 }

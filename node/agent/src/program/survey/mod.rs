@@ -11,11 +11,12 @@ mod text;
 use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use rollcall_daemon::output::Output;
 use rollcall_ident::{GroupName, NodeId, ReleaseIdent};
-use rollcall_packages::{Folders, RunningService, Workload};
+use rollcall_packages::{Folders, RunningService};
 
 use self::findings::{ContainerRow, RiskRow, ServiceRow, Survey};
 use self::seclusion::{Rights, SCRATCH, seclude};
@@ -27,7 +28,7 @@ use crate::host::disk::{Layout, boot_id, patch_records, read_sealed_text};
 use crate::host::systemd::is_running;
 use crate::program::app::unconnected_context;
 use crate::service::discovery::discover;
-use crate::service::risks::Search;
+use crate::service::risks::{Findings, Search};
 use crate::service::sample::has_own_guard;
 use crate::tools::releases::Release;
 
@@ -104,18 +105,22 @@ async fn add_workload(survey: &mut Survey, mut config: Config) -> Result<()> {
     };
     let rows = workload.units.iter().map(|unit| ServiceRow::of(unit, group_of(&unit.name), &discovered));
     survey.services = Some(rows.collect());
-    add_containers(survey, &workload);
-    add_risks(survey, &node, &config).await;
+    add_containers(survey);
+    add_risks(survey, Arc::new(node), &config).await;
     Ok(())
 }
 
-fn add_containers(survey: &mut Survey, workload: &Workload) {
-    let rows = ContainerRow::all_in(workload);
-    survey.containers = (workload.unknown.is_empty() || !rows.is_empty()).then_some(rows);
-    survey.unknown.extend(workload.unknown.iter().cloned());
+fn add_containers(survey: &mut Survey) {
+    let containers = match rollcall_packages::running_containers() {
+        Ok(containers) => containers,
+        Err(error) => return survey.note_unknown("the containers", error),
+    };
+    let rows = ContainerRow::all_in(&containers);
+    survey.containers = (containers.unknown.is_empty() || !rows.is_empty()).then_some(rows);
+    survey.unknown.extend(containers.unknown);
 }
 
-async fn add_risks(survey: &mut Survey, node: &NodeContext, config: &Config) {
+async fn add_risks(survey: &mut Survey, node: Arc<NodeContext>, config: &Config) {
     let mut guarded_units = Vec::new();
     let mut started_units = Vec::new();
     if let Ok(layout) = Layout::open(&config.data_dir) {
@@ -125,10 +130,9 @@ async fn add_risks(survey: &mut Survey, node: &NodeContext, config: &Config) {
             started_units.extend(UnitRecord::load(&layout.service(group)).started_units);
         }
     }
-    match Search::new(node, guarded_units, started_units).find(&[]).await {
-        Ok(risks) => survey.risks = Some(risks.into_iter().map(RiskRow::from).collect()),
-        Err(why) => survey.note_unknown("the risks", why),
-    }
+    let Findings { risks, unknown } = Search { node, guarded_units, started_units }.find(&[], None).await;
+    survey.risks = (unknown.is_empty() || !risks.is_empty()).then(|| risks.into_iter().map(RiskRow::from).collect());
+    unknown.iter().for_each(|what| survey.note_unknown("some risks", format!("a question has failed: {what}")));
     match rollcall_packages::running_jobs() {
         Ok(jobs) => survey.jobs = Some(jobs.into_iter().map(|job| job.name).collect()),
         Err(error) => survey.note_unknown("the running jobs", error),

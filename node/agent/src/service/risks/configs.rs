@@ -20,21 +20,39 @@ const SERVERS: [(&str, &str); 6] = [
     ("php-fpm", "nginx"),
 ];
 
-/// What the test says if it fails. `None` if the program has no test, the unit does not run, or the test has no result.
-pub(crate) async fn test_config(
-    node: &NodeContext,
-    bus: &mut Bus,
-    unit: &str,
-    program: &str,
-) -> Option<Result<(), String>> {
-    let (_, pack) = SERVERS.iter().find(|(name, _)| program.starts_with(name))?;
-    let state = bus.peek(unit).await.ok().filter(|state| state.is_active())?;
-    let end = run_as_server(node, pack, SCRIPT, &state).await.ok()?;
-    match end.exit {
-        Exit::Code(0) => Some(Ok(())),
-        Exit::Code(1) => {
-            Some(Err(mask_secrets(end.last_line().unwrap_or_default()).chars().take(MAX_QUOTED_CHARS).collect()))
-        }
-        _ => None,
+/// The result of a configuration test.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ConfigTest {
+    Passed,
+    /// With what it says.
+    Failed(String),
+    /// It has not ended, or systemd has not answered.
+    Unknown(String),
+    /// The program has no test, or the agent can't run it as the unit would.
+    Absent,
+}
+
+pub(super) fn pack_for_test_of(program: &str) -> Option<&'static str> {
+    SERVERS.iter().find(|(name, _)| program.starts_with(name)).map(|(_, pack)| *pack)
+}
+
+/// Tests the configuration of a unit, if it runs.
+pub(crate) async fn test_config(node: &NodeContext, bus: &mut Bus, unit: &str, program: &str) -> ConfigTest {
+    let Some(pack) = pack_for_test_of(program) else { return ConfigTest::Absent };
+    let state = match bus.peek(unit).await {
+        Ok(state) if state.is_active() => state,
+        Ok(_) => return ConfigTest::Absent,
+        Err(error) => return ConfigTest::Unknown(error.to_string()),
+    };
+    match run_as_server(node, pack, SCRIPT, &state).await {
+        Ok(end) => match end.exit {
+            Exit::Code(0) => ConfigTest::Passed,
+            Exit::Code(1) => ConfigTest::Failed(
+                mask_secrets(end.last_line().unwrap_or_default()).chars().take(MAX_QUOTED_CHARS).collect(),
+            ),
+            Exit::TimedOut(_) => ConfigTest::Unknown(format!("the test {}", end.exit)),
+            _ => ConfigTest::Absent,
+        },
+        Err(_) => ConfigTest::Absent,
     }
 }

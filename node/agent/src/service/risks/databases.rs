@@ -3,7 +3,7 @@
 use rollcall_ident::{Risk, mask_secrets};
 use rollcall_packages::RunningUnit;
 
-use super::{FoundRisk, MAX_QUOTED_CHARS, Search};
+use super::{Answer, FoundRisk, MAX_QUOTED_CHARS, Search, is_left_to_pacemaker, state_of};
 use crate::host::process::Exit;
 use crate::service::built_in_script::{Script, run_for_unit, user_of_hooks};
 use crate::service::discovery::is_unit_of_pack;
@@ -20,16 +20,24 @@ const QUESTIONS: [(&str, &str); 6] = [
     ("patroni", "echo replicates; exit 1"),
 ];
 
-impl Search<'_> {
-    pub(super) async fn unguarded_database(&mut self, unit: &RunningUnit) -> Option<FoundRisk> {
-        let (pack, script) = QUESTIONS.iter().find(|(pack, _)| is_unit_of_pack(&unit.name, pack))?;
-        let state = self.bus.peek(&unit.name).await.ok().filter(|state| self.node.group_of(state).is_none())?;
+pub(super) fn is_database(unit: &RunningUnit) -> bool {
+    QUESTIONS.iter().any(|(pack, _)| is_unit_of_pack(&unit.name, pack))
+}
+
+impl Search {
+    pub(super) async fn unguarded_database(&self, unit: &RunningUnit) -> Answer {
+        let question = QUESTIONS.iter().find(|(pack, _)| is_unit_of_pack(&unit.name, pack));
+        let Some((pack, script)) = question else { return Ok(Vec::new()) };
+        let state = state_of(&unit.name).await?;
+        if self.node.group_of(&state).is_some() || is_left_to_pacemaker(unit).await? {
+            return Ok(Vec::new());
+        }
         let asked = async {
             let user = user_of_hooks(pack, &state.command.user)?;
-            run_for_unit(self.node, pack, Script::Text(script), &state, user).await
+            run_for_unit(&self.node, pack, Script::Text(script), &state, user).await
         };
         let finding = match asked.await {
-            Ok(end) if end.exit == Exit::Code(0) => return None,
+            Ok(end) if end.exit == Exit::Code(0) => return Ok(Vec::new()),
             Ok(end) if end.exit == Exit::Code(1) => end.last_line().unwrap_or("can't be asked").to_owned(),
             Ok(end) => {
                 format!("can't be asked: {}", end.last_line().map_or_else(|| end.exit.to_string(), str::to_owned))
@@ -40,6 +48,6 @@ impl Search<'_> {
         let cause = format!("the database {} has no group, and {finding}", unit.name);
         let risk =
             FoundRisk::new(Risk::UnguardedDatabase, &unit.name, cause, "run `rollcall discover --adopt`".to_owned());
-        Some(self.with_units(risk, &[unit]).await)
+        Ok(vec![self.with_units(risk, &[unit]).await?])
     }
 }

@@ -3,27 +3,38 @@
 //! # Invariants
 //! - Looking for risks changes nothing on the machine.
 //! - Every risk forbids the reboot. One that is about running units also forbids their restart, and their own updates.
+//! - The questions run side by side. One without an answer is named, and hides no other.
 
 mod clusters;
 mod configs;
 mod databases;
+mod guests;
 mod record;
 
+use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) use configs::test_config;
+pub(crate) use clusters::guards_of_further_units;
+pub(crate) use configs::{ConfigTest, test_config};
 pub(crate) use record::PutOff;
 use rollcall_ident::Risk;
-use rollcall_packages::{Container, OtherContainer, RunningUnit, Runtime, Workload};
+use rollcall_packages::{Container, Containers, OtherContainer, RunningUnit, Runtime, Workload, program_of};
 use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
 
 use crate::context::node::NodeContext;
 use crate::host::process::listening_addresses;
-use crate::host::systemd::{Bus, is_running};
+use crate::host::systemd::{Bus, UnitState, is_running};
+use crate::host::task::spawn;
 use crate::tools::package_worker::{Question, ask};
+use clusters::Cluster;
 
 /// BOUND: one question to the package worker.
 const LIMIT: Duration = Duration::from_secs(120);
+
+/// BOUND: the questions that run at once. A machine may have many pools of PHP-FPM, or many instances of Redis.
+const MAX_AT_ONCE: usize = 16;
 
 /// BOUND: the part of a program's message in a cause.
 const MAX_QUOTED_CHARS: usize = 200;
@@ -55,116 +66,204 @@ impl FoundRisk {
     }
 }
 
-/// One look at the machine.
-pub(crate) struct Search<'a> {
-    node: &'a NodeContext,
-    bus: Bus,
-    /// The units of the groups that have a check or a drain of their own.
-    guarded_units: Vec<String>,
-    /// The units that a group's service starts itself.
-    started_units: Vec<String>,
+/// The result of a [`Search`].
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    pub risks: Vec<FoundRisk>,
+    /// What may have further risks, each with the cause why that is unknown.
+    pub unknown: Vec<String>,
 }
 
-impl<'a> Search<'a> {
-    pub fn new(node: &'a NodeContext, guarded_units: Vec<String>, started_units: Vec<String>) -> Self {
-        Self { node, bus: Bus::default(), guarded_units, started_units }
+/// The risks that one question has found, or why they are unknown.
+type Answer = Result<Vec<FoundRisk>, String>;
+
+/// What one question is about.
+enum Topic {
+    Cluster(&'static Cluster),
+    Guests,
+    Config(RunningUnit),
+    Database(RunningUnit),
+    Autostart(RunningUnit),
+    Containers,
+}
+
+impl Topic {
+    fn risk(&self) -> Risk {
+        match self {
+            Self::Cluster(_) => Risk::UnguardedCluster,
+            Self::Guests => Risk::RunningGuests,
+            Self::Config(_) => Risk::BrokenConfig,
+            Self::Database(_) => Risk::UnguardedDatabase,
+            Self::Autostart(_) | Self::Containers => Risk::NoAutostart,
+        }
     }
 
+    fn in_words(&self) -> String {
+        match self {
+            Self::Cluster(cluster) => format!("its part in a {} cluster", cluster.name),
+            Self::Guests => "its guests".to_owned(),
+            Self::Config(unit) => format!("the configuration of {}", unit.name),
+            Self::Database(unit) => format!("the database {}", unit.name),
+            Self::Autostart(unit) => format!("the start of {} after a boot", unit.name),
+            Self::Containers => "its containers".to_owned(),
+        }
+    }
+}
+
+/// One look at the machine.
+pub(crate) struct Search {
+    pub node: Arc<NodeContext>,
+    /// The units of the groups that have a check or a drain of their own.
+    pub guarded_units: Vec<String>,
+    /// The units that a group's service starts itself.
+    pub started_units: Vec<String>,
+}
+
+impl Search {
     /// The risks that are not `accepted`. Jobs count only when a reboot is due, so they are not among them.
-    ///
-    /// # Errors
-    /// systemd can't be asked.
-    pub async fn find(mut self, accepted: &[String]) -> Result<Vec<FoundRisk>, String> {
+    pub async fn find(self, accepted: &[String], deadline: Option<Instant>) -> Findings {
+        let mut findings = Findings::default();
         if !is_running() {
-            return Ok(Vec::new());
+            return findings;
         }
-        let workload: Result<Workload, String> = ask(Question::Workload, LIMIT).await;
-        let Workload { units, containers, other_containers, guests, unknown } =
-            workload.map_err(|why| format!("can't tell what runs on the machine: {why}"))?;
-        let counts = |risk: Risk| !accepted.iter().any(|name| name == risk.name());
-        let mut risks = Vec::new();
-        if counts(Risk::UnguardedCluster) {
-            risks.extend(self.unguarded_clusters(&units).await);
+        let workload = match until(deadline, ask::<Workload>(Question::Workload, LIMIT)).await {
+            Ok(workload) => Arc::new(workload),
+            Err(why) => return Findings { unknown: vec![format!("its units ({why})")], ..findings },
+        };
+        let mut topics = self.topics(&workload);
+        topics.retain(|topic| !accepted.iter().any(|name| name == topic.risk().name()));
+        let search = Arc::new(self);
+        let permits = Arc::new(Semaphore::new(MAX_AT_ONCE));
+        let mut questions = Vec::new();
+        for topic in topics {
+            let words = topic.in_words();
+            let search = Arc::clone(&search);
+            let permits = Arc::clone(&permits);
+            let workload = Arc::clone(&workload);
+            // A question that outlasts the deadline goes on until its own limit ends its processes.
+            let question = spawn(async move {
+                let _permit = permits.acquire().await.map_err(|error| error.to_string())?;
+                search.answer(&topic, &workload).await
+            });
+            questions.push((words, question));
         }
-        if counts(Risk::RunningGuests) {
-            risks.extend(self.unguarded_guests(&Vec::from_iter(guests), &units).await);
-        }
-        for unit in &units {
-            if counts(Risk::BrokenConfig) {
-                risks.extend(self.broken_config(unit).await);
+        for (words, question) in questions {
+            match until(deadline, async { question.await.map_err(|error| error.to_string())? }).await {
+                Ok(risks) => findings.risks.extend(risks),
+                Err(why) => findings.unknown.push(format!("{words} ({why})")),
             }
-            let is_own = !self.started_units.contains(&unit.name);
-            if counts(Risk::UnguardedDatabase) && is_own && !self.is_left_to_pacemaker(unit).await {
-                risks.extend(self.unguarded_database(unit).await);
-            }
-            if counts(Risk::NoAutostart) && is_own {
-                risks.extend(self.disabled_unit(unit).await);
-            }
         }
-        if counts(Risk::NoAutostart) {
-            let is_named = |container: &&Container| units.iter().any(|it| Some(&it.name) == container.unit.as_ref());
-            risks.extend(containers.iter().filter(|it| !is_named(it)).filter_map(container_left_off));
-            let remedy = || "repair the runtime, or install its command".to_owned();
-            risks.extend(unknown.into_iter().map(|why| FoundRisk::new(Risk::NoAutostart, "containers", why, remedy())));
-            risks.extend(other_containers.iter().filter_map(container_without_starter));
-        }
-        Ok(risks)
+        permits.close();
+        findings
     }
 
-    async fn is_left_to_pacemaker(&mut self, unit: &RunningUnit) -> bool {
-        if !unit.is_left_off_by_boot {
-            return false;
+    fn topics(&self, workload: &Workload) -> Vec<Topic> {
+        let mut topics: Vec<Topic> = Cluster::all_among(&workload.units).map(Topic::Cluster).collect();
+        topics.extend((!workload.guests.is_empty()).then_some(Topic::Guests));
+        for unit in &workload.units {
+            let is_own = !self.started_units.contains(&unit.name);
+            if configs::pack_for_test_of(&unit.program).is_some() {
+                topics.push(Topic::Config(unit.clone()));
+            }
+            if is_own && databases::is_database(unit) {
+                topics.push(Topic::Database(unit.clone()));
+            }
+            if is_own && unit.is_left_off_by_boot {
+                topics.push(Topic::Autostart(unit.clone()));
+            }
         }
-        let Ok(state) = self.bus.peek(&unit.name).await else { return false };
-        self.bus.is_left_to_pacemaker(&state).await
+        topics.push(Topic::Containers);
+        topics
+    }
+
+    async fn answer(&self, topic: &Topic, workload: &Workload) -> Answer {
+        match topic {
+            Topic::Cluster(cluster) => self.unguarded_member(cluster, &workload.units).await,
+            Topic::Guests => self.unguarded_guests(workload).await,
+            Topic::Config(unit) => self.broken_config(unit).await,
+            Topic::Database(unit) => self.unguarded_database(unit).await,
+            Topic::Autostart(unit) => self.disabled_unit(unit).await,
+            Topic::Containers => containers_left_off(&workload.units).await,
+        }
     }
 
     /// The agent starts the units of its groups itself.
-    async fn disabled_unit(&mut self, unit: &RunningUnit) -> Option<FoundRisk> {
-        if !unit.is_left_off_by_boot || self.is_left_to_pacemaker(unit).await {
-            return None;
+    async fn disabled_unit(&self, unit: &RunningUnit) -> Answer {
+        let state = state_of(&unit.name).await?;
+        if !state.is_disabled() || self.node.group_of(&state).is_some() || is_left_to_pacemaker(unit).await? {
+            return Ok(Vec::new());
         }
-        let state = self.bus.peek(&unit.name).await.ok()?;
         let cause = format!("{} runs but is not enabled, so a reboot leaves it off", unit.name);
         let remedy = format!("run `systemctl enable {}`", state.unit_to_enable());
-        (state.is_disabled() && self.node.group_of(&state).is_none())
-            .then(|| FoundRisk::new(Risk::NoAutostart, &unit.name, cause, remedy))
+        Ok(vec![FoundRisk::new(Risk::NoAutostart, &unit.name, cause, remedy)])
     }
 
-    async fn broken_config(&mut self, unit: &RunningUnit) -> Option<FoundRisk> {
-        let problem = test_config(self.node, &mut self.bus, &unit.name, &unit.program).await?.err()?;
-        let cause = format!("the configuration of {} fails its test ({problem})", unit.name);
+    async fn broken_config(&self, unit: &RunningUnit) -> Answer {
+        let finding = match test_config(&self.node, &mut Bus::default(), &unit.name, &unit.program).await {
+            ConfigTest::Passed | ConfigTest::Absent => return Ok(Vec::new()),
+            ConfigTest::Failed(problem) => format!("fails its test ({problem})"),
+            ConfigTest::Unknown(why) => format!("can't be tested ({why})"),
+        };
+        let cause = format!("the configuration of {} {finding}", unit.name);
         let remedy = format!("correct it, and run `systemctl restart {}`", unit.name);
-        Some(self.with_units(FoundRisk::new(Risk::BrokenConfig, &unit.name, cause, remedy), &[unit]).await)
+        Ok(vec![self.with_units(FoundRisk::new(Risk::BrokenConfig, &unit.name, cause, remedy), &[unit]).await?])
     }
 
-    async fn with_units(&mut self, mut risk: FoundRisk, units: &[&RunningUnit]) -> FoundRisk {
+    async fn with_units(&self, mut risk: FoundRisk, units: &[&RunningUnit]) -> Result<FoundRisk, String> {
         for unit in units {
             risk.units.push(unit.name.clone());
             risk.packages.extend(owner_of(&unit.unit_file).await);
-            let Ok(state) = self.bus.peek(&unit.name).await else { continue };
+            let state = state_of(&unit.name).await?;
             risk.groups.extend(self.node.group_of(&state).map(|group| group.to_string()));
             let stem: String = unit.name.chars().take(COMMON_LETTERS).collect();
-            let program = std::fs::read_link(format!("/proc/{}/exe", state.main_pid)).unwrap_or_default();
-            if program.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&stem)) {
-                risk.packages.extend(owner_of(program.to_string_lossy().trim_end_matches(" (deleted)")).await);
+            let program = program_of(state.main_pid).unwrap_or_default();
+            if program.rsplit_once('/').is_some_and(|(_, name)| name.starts_with(&stem)) {
+                risk.packages.extend(owner_of(&program).await);
             }
         }
-        risk
+        Ok(risk)
     }
 
-    /// The command that gives the unit a group with this option.
-    async fn adoption_of(&self, unit: &RunningUnit, option: &str) -> String {
+    /// The command that gives the unit a group with this option, or that adds the option to its group.
+    async fn command_to_guard(&self, unit: &RunningUnit, option: &str) -> Result<String, String> {
+        if let Some(group) = self.node.group_of(&state_of(&unit.name).await?) {
+            return Ok(format!("run `rollcall upgrade {group} {option}`"));
+        }
         let package = owner_of(&unit.unit_file).await.map(|name| format!(" --package {name}")).unwrap_or_default();
         let name =
             unit.name.split_once('@').map_or_else(|| unit.name.clone(), |(template, _)| format!("'{template}@*'"));
-        format!("run `rollcall adopt GROUP --nodes NODES{package} --unit {name} {option}`")
+        Ok(format!("run `rollcall adopt GROUP --nodes NODES{package} --unit {name} {option}`"))
     }
+}
+
+/// An answer that is there already counts, however late it is.
+async fn until<T>(deadline: Option<Instant>, answer: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let Some(deadline) = deadline else { return answer.await };
+    timeout_at(deadline, answer).await.map_err(|_| "no answer in time".to_owned())?
+}
+
+async fn state_of(unit: &str) -> Result<UnitState, String> {
+    Bus::default().peek(unit).await.map_err(|error| error.to_string())
+}
+
+async fn is_left_to_pacemaker(unit: &RunningUnit) -> Result<bool, String> {
+    Ok(unit.is_left_off_by_boot && Bus::default().is_left_to_pacemaker(&state_of(&unit.name).await?).await)
 }
 
 /// The unit stays spared if its package is unknown.
 async fn owner_of(file: &str) -> Option<String> {
     ask(Question::OwnerOf(file.to_owned()), LIMIT).await.unwrap_or_default()
+}
+
+/// A container whose unit is among `units` has the risk of that unit.
+async fn containers_left_off(units: &[RunningUnit]) -> Answer {
+    let Containers { kept, others, unknown } = ask(Question::Containers, LIMIT).await?;
+    let has_unit = |container: &&Container| units.iter().any(|unit| Some(&unit.name) == container.unit.as_ref());
+    let mut risks: Vec<FoundRisk> = kept.iter().filter(|kept| !has_unit(kept)).filter_map(container_left_off).collect();
+    let remedy = || "repair the runtime, or install its command".to_owned();
+    risks.extend(unknown.into_iter().map(|why| FoundRisk::new(Risk::NoAutostart, "containers", why, remedy())));
+    risks.extend(others.iter().filter_map(container_without_starter));
+    Ok(risks)
 }
 
 fn container_left_off(container: &Container) -> Option<FoundRisk> {

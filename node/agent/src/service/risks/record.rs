@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rollcall_ident::{BootId, Risk};
+use rollcall_ident::{BootId, Risk, is_only_listed};
 use rollcall_packages::{Folders, Pending, RunningJob, UpdateStatus};
 use rollcall_proto::v1;
 use rollcall_steps::{PatchRules, RebootRule};
@@ -122,7 +122,10 @@ impl PutOff {
             FoundRisk::new(Risk::RunningJob, name, format!("the job {name} was at work"), remedy)
         });
         let reboot = !self.never_reboots && (self.always_reboots || pending.reboot.is_some());
-        let is_stale = |unit: &&String| pending.stale_units.contains(unit) || pending.listed_units.contains(unit);
+        let is_stale = |unit: &&String| {
+            // No patch would restart such a unit as libvirtd, so its restart does not wait.
+            !is_only_listed(unit) && (pending.stale_units.contains(unit) || pending.listed_units.contains(unit))
+        };
         let due = self.risks.iter().chain(&job).map(|risk| {
             let is_own =
                 |name: &String| risk.packages.iter().any(|own| pending.sources.get(own) == pending.sources.get(name));

@@ -14,10 +14,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use rollcall_ident::Millis;
-use rollcall_packages::{CheckTime, Folders, Workload, has_quit_after_new_start};
+use rollcall_packages::{CheckTime, Containers, Folders, Workload, has_quit_after_new_start};
 use tokio::time::Instant;
 
-use super::risks::test_config;
+use super::risks::{ConfigTest, test_config};
 use super::sites::{later_answers, make_first_answers_strict, strict_first_answers};
 use crate::context::node::NodeContext;
 use crate::host::backoff::Backoff;
@@ -58,13 +58,28 @@ pub(crate) async fn note_served(
         return Ok(Vec::new());
     }
     let failed = |why: String| format!("can't note what the machine serves: {why}");
-    let Workload { units, mut containers, mut unknown, .. } =
-        ask(Question::Workload, LOOK_LIMIT).await.map_err(failed)?;
-    containers.retain(|container| container.unit.as_ref().is_none_or(|unit| !unchecked.contains(unit)));
-    let mut served = Served { rollout, boot: node.boot_id.to_string(), containers, ..Served::default() };
+    let mut served = Served { rollout, boot: node.boot_id.to_string(), ..Served::default() };
+    let containers = ask::<Containers>(Question::Containers, LOOK_LIMIT);
+    let (containers, mut unknown) =
+        tokio::try_join!(containers, note_units(node, unchecked, &mut served)).map_err(failed)?;
+    unknown.extend(containers.unknown);
+    served.containers = containers.kept;
+    served.containers.retain(|container| container.unit.as_ref().is_none_or(|unit| !unchecked.contains(unit)));
+    let file = file_in(folders);
+    // A damaged note has failed the earlier try, and this one replaces it.
+    served.inherit(Served::load(&file).unwrap_or_default().unwrap_or_default());
+    served.store(&file).map_err(failed)?;
+    tracing::info!(rollout = served.rollout, took = ?begun.elapsed(), "noted what the machine serves");
+    Ok(unknown)
+}
+
+/// Adds the units' configurations, ports and sites to the note. Returns what stays unknown.
+async fn note_units(node: &NodeContext, unchecked: &[String], served: &mut Served) -> Result<Vec<String>, String> {
+    let Workload { units, .. } = ask(Question::Workload, LOOK_LIMIT).await?;
+    let mut unknown = Vec::new();
     let (fixed_ports, mut bus) = (FixedPorts::read(), Bus::default());
     for unit in units.iter().filter(|unit| !unchecked.contains(&unit.name)) {
-        if test_config(node, &mut bus, &unit.name, &unit.program).await == Some(Ok(())) {
+        if test_config(node, &mut bus, &unit.name, &unit.program).await == ConfigTest::Passed {
             served.valid_configs.insert(unit.name.clone(), unit.program.clone());
         }
         if !unit.is_steady {
@@ -84,11 +99,6 @@ pub(crate) async fn note_served(
             Err(why) => unknown.push(format!("the sites of {} are unknown: {why}", unit.name)),
         }
     }
-    let file = file_in(folders);
-    // A damaged note has failed the earlier try, and this one replaces it.
-    served.inherit(Served::load(&file).unwrap_or_default().unwrap_or_default());
-    served.store(&file).map_err(failed)?;
-    tracing::info!(rollout = served.rollout, took = ?begun.elapsed(), "noted what the machine serves");
     Ok(unknown)
 }
 
@@ -98,15 +108,17 @@ pub(crate) async fn note_served(
 /// The unit, and what its test says.
 pub(crate) async fn check_configs(node: &NodeContext, folders: &Folders, rollout: &str) -> Result<(), String> {
     let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == rollout);
+    let begun = Instant::now();
     let mut bus = Bus::default();
     for (unit, program) in served.iter().flat_map(|served| &served.valid_configs) {
-        if let Some(Err(problem)) = test_config(node, &mut bus, unit, program).await {
+        if let ConfigTest::Failed(problem) = test_config(node, &mut bus, unit, program).await {
             return Err(format!(
                 "the configuration of {unit} was valid before the installation, and now fails its test, so nothing is \
                  restarted: {problem}"
             ));
         }
     }
+    tracing::info!(rollout, took = ?begun.elapsed(), "tested the configurations again");
     Ok(())
 }
 
@@ -159,11 +171,13 @@ impl MachineCheck<'_> {
         }
         let mut has_waited = false;
         loop {
+            let begun = Instant::now();
             let missing = self.find_missing(&mut open).await.map_err(unknown)?;
             // A person who removes the note accepts what is missing.
             if !file.exists() {
                 return Ok(has_waited);
             } else if missing.is_empty() {
+                tracing::info!(rollout = self.rollout, took = ?begun.elapsed(), "the machine serves what it served");
                 break;
             } else if Instant::now() >= deadline {
                 return Err(self.describe(&missing, &file));

@@ -63,6 +63,8 @@ pub enum Question {
     CheckUnits(Folders, CheckTime, Vec<String>),
     /// Gives a [`rollcall_packages::Workload`].
     Workload,
+    /// Gives the [`rollcall_packages::Containers`].
+    Containers,
     /// Gives the [`rollcall_packages::RunningJob`]s.
     Jobs,
     /// Gives what is wrong with each of these containers, if anything.

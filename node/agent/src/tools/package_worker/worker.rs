@@ -74,6 +74,7 @@ fn run(job: Job) -> Result<(), Error> {
             print_json(&folders.check_running_units(time, &of_groups)?)
         }
         Job::Answer(Question::Workload) => print_json(&rollcall_packages::workload()?),
+        Job::Answer(Question::Containers) => print_json(&rollcall_packages::running_containers()?),
         Job::Answer(Question::Jobs) => print_json(&rollcall_packages::running_jobs()?),
         Job::Answer(Question::CheckContainers(noted, time)) => {
             print_json(&rollcall_packages::container_problems(&noted, time))
