@@ -112,6 +112,7 @@ need_for_ignored_tests() {
     need_prometheus
     need_python_grpc
     ! chosen_test_needs qemu || need_emulator
+    [[ ${!reason_of_chosen[*]} != *vault* ]] || has micromamba || unmet_needs+=("Put micromamba on the PATH. It installs Vault.")
 }
 
 # need_for_system_suites SUITE…

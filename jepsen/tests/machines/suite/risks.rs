@@ -1,7 +1,10 @@
-//! A schedule puts off what would not come back. The cases are in `risks.sh`.
+//! A schedule puts off what would not come back. The cases are in `risks.sh` and `vault.sh`.
+
+use std::process::Command;
 
 use super::systemd_machines::SystemdMachines;
 use super::tasks::machines_offering;
+use crate::tree;
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
@@ -13,6 +16,18 @@ fn night_spares_disabled_units_broken_configs_and_jobs() {
 #[ignore = "needs root and machines with systemd"]
 fn night_spares_clusters_and_guests() {
     SystemdMachines::start().run(". risks.sh; run_cases apt 'm1 m2' $CLUSTER_RISK_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn night_leaves_vault_unsealed() {
+    // ORDER: the machines' network reaches no registry.
+    let mut install = Command::new(tree::root().join("jepsen/tests/cluster/packs/servers"));
+    let installed = install.arg(tree::root().join("jepsen/tests/machines/vault.sh")).output().unwrap();
+    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+    let servers = String::from_utf8(installed.stdout).unwrap();
+    let program = format!("{}/vault=2.0.1/bin/vault", servers.trim());
+    SystemdMachines::start().run(&format!(". vault.sh; VAULT='{program}'; run_cases apt 'm1 m2 m3' $VAULT_CASES"));
 }
 
 #[test]
