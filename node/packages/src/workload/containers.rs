@@ -164,8 +164,8 @@ impl Runtime {
         }
         let by_policy = self.policy_starter(processes)?;
         let is_steady = |container: &&Inspected| container.is_steady(age_of(container.state.pid));
-        let needs_starters = running.iter().filter(is_steady).any(|container| container.needs_starter(&by_policy));
-        let starters = if needs_starters { starters()? } else { Vec::new() };
+        let without_policy = running.iter().filter(is_steady).filter(|container| container.needs_starter(&by_policy));
+        let starters = starters_of(&Vec::from_iter(without_policy))?;
         for container in &running {
             let steady = Some(container).filter(is_steady);
             match steady.and_then(|container| container.kept_by(self, &by_policy, &starters)) {
@@ -207,19 +207,29 @@ fn unit_of_docker(processes: &BTreeMap<String, Vec<u32>>) -> Option<&String> {
     processes.iter().find(|(_, pids)| pids.iter().any(is_docker)).map(|(unit, _)| unit)
 }
 
-fn starters() -> Result<Vec<Starter>> {
+/// The units that start any of these containers. It loads only those, because systemd is slow to describe a unit.
+fn starters_of(containers: &[&Inspected]) -> Result<Vec<Starter>> {
+    if containers.is_empty() {
+        return Ok(Vec::new());
+    }
     let active = systemd::running_among(&["*.service".to_owned()])?;
-    let units = Units::load_alone(&active)?;
-    let booted = units.started_by_boot(&active)?;
     let starter = |mut properties: systemd::Properties| {
-        let unit = properties.remove("Id").filter(|unit| !units.is_job(unit) && !units.is_session(unit))?;
-        let main = units.main_pid(&unit).map(command_of).unwrap_or_default();
+        let unit = properties.remove("Id")?;
+        let main = properties.remove("MainPID").and_then(|pid| pid.parse().ok()).map(command_of).unwrap_or_default();
         let command = format!("{} {main}", properties.remove("ExecStart").unwrap_or_default());
         let words = command.split([' ', '=']).map(str::to_owned).collect();
         let folder = properties.remove("WorkingDirectory").unwrap_or_default();
-        Some(Starter { is_started_by_boot: booted.contains(&unit), unit, words, folder })
+        let starter = Starter { is_started_by_boot: false, unit, words, folder };
+        containers.iter().any(|container| starter.starts(container)).then_some(starter)
     };
-    Ok(systemd::show("Id,ExecStart,WorkingDirectory", &active)?.into_iter().filter_map(starter).collect())
+    let described = systemd::show("Id,MainPID,ExecStart,WorkingDirectory", &active)?;
+    let mut starters: Vec<Starter> = described.into_iter().filter_map(starter).collect();
+    let names: Vec<String> = starters.iter().map(|starter| starter.unit.clone()).collect();
+    let units = Units::load_alone(&names)?;
+    let booted = units.started_by_boot(&names)?;
+    starters.retain(|starter| !units.is_job(&starter.unit) && !units.is_session(&starter.unit));
+    starters.iter_mut().for_each(|starter| starter.is_started_by_boot = booted.contains(&starter.unit));
+    Ok(starters)
 }
 
 /// For each container, the words that follow "and now" if it is not back. After the turn, a person may have stopped or

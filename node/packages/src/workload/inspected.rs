@@ -96,7 +96,7 @@ impl Starter {
         self.words.iter().filter_map(|word| word.rsplit('/').next()).any(|name| programs.contains(&name))
     }
 
-    fn starts(&self, container: &Inspected) -> bool {
+    pub fn starts(&self, container: &Inspected) -> bool {
         let is_of_project = |folder: &str| {
             self.folder.trim_start_matches(['-', '!']) == folder
                 || self.words.iter().any(|word| Path::new(word).parent() == Some(Path::new(folder)))

@@ -1,11 +1,14 @@
 //! Runs the configuration test of a running server.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use rollcall_ident::mask_secrets;
 
-use super::MAX_QUOTED_CHARS;
+use super::{MAX_AT_ONCE, MAX_QUOTED_CHARS, state_of};
 use crate::context::node::NodeContext;
 use crate::host::process::Exit;
-use crate::host::systemd::Bus;
+use crate::host::task::spawn;
 use crate::service::built_in_script::run_as_server;
 
 const SCRIPT: &str = concat!(include_str!("../apache.sh"), include_str!("config-test.sh"));
@@ -36,13 +39,34 @@ pub(super) fn pack_for_test_of(program: &str) -> Option<&'static str> {
     SERVERS.iter().find(|(name, _)| program.starts_with(name)).map(|(_, pack)| *pack)
 }
 
+/// Tests the configurations of these units side by side. Each unit comes with the name of its program.
+pub(crate) async fn test_configs(
+    node: &Arc<NodeContext>,
+    mut programs: BTreeMap<String, String>,
+) -> BTreeMap<String, ConfigTest> {
+    programs.retain(|_, program| pack_for_test_of(program).is_some());
+    let mut results = BTreeMap::new();
+    for batch in Vec::from_iter(programs).chunks(MAX_AT_ONCE) {
+        let mut tests = Vec::new();
+        for entry in batch {
+            let node = Arc::clone(node);
+            let (unit, program) = entry.clone();
+            tests.push((entry.0.clone(), spawn(async move { test_config(&node, &unit, &program).await })));
+        }
+        for (unit, test) in tests {
+            results.insert(unit, test.await.unwrap_or_else(|error| ConfigTest::Unknown(error.to_string())));
+        }
+    }
+    results
+}
+
 /// Tests the configuration of a unit, if it runs.
-pub(crate) async fn test_config(node: &NodeContext, bus: &mut Bus, unit: &str, program: &str) -> ConfigTest {
+pub(super) async fn test_config(node: &NodeContext, unit: &str, program: &str) -> ConfigTest {
     let Some(pack) = pack_for_test_of(program) else { return ConfigTest::Absent };
-    let state = match bus.peek(unit).await {
+    let state = match state_of(unit).await {
         Ok(state) if state.is_active() => state,
         Ok(_) => return ConfigTest::Absent,
-        Err(error) => return ConfigTest::Unknown(error.to_string()),
+        Err(why) => return ConfigTest::Unknown(why),
     };
     match run_as_server(node, pack, SCRIPT, &state).await {
         Ok(end) => match end.exit {

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use clusters::guards_of_further_units;
-pub(crate) use configs::{ConfigTest, test_config};
+pub(crate) use configs::{ConfigTest, test_configs};
 pub(crate) use record::PutOff;
 use rollcall_ident::Risk;
 use rollcall_packages::{Container, Containers, OtherContainer, RunningUnit, Runtime, Workload, program_of};
@@ -199,7 +199,7 @@ impl Search {
     }
 
     async fn broken_config(&self, unit: &RunningUnit) -> Answer {
-        let finding = match test_config(&self.node, &mut Bus::default(), &unit.name, &unit.program).await {
+        let finding = match configs::test_config(&self.node, &unit.name, &unit.program).await {
             ConfigTest::Passed | ConfigTest::Absent => return Ok(Vec::new()),
             ConfigTest::Failed(problem) => format!("fails its test ({problem})"),
             ConfigTest::Unknown(why) => format!("can't be tested ({why})"),

@@ -10,14 +10,16 @@ mod ports;
 mod proxies;
 mod record;
 
+use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::Millis;
-use rollcall_packages::{CheckTime, Containers, Folders, Workload, has_quit_after_new_start};
+use rollcall_packages::{CheckTime, Containers, Folders, RunningUnit, Workload, has_quit_after_new_start};
 use tokio::time::Instant;
 
-use super::risks::{ConfigTest, test_config};
+use super::risks::{ConfigTest, test_configs};
 use super::sites::{later_answers, make_first_answers_strict, strict_first_answers};
 use crate::context::node::NodeContext;
 use crate::host::backoff::Backoff;
@@ -47,7 +49,7 @@ const MAX_NAMED: usize = 3;
 /// # Errors
 /// systemd can't be asked, or the note can't be stored.
 pub(crate) async fn note_served(
-    node: &NodeContext,
+    node: &Arc<NodeContext>,
     folders: &Folders,
     rollout: String,
     unchecked: &[String],
@@ -74,17 +76,23 @@ pub(crate) async fn note_served(
 }
 
 /// Adds the units' configurations, ports and sites to the note. Returns what stays unknown.
-async fn note_units(node: &NodeContext, unchecked: &[String], served: &mut Served) -> Result<Vec<String>, String> {
-    let Workload { units, .. } = ask(Question::Workload, LOOK_LIMIT).await?;
+async fn note_units(node: &Arc<NodeContext>, unchecked: &[String], served: &mut Served) -> Result<Vec<String>, String> {
+    let Workload { mut units, .. } = ask(Question::Workload, LOOK_LIMIT).await?;
+    units.retain(|unit| !unchecked.contains(&unit.name));
+    let mut programs: BTreeMap<_, _> = units.iter().map(|unit| (unit.name.clone(), unit.program.clone())).collect();
+    let (tests, unknown) =
+        tokio::join!(test_configs(node, programs.clone()), note_ports_and_sites(node, &units, served));
+    programs.retain(|unit, _| tests.get(unit) == Some(&ConfigTest::Passed));
+    served.valid_configs = programs;
+    Ok(unknown)
+}
+
+/// Returns what stays unknown.
+async fn note_ports_and_sites(node: &NodeContext, units: &[RunningUnit], served: &mut Served) -> Vec<String> {
+    let fixed_ports = FixedPorts::read();
+    let mut bus = Bus::default();
     let mut unknown = Vec::new();
-    let (fixed_ports, mut bus) = (FixedPorts::read(), Bus::default());
-    for unit in units.iter().filter(|unit| !unchecked.contains(&unit.name)) {
-        if test_config(node, &mut bus, &unit.name, &unit.program).await == ConfigTest::Passed {
-            served.valid_configs.insert(unit.name.clone(), unit.program.clone());
-        }
-        if !unit.is_steady {
-            continue;
-        }
+    for unit in units.iter().filter(|unit| unit.is_steady) {
         served.invocations.insert(unit.name.clone(), unit.invocation.clone());
         let ports = fixed_ports.of(unit);
         if !ports.is_empty() {
@@ -99,19 +107,18 @@ async fn note_units(node: &NodeContext, unchecked: &[String], served: &mut Serve
             Err(why) => unknown.push(format!("the sites of {} are unknown: {why}", unit.name)),
         }
     }
-    Ok(unknown)
+    unknown
 }
 
 /// Fails if the installation has broken the configuration of a unit that still runs. Call it before any restart.
 ///
 /// # Errors
 /// The unit, and what its test says.
-pub(crate) async fn check_configs(node: &NodeContext, folders: &Folders, rollout: &str) -> Result<(), String> {
+pub(crate) async fn check_configs(node: &Arc<NodeContext>, folders: &Folders, rollout: &str) -> Result<(), String> {
     let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == rollout);
     let begun = Instant::now();
-    let mut bus = Bus::default();
-    for (unit, program) in served.iter().flat_map(|served| &served.valid_configs) {
-        if let ConfigTest::Failed(problem) = test_config(node, &mut bus, unit, program).await {
+    for (unit, test) in test_configs(node, served.unwrap_or_default().valid_configs).await {
+        if let ConfigTest::Failed(problem) = test {
             return Err(format!(
                 "the configuration of {unit} was valid before the installation, and now fails its test, so nothing is \
                  restarted: {problem}"
