@@ -24,10 +24,20 @@ Examples:
   rollcall alertmanager connect https://am.example.com --ca-file ca.pem \\
     --bearer-token-file token.txt
   rollcall alertmanager connect https://mimir.example.com/alertmanager \\
-    --header-file tenant.txt")]
+    --header-file tenant.txt
+
+A file with a secret needs mode 0600, and a client key must have no passphrase. Mimir's URL ends in
+/alertmanager; pass its header X-Scope-OrgID with --header-file. Grafana's URL ends in
+/api/alertmanager/grafana. Grafana needs `alertmanager set --min-uptime 0s`, and newer versions
+demand the permission alert.notifications.system-status:read.")]
     Connect(ConnectArgs),
     /// Try each Alertmanager: check its heartbeat and its clock, and that a silence for no real alert reaches the others
-    #[command(after_help = "Example:\n  rollcall alertmanager test")]
+    #[command(after_help = "\
+Example:
+  rollcall alertmanager test
+
+It exits with 1 if an Alertmanager does not answer or lacks the heartbeat. It warns if its silence
+has not reached one within three seconds, or if a clock is more than ten seconds off.")]
     Test,
     /// Set the heartbeat, how long silences last, and which alerts are silenced while a whole machine is down
     #[command(after_help = "\

@@ -65,8 +65,15 @@ For a secure cluster, run `sudo rollcall-coordinator init` on the first peer ins
         write: WriteArgs,
     },
     /// Remove a peer permanently; in a secure cluster, this also rotates the CA
-    #[command(after_help = "Example:\n  rollcall cluster remove-peer 3 --reason 'disk lost'\n\n\
-It first verifies the stored releases on the remaining voters. A store of many GiB needs a longer --timeout.")]
+    #[command(after_help = "\
+Example:
+  rollcall cluster remove-peer 3 --reason 'disk lost'
+
+It first verifies the stored releases on the remaining voters. A store of many GiB needs a longer
+--timeout.
+
+If it can't copy a release to them, it changes nothing, unless you pass --abandon-releases. In a
+secure cluster, it rotates the CA, and revokes the invitations that this peer knew.")]
     RemovePeer {
         /// Its id, as `cluster status` shows it
         #[arg(value_name = "PEER-ID")]
@@ -82,7 +89,11 @@ It first verifies the stored releases on the remaining voters. A store of many G
 Example:
   rollcall cluster recover --data-dir /var/lib/rollcall            preview the recovery
   rollcall cluster recover --data-dir /var/lib/rollcall --force
-  … then start rollcall-coordinator there, and `cluster add-peer` for the others")]
+  … then start rollcall-coordinator there, and `cluster add-peer` for the others
+
+Without --force it changes nothing, and shows the peer's term and revision. It moves the previous
+files to a folder former-… in the data folder. If it is interrupted, either the old data stays, or
+the peer finishes at its next start.")]
     Recover {
         #[command(flatten)]
         refound: RefoundArgs,

@@ -30,7 +30,11 @@ Examples:
   rollcall events --last 5
   rollcall events --since 10m --node redis-3
   rollcall events --group redis.default
-  rollcall events --follow --since 1042 -o json")]
+  rollcall events --follow --since 1042 -o json
+
+--follow goes on at another peer without gaps or duplicates. A script that polls passes the
+`revision` of each listing to the next --since. The wording of an event may change, so a script
+should read its `causes`.")]
 pub struct EventsArgs {
     /// Keep printing new events
     #[arg(long, short)]

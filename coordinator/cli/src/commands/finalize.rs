@@ -18,7 +18,11 @@ Examples:
   rollcall finalize rabbitmq --dry-run
   rollcall finalize rabbitmq --yes
 
-Every member must be healthy on the group's release. It can be repeated.")]
+Every member must be healthy on the group's release. It can be repeated.
+
+It runs the hook `finalize` on one member, and restarts nothing. No member may be held or out.
+Approvals, windows, freezes and alerts apply. Once the hook may have begun, `rollback` and `upgrade`
+refuse to go back, also if the hook fails.")]
 pub struct FinalizeArgs {
     /// The group; rabbitmq stands for rabbitmq.default
     #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]

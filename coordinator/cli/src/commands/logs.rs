@@ -26,7 +26,15 @@ Examples:
   rollcall logs redis redis-3 --follow
   rollcall logs redis --since 10m -o json
   rollcall logs redis redis-3 --hook install
-  rollcall logs r42 db-1")]
+  rollcall logs r42 db-1
+
+It needs the role operator for the group. For a systemd unit it shows the journal, and otherwise the
+output of the `run` hook. It adds the log file that the release names. `--hook install` also shows
+the package manager's output.
+
+It reads back at most 16 MiB of a file, and cuts each line at 4 KiB. --since understands RFC 3339
+and the timestamps of Redis, PostgreSQL, nginx and Go. --follow takes up to 64 members, and goes on
+when a file is rotated.")]
 pub struct LogsArgs {
     /// A group, or the id of a run or a patch
     #[arg(value_name = "ID|GROUP")]

@@ -30,7 +30,17 @@ pub enum ScheduleCommand {
 Examples:
   rollcall schedule set nightly --start 03:00 --length 3h --time-zone Europe/Berlin
   rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3
-  rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt")]
+  rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt
+
+Setting a schedule again replaces all options except the ping. Work that has started goes on. A new
+schedule waits for its next opening.
+
+--exclusive adds the drop-in rollcall-exclusive.conf to the services of unattended-upgrades and
+dnf-automatic. The block lasts through reboots, holds and freezes. It ends at once if the schedule
+can no longer patch the machine, and within three days if the agent is stopped or cut off. The agent
+cleans apt's cache in their place.
+
+The leader retries a failed ping for an hour, and `doctor` then names the failure.")]
     Set(Box<SetArgs>),
     /// Show the schedules, or the recent nights of one
     #[command(after_help = "Example:\n  rollcall schedule list nightly")]

@@ -26,7 +26,11 @@ pub enum TokenCommand {
     #[command(after_help = "\
 Examples:
   rollcall token revoke redis-3
-  rollcall token revoke redis-3 --force --reason 'its disk is dead'")]
+  rollcall token revoke redis-3 --force --reason 'its disk is dead'
+
+The budget then no longer protects you from that turn: a node that had begun to stop its service
+completes the stop when it returns. Revoking a lock undrains the services, and does not end its
+command.")]
     Revoke {
         /// The node's name or id
         #[arg(value_name = "NODE")]

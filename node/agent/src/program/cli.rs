@@ -115,8 +115,19 @@ Examples:
   sudo rollcall-node lock --timeout 2h --fail-unhealthy -- unattended-upgrade
   sudo rollcall-node lock --reboot --reason 'new kernel' -- systemctl reboot
 
-The exit code is the command's. If the command has not run: 1 refused, 3 no agent, 4 timed out, 127 can't be executed.
-With --fail-unhealthy: 5 if the command has succeeded but the services are not healthy.")]
+The exit code is the command's. If the command has not run: 1 refused, 3 no agent, 4 timed out, 127
+can't be executed. With --fail-unhealthy: 5 if the command has succeeded but the services are not
+healthy.
+
+Run it as root or as the agent's user. --timeout limits only the wait before the command; with 0s,
+the turn must be free now. If systemd has begun a shutdown, the node keeps the lock through the
+reboot. Pass --reboot for any other delayed reboot.
+
+If a service stays unhealthy, the node keeps its turn. Repair it under another lock, or roll out a
+release. A lock inside the command runs at once, in the same turn. A hook can't take a lock.
+
+A lock never expires, needs no approval, and ignores primary_last. It does not cover work that the
+command leaves in the background. Nodes without a group take turns one at a time.")]
     Lock(crate::duties::lock::command::LockArgs),
     /// Stop and remove a service that is no longer in the config
     #[command(after_help = "\

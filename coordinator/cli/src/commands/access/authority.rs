@@ -24,7 +24,11 @@ pub enum AuthorityCommand {
     #[command(after_help = "\
 Examples:
   sudo rollcall cluster secure --admin anna    prints the next commands
-  rollcall cluster secure --finish")]
+  rollcall cluster secure --finish
+
+--finish is refused while `cluster status` lists a node, a person or a scraper without a key. A
+caller that only reads leaves that list after an hour without a call, or when a key is used from its
+address. --force locks the listed callers out.")]
     Secure {
         /// The first admin [default: the user who ran sudo, or admin]
         #[arg(long, value_name = "NAME", conflicts_with = "finish")]
@@ -39,7 +43,13 @@ Examples:
         write: WriteArgs,
     },
     /// Replace the CA key, and list who has not taken the new one yet
-    #[command(after_help = "Example:\n  rollcall cluster rotate-ca --reason 'a backup of the key was lost'")]
+    #[command(after_help = "\
+Example:
+  rollcall cluster rotate-ca --reason 'a backup of the key was lost'
+
+Agents and people get the new CA by themselves. Create bearer keys and invitations again, and
+restart each `rollcall dashboard`. An old key or invitation keeps working for 30 rotations, and an
+old ca.pem for nine. `cluster status` lists those that still trust an old CA.")]
     RotateCa(WriteArgs),
     /// Save the CA's private key for `snapshot restore`; keep it apart from snapshots
     #[command(after_help = "Example:\n  rollcall cluster export-ca-key /media/safe/rollcall-ca.key")]

@@ -21,7 +21,10 @@ pub enum InviteCommand {
     #[command(after_help = "\
 Examples:
   rollcall invite node | ssh redis-4 sudo rollcall-node join
-  rollcall invite node --uses 500 --ttl 30d --names 'redis-*' --groups redis.default --out fleet")]
+  rollcall invite node --uses 500 --ttl 30d --names 'redis-*' --groups redis.default --out fleet
+
+`join` takes an invitation as an argument only if it has a single use, because other users can see
+arguments. Revoking an invitation does not affect those who have joined with it.")]
     Node {
         /// Names that may join; * matches any text [default: all]
         #[arg(long, value_name = "PATTERN,…", value_delimiter = ',', value_parser = pattern)]

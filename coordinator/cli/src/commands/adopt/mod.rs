@@ -45,8 +45,22 @@ Examples:
   rollcall adopt vault --nodes 'vault-*' --unit vault.service    a unit that no package ships
   rollcall adopt redis --approve                 as the second person, if the group requires approvals
 
-Run it again to add nodes; omitted options keep their values.
-The exit code is 1 if a member's health check fails.")]
+Run it again to add nodes; omitted options keep their values. The exit code is 1 if a member's
+health check fails.
+
+It needs the role admin. It changes nothing if a selected node is not connected, is not managed, or
+lacks the package. It makes one release for each version that it finds installed.
+
+Before the group's first rollout, an option changes the setting for all members, and an empty value
+removes it. Afterwards, only `rollcall upgrade` changes settings.
+
+A node that matches --nodes or --label only later can't go back to its installed version until you
+repeat this command.
+
+With --unit and no package, the group only guards the unit, and has nothing to upgrade. It can't
+also have members with a package.
+
+The hooks of a database pack run as the unit's user. `--set user=NAME` chooses another one.")]
 pub struct AdoptArgs {
     /// The group; redis stands for redis.default
     #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]

@@ -22,7 +22,10 @@ const PAGE: u32 = 500;
 Examples:
   rollcall audit --since 1042
   rollcall --endpoints 10.0.0.1:7400,10.0.0.2:7400 audit --verify
-  rollcall audit --verify --expect 1042:13edc123d61056df74b88bb25a37c0f58b809ab7849c9f6ce3ed1bfacc461095")]
+  rollcall audit --verify --expect 1042:13edc123d61056df74b88bb25a37c0f58b809ab7849c9f6ce3ed1bfacc461095
+
+If --verify reports that one peer's history was altered, stop that peer, move the folder `history`
+out of its data folder, and start it again. It rebuilds the folder from its snapshot and its log.")]
 pub struct AuditArgs {
     /// Verify the hash chain at every endpoint; exit code 1 if a copy was altered
     #[arg(long)]

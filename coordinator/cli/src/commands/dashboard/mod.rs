@@ -28,7 +28,14 @@ const READ_ONLY_PORT: u16 = 7490;
 
 /// Serve the web page on this machine, and print a link that opens it once
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  rollcall dashboard\n  rollcall dashboard --read-only --key page.key")]
+#[command(after_help = "\
+Examples:
+  rollcall dashboard
+  rollcall dashboard --read-only --key page.key
+
+Without --read-only, it listens on 127.0.0.1 only, and its link admits one browser. Behind a proxy,
+pass --url if the page has actions, or if the proxy passes the browser's Host header or the path on.
+A proxy that replaces the Host header must check the name itself.")]
 pub struct DashboardArgs {
     /// Serve a page without actions and without a login, for a team behind its own proxy
     #[arg(long, conflicts_with = "out")]

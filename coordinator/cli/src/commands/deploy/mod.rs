@@ -28,8 +28,16 @@ Examples:
   rollcall deploy app ./build --nodes 'app-*'    the first time, which creates the group
   rollcall deploy app ./build --yes              from CI
 
-`rollcall package init` turns a folder into a release. The exit code is 0 if the rollout succeeds or is not needed, and 1
-if it pauses or fails. Ctrl-C ends only the watching.")]
+`rollcall package init` turns a folder into a release. The exit code is 0 if the rollout succeeds or
+is not needed, and 1 if it pauses or fails. Ctrl-C ends only the watching.
+
+It needs the roles operator and publisher, and admin for --nodes and --label. It refuses a release
+that is in quarantine, and a build that lacks the program which its `run` hook starts. Two commands
+for one build share a rollout. An older build is rolled out with a warning.
+
+With --unit, the unit's ExecStart= or WorkingDirectory= must lead through the link svc/GROUP/release
+in the agent's data folder, unless the release has an `install` or `init` hook. Keep the `run` hook:
+without it, an agent does not check this.")]
 pub struct DeployArgs {
     /// The group; app stands for app.default
     #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]

@@ -30,7 +30,15 @@ Examples:
   rollcall discover --nodes 'db-*' --adopt
   rollcall discover --exclude 'memcached,php*' --adopt
 
-It needs the role admin, and restarts nothing. The exit code is 1 if a machine can't tell, or if an adoption fails.")]
+It needs the role admin, and restarts nothing. The exit code is 1 if a machine can't tell, or if an
+adoption fails.
+
+A unit without a pack is proposed if it listens on a TCP port for other machines. All units of that
+name form one group, because they may be a cluster. A member that is found later joins the group of
+its partners. Existing groups are never split or merged.
+
+It can't tell if a machine does not answer, if a pack finds no password, or if a unit fits several
+groups. Run it again later, or adopt that service by hand.")]
 #[command(mut_arg("nodes", |nodes| nodes.help("The machines to ask, by name: 'web-*', 'm[1-6]' or a,b,c [default: all]")))]
 pub struct DiscoverArgs {
     #[command(flatten)]

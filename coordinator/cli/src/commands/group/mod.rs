@@ -34,7 +34,14 @@ redis.toml:
 
   [policy]
   max_unavailable = 1
-  min_healthy_time = \"30s\"")]
+  min_healthy_time = \"30s\"
+
+Only the keys in the file change, unless you pass --replace. [[window]] tables replace all windows,
+and `window = []` above the first table removes them. To end an assignment, set `nodes = []` and
+`labels = {}` in [members]; omitting the table keeps it.
+
+During a rollout, you can't drop a member or change its unit. The driver can change only while the
+group has no members.")]
     Apply(ApplyArgs),
     /// Show a group, its members, its settings, its policy and its windows
     #[command(after_help = "\
@@ -58,7 +65,13 @@ Examples:
         list: ListArgs,
     },
     /// Delete a group that has no active rollout and no members
-    #[command(after_help = "Example:\n  rollcall group delete redis.default --reason 'moved to cell 2'")]
+    #[command(after_help = "\
+Example:
+  rollcall group delete redis.default --reason 'moved to cell 2'
+
+The group must have no members and no active rollout. With --unassign, an admin can delete a group
+of adopted units, unless a member is drained or in a turn. The units keep running, and patches
+update their packages again.")]
     Delete {
         /// The group
         #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]

@@ -57,7 +57,14 @@ Examples:
   rollcall node replace redis-3      in a secure cluster: prints an invitation that takes it over
   rollcall node replace redis-3 --with-peer      also replaces the peer that ran there
   rollcall node replace redis-3 5f0c1d2e-8a6b-4c3d-9e1f-0a2b4c6d8e0f --reason 'new disk'
-  rollcall node replace redis-3 redis-7")]
+  rollcall node replace redis-3 redis-7
+
+The new node joins the old one's groups, also under another name. Labels and [[service]] tables come
+from the agent's own config, so set them again.
+
+--with-peer refuses a peer that answers, and repeating it voids the earlier line. If the machine was
+lost during its turn, make sure that it is off, and add --force. That revokes the turn, and pauses
+its rollout.")]
     Replace(replace::ReplaceArgs),
     /// Let a downgraded agent connect without its key until `cluster secure --finish`
     #[command(after_help = "Example:\n  rollcall node allow-clear redis-3")]
@@ -109,33 +116,47 @@ Examples:
   rollcall node out redis-3 --until 7d --reason 'waits for a new disk'
   rollcall node out redis-3 --until 7d --reason 'no spare' --waive-majority
 
-While the node is unavailable, it does not count against max_unavailable or the limits of sets and failure domains. A \
-majority of its group and of each of its sets, counted with it, still stays up. The command shows what remains.")]
+While the node is unavailable, it does not count against max_unavailable or the limits of sets and
+failure domains. A majority of its group and of each of its sets, counted with it, still stays up.
+The command shows what remains.
+
+If several nodes are out, each needs --waive-majority. The waiver does not lift the majority of a
+service's voters, or the peers' quorum. Repeating the command replaces --until and the waiver.
+
+A member still counts while it has an unfinished turn, or if the running rollout has updated it
+since. Repeat the command to go on without that member.")]
     Out(out::OutArgs),
     /// Drain a machine in its turn and take it out, so that it can be switched off
     #[command(after_help = "\
 Example:
   rollcall node drain m6 --until 7d --reason 'new disk'
 
-It waits until the budgets, windows and freezes of the machine's groups allow it, and runs their drain hooks. The services \
-stay drained, also through a reboot, until `rollcall node in`. On a drained machine, it runs the hooks again. Ctrl-C \
-ends only the watching.")]
+It waits until the budgets, windows and freezes of the machine's groups allow it, and runs their
+drain hooks. The services stay drained, also through a reboot, until `rollcall node in`. On a
+drained machine, it runs the hooks again. Ctrl-C ends only the watching.
+
+It says so if a service is still a primary after its drain. A failover can also make a drained
+member serve again, which is the concern drain_mismatch. Repeat the command then.")]
     Drain(drain::DrainArgs),
     /// Count a node that was taken out against the budgets again; verify and undrain a drained one
     #[command(after_help = "\
 Example:
   rollcall node in redis-3
 
-A drained node first does a rollback, a restart or a reboot that it has missed. If that can't begin, the node stays out, \
-and the exit code is 1.")]
+A drained node first does a rollback, a restart or a reboot that it has missed. If that can't begin,
+the node stays out, and the exit code is 1.
+
+That work obeys windows, freezes and pauses, and begins once they allow it. --force undrains the
+node without it.")]
     In(back_in::InArgs),
     /// Let an unhealthy member take its next turn although other members are worse off
     #[command(after_help = "\
 Example:
   rollcall node let-go redis-2 --reason 'the fix needs a restart; the outage is agreed'
 
-An unhealthy member may still serve, so its step or lock waits for the members that are worse off. This command gives up \
-that protection, and the service may stop. It ends with that turn, or when the node's services are healthy.")]
+An unhealthy member may still serve, so its step or lock waits for the members that are worse off.
+This command gives up that protection, and the service may stop. It ends with that turn, or when the
+node's services are healthy.")]
     LetGo {
         /// The node's name or id
         #[arg(value_name = "NODE")]

@@ -26,13 +26,28 @@ Examples:
   rollcall notify add chat --format slack < slack-url.txt
   rollcall notify add mail --mail-to ops@example.org < smtp-url.txt
   rollcall notify add pager --groups 'redis.*' --kinds paused,blocked,stuck_lock \\
-    --url-file pager-url.txt --out pager.key")]
+    --url-file pager-url.txt --out pager.key
+
+For mail, the URL is smtps://USER:PASSWORD@HOST (TLS, port 465), smtp://USER:PASSWORD@HOST
+(STARTTLS, port 587) or smtp://localhost (plain, port 25). A port may follow the host, and the login
+is optional. The sender is --mail-from, or the login if that is an address, or the first recipient.
+
+The kinds are needs_approval, paused, blocked, failed, finished, quorum_lost, and the names of the
+other concerns. A receiver that was told of a concern also hears of its end. A concern that may end
+in a moment is sent after five seconds.
+
+A failed delivery is retried for three days, and no redirect is followed. After the status 400, 413
+or 422, the message is dropped. The status 410 disables the receiver until `notify change --enable`.
+Peers use their system's CA certificates and HTTPS_PROXY.")]
     Add(Box<AddArgs>),
     /// Change a receiver, and keep its waiting messages; this also enables a disabled one
     #[command(after_help = "\
 Examples:
   rollcall notify change chat --url-file - < slack-url.txt
-  rollcall notify change pager --kinds all --header-file pager-header.txt")]
+  rollcall notify change pager --kinds all --header-file pager-header.txt
+
+The waiting messages stay. Let the receiver accept a new signing key before the cluster uses it.
+With a URL on another server, pass the header again, or --no-header.")]
     Change(Box<ChangeArgs>),
     /// Show the receivers, and whether they get their messages
     #[command(after_help = "Example:\n  rollcall notify list")]

@@ -24,7 +24,14 @@ Examples:
   rollcall pack redis-cluster
   rollcall pack new zookeeper
   rollcall pack redis-cluster acme/redis/7.0.15 --depot /srv/depot --set version=5:7.0.15-1
-  rollcall pack --renew acme/redis/7.0.15/20260101000000 --depot /srv/depot")]
+  rollcall pack --renew acme/redis/7.0.15/20260101000000 --depot /srv/depot
+
+It needs no cluster, and never changes an existing release. With a timestamp in the ident, the same
+command and the same version of Rollcall write the same release everywhere.
+
+--renew writes a release again with the current hooks, under the next free timestamp. It keeps the
+settings, the manifest and the files that you have added. Repeat your edits of the pack's other
+files.")]
 #[command(group(ArgGroup::new("release").args(["ident", "renew"])))]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
 pub struct PackArgs {

@@ -23,7 +23,11 @@ use crate::remote::store::{self, LocalRelease, Uploaded};
 #[command(after_help = "\
 Examples:
   rollcall package upload ./build
-  rollcall package upload app-1.4.0.tar.gz --channel stable")]
+  rollcall package upload app-1.4.0.tar.gz --channel stable
+
+It succeeds once a majority of the peers has the archive, and you can safely repeat it. It adds a
+timestamp to an ident that has none. An ident always names the same archive, even after `package
+remove`.")]
 pub struct UploadArgs {
     /// A folder with a rollcall.toml, or a .tar.zst or .tar.gz of one
     #[arg(value_name = "FOLDER|ARCHIVE", value_hint = ValueHint::AnyPath)]
@@ -69,9 +73,17 @@ pub struct RemoveArgs {
 
 /// Show or change the limits of the release store
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Examples:\n  rollcall package limits\n  rollcall package limits --max-release 2GiB --quota 20GiB"
-)]
+#[command(after_help = "\
+Examples:
+  rollcall package limits
+  rollcall package limits --max-release 2GiB --quota 20GiB
+
+By default, a release may have 1 GiB, all together 10 GiB, and each package keeps 10 releases that
+nothing needs. A release is needed while it is in a channel, is a group's target, runs on a member,
+or is what a rollback would install.
+
+With `--downloads groups`, only the operators, publishers and approvers of a group that runs a
+package may download its releases. With `viewers`, everyone with a role may.")]
 pub struct LimitsArgs {
     /// The largest archive, like 500MB or 2GiB
     #[arg(long, value_name = "SIZE", value_parser = size)]

@@ -26,7 +26,11 @@ pub enum RolloutCommand {
     /// Preview a rollout; exit code 10 if it would change something
     #[command(after_help = "\
 Example:
-  rollcall rollout plan redis.default --to acme/redis/7.2.1/20261130101500")]
+  rollcall rollout plan redis.default --to acme/redis/7.2.1/20261130101500
+
+The estimate is the group's typical step time for each wave, plus the policy's delays. It leaves out
+waits for people. If some steps take longer than others, the waves can differ. The results of
+`preflight` appear only after a rollout to that release has started.")]
     #[command(alias = "diff")]
     Plan {
         #[command(flatten)]
@@ -39,7 +43,14 @@ Example:
 Examples:
   rollcall rollout start redis.default --to acme/redis/7.2.1/20261130101500 --watch
   rollcall rollout start redis.default --to acme/redis/7.2.1/20261130101500 \\
-    --expected-revision 1042 --reason 'CVE-2026-1234'")]
+    --expected-revision 1042 --reason 'CVE-2026-1234'
+
+It prints only the rollout's id on stdout. The new rollout replaces an active one. The group records
+--digest at the first step, and uses it for later catch-ups and rollbacks. Without --digest, it
+takes the one that the group has recorded, that of a promotion, or that of the store.
+
+It can downgrade, and it ignores the pack's rules for versions and `rollback = false`. It warns of
+each.")]
     Start {
         #[command(flatten)]
         target: TargetArgs,
@@ -51,10 +62,21 @@ Examples:
         write: WriteArgs,
     },
     /// Restart every member with the release that it runs, and print the rollout's id
-    #[command(after_help = "Example:\n  rollcall rollout restart redis.default --reason 'new libssl'")]
+    #[command(after_help = "\
+Example:
+  rollcall rollout restart redis.default --reason 'new libssl'
+
+The group's whole policy applies. It is refused while the group has an active rollout, and a later
+update replaces it. The hook `install` does not run, and nothing is fetched. A failure puts no
+release in quarantine.")]
     Restart(ReloadableRestartArgs),
     /// Reboot every member's machine, and print the rollout's id
-    #[command(after_help = "Example:\n  rollcall rollout reboot redis.default --reason 'new kernel'")]
+    #[command(after_help = "\
+Example:
+  rollcall rollout reboot redis.default --reason 'new kernel'
+
+Each turn drains every service on the machine, so it needs the role operator for all their groups. A
+step succeeds only if the machine has a new boot id, and those services are healthy again.")]
     Reboot(RestartArgs),
     Status(StatusArgs),
     /// Show all rollouts, newest first
@@ -101,10 +123,23 @@ Examples:
         verb: VerbArgs,
     },
     /// End a rollout here and leave the nodes as they are
-    #[command(after_help = "Example:\n  rollcall rollout stop r42 --reason 'wrong release'")]
+    #[command(after_help = "\
+Example:
+  rollcall rollout stop r42 --reason 'wrong release'
+
+Each node keeps the release that it has. A step that has stopped its service finishes, and so do an
+installation and a command that have begun.")]
     Stop(VerbArgs),
     /// Roll the updated nodes back in reverse order, with the same safety checks
-    #[command(alias = "cancel", after_help = "Example:\n  rollcall rollout abort r42 --watch --reason 'loses writes'")]
+    #[command(
+        alias = "cancel",
+        after_help = "\
+Example:
+  rollcall rollout abort r42 --watch --reason 'loses writes'
+
+If the update has replaced an unfinished one, the members return only to what they ran before this
+update. For a patch, a run, a drain, a restart or a reboot, it acts as `rollout stop`."
+    )]
     Abort {
         #[command(flatten)]
         verb: VerbArgs,
@@ -130,9 +165,13 @@ Examples:
     #[command(after_help = "Example:\n  rollcall rollout deny r42 --reason 'not on a Friday'")]
     Deny(VerbArgs),
     /// Try failed steps again
-    #[command(
-        after_help = "Example:\n  rollcall rollout retry r42 --node redis-3 --watch\n  rollcall rollout retry r42 --skip-drain --reason 'its drain hook is broken'"
-    )]
+    #[command(after_help = "\
+Example:
+  rollcall rollout retry r42 --node redis-3 --watch
+  rollcall rollout retry r42 --skip-drain --reason 'its drain hook is broken'
+
+--skip-drain bypasses `ready-to-update` and `drain` for every service that the step takes down on
+that node, also in a later rollback. Budgets, windows, freezes and `preflight` still apply.")]
     Retry {
         /// Retry only this node, by name or id
         #[arg(long, value_name = "NODE")]

@@ -18,7 +18,11 @@ use crate::remote::rollouts::fetch;
 Examples:
   rollcall rollout status
   rollcall rollout status redis.default --watch
-  rollcall rollout status r42 --watch --fail-on-pause --timeout 30m && echo rolled out")]
+  rollcall rollout status r42 --watch --fail-on-pause --timeout 30m && echo rolled out
+
+--watch exits with 0 only if the rollout succeeds. It keeps waiting while the rollout is paused or
+blocked, unless you pass --fail-on-pause. Waiting for an approval, a promotion or a window is no
+pause, so a pipeline should also pass --timeout.")]
 pub struct StatusArgs {
     /// A rollout, or a group for its active or latest rollout
     #[arg(value_name = "ID|GROUP")]

@@ -47,7 +47,11 @@ Example:
     #[command(after_help = "\
 Example:
   rollcall snapshot restore /backup/rollcall.snap --data-dir /var/lib/rollcall --advertise 10.0.0.1:7400
-  … then start rollcall-coordinator there, and `rollcall cluster add-peer` for the others")]
+  … then start rollcall-coordinator there, and `rollcall cluster add-peer` for the others
+
+Without --ca-key, the cluster gets a new CA. Each person then needs a new invitation, and each node
+must join within seven days with tls/nodes.invitation from the data folder. As root, the command
+switches to the owner of the data folder, or of its parent.")]
     Restore {
         /// The file
         #[arg(value_name = "FILE")]

@@ -28,9 +28,24 @@ Examples:
   rollcall patch --keep-going --until 3h --yes
   rollcall patch --like r412 --min-age 24h --label env=prod
 
-It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`. A patch has no way
-back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it pauses, or if a machine is not updated,
-is offline or has an older agent. Ctrl-C ends only the watching.")]
+It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`.
+A patch has no way back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it
+pauses, or if a machine is not updated, is offline or has an older agent. Ctrl-C ends only the
+watching.
+
+A machine is in one patch at a time, so a plain patch does not start beside a paused one. A patch
+refuses to start if apt's sources point to another release of the distribution. A machine that is
+out, not managed or skipped does not change the exit code.
+
+After --until, no installation begins. Those that have begun finish with their restarts and reboots,
+so leave time for one turn. Without --until, --keep-going ends when no machine has been at work for
+the groups' longest progress_deadline.
+
+--like installs only what the other patch has installed, also a phased update. It refuses a patch
+whose machines are not healthy now, and an outage of their groups restarts --min-age.
+
+--remove-old-kernels also keeps the kernel that the boot loader takes, and one that is held,
+excluded or needed by another package.")]
 pub struct PatchArgs {
     #[command(flatten)]
     rules: RuleArgs,

@@ -29,8 +29,21 @@ Examples:
   rollcall run --group web --restart --script ./set-workers.sh -- 8
   rollcall run --now --label zone=a -- sh -c 'df -h | tail -n +2'
 
-No shell reads the arguments. The command runs at most once on each machine. The audit trail keeps it, so leave secrets
-out. The exit code is 0 if it succeeds on all selected machines, and otherwise 1. Ctrl-C ends only the watching.")]
+No shell reads the arguments. The command runs at most once on each machine. The audit trail keeps
+it, so leave secrets out. The exit code is 0 if it succeeds on all selected machines, and otherwise
+1. Ctrl-C ends only the watching.
+
+The command has no input. Its environment has only PATH, LANG, HOME, USER, LOGNAME, ROLLCALL_NODE,
+ROLLCALL_ROLLOUT and ROLLCALL_FENCE. If it begins a reboot, the machine keeps its turn until it is
+back.
+
+A script may have 64 KiB. Without a #! line, /bin/sh runs it. A byte order mark and CRLF line ends
+are removed.
+
+--now still needs a run's rights and approvals. It waits during a freeze, and skips a node that is
+held. A failure does not keep the command from the other machines.
+
+The node keeps the last 16 MiB of the output. `rollcall logs ID NODE` shows all of it.")]
 pub struct RunArgs {
     /// The program and its arguments; with --script, only the arguments
     #[arg(last = true, value_name = "PROGRAM", required_unless_present = "script")]

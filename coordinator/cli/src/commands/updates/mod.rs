@@ -24,8 +24,18 @@ Examples:
   rollcall updates --by machine --label env=prod
   rollcall updates --installed --since 2026-10-01 -o csv
 
-It asks the agents, and refreshes no package list. It also has `-o csv`. The exit code is 1 if a machine has not
-answered, if no machine has a PACKAGE, or if the history starts later than --since.")]
+It asks the agents, and refreshes no package list. It also has `-o csv`. The exit code is 1 if a
+machine has not answered, if no machine has a PACKAGE, or if the history starts later than --since.
+
+A PACKAGE also matches the name of a source package, except with --installed. The status old_running
+means that the new version is installed, and the named units or the kernel still run the old one.
+Containers and login sessions are not examined. --security keeps the updates whose source does not
+say whether they are security updates.
+
+Only callers who may patch a machine get its packages' names. Others get its counts.
+
+--installed lacks what a person, a hook or `rollcall run` has installed. Its history starts at the
+oldest event that the peer keeps, or at the last restore.")]
 pub struct UpdatesArgs {
     /// Only the packages that match, like 'libssl*'; pending updates also match by their source package, like openssl
     #[arg(value_name = "PACKAGE", value_delimiter = ',', value_parser = parse_package)]

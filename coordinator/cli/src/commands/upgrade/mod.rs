@@ -34,8 +34,31 @@ Examples:
   rollcall upgrade web --from web.staging --min-age 24h
   rollcall upgrade --all --yes                   from a script
 
-It refreshes the members' package lists, also in a dry run. The exit code is 0 if the rollout succeeds or nothing is new,
-and 1 if it pauses or fails. Ctrl-C ends only the watching.")]
+It refreshes the members' package lists, also in a dry run. The exit code is 0 if the rollout
+succeeds or nothing is new, and 1 if it pauses or fails. Ctrl-C ends only the watching.
+
+It obeys apt's pinning and phased updates, and dnf's excludes. It chooses the newest version for
+each distribution and architecture. --to takes the beginning of a version, which may be an older
+one.
+
+It says that a group is up to date only if it has no doubt. It exits with 1 if a repository of the
+group's packages can't be read, or if only some members are offered a newer version.
+
+It goes ahead only with --to if the group has an active rollout to another release, if a member is
+not connected, or if the newest version was stopped, was rolled back, or has failed in another group
+of the same package.
+
+A new --check, --drain or --undrain restarts nothing. Any other change of a setting starts a
+rollout, which drains each member with the old settings.
+
+--from needs the other group to be healthy now, and no member's latest try of those versions may
+have failed. An outage of that group restarts --min-age. No member is downgraded.
+
+--all takes the groups one after the other, followed groups first. It goes on after a failure, and
+then exits with 1.
+
+Groups that share a system package on one machine can only be downgraded together: name them all,
+with --to.")]
 pub struct UpgradeArgs {
     /// The group; redis stands for redis.default. Several go in turn, or together with --to
     #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group, required_unless_present = "all")]

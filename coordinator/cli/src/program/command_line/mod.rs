@@ -58,7 +58,12 @@ pub enum Command {
 Examples:
   rollcall rollback redis --dry-run
   rollcall rollback redis --watch --reason 'slower than before'
-  rollcall rollback redis --to-revision r42")]
+  rollcall rollback redis --to-revision r42
+
+An active update goes back in reverse order. After an update has ended, a new rollout takes the
+group to the release that all members ran before. It goes back only once; to go further, pass
+--to-revision with an id from `rollcall rollout history`. It continues a rollback that was stopped,
+and ignores restarts and reboots.")]
     Rollback(rollback::RollbackArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]
