@@ -34,34 +34,39 @@ const CHECK_HOOK_TIMEOUT: Duration = Duration::from_secs(10);
 /// A service may need to write a lot of data when it stops. This is also systemd's default.
 const DEFAULT_STOP_TIMEOUT: Millis = Millis::from_secs(90);
 
-/// A release's manifest.
+/// A release's manifest, `rollcall.toml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// The release's ident. It must match the release's path.
+    /// The release's full name, `origin/name/version/YYYYMMDDhhmmss`. If you leave out the timestamp, an upload adds one. In a
+    /// depot, the ident must match the release's path. Required.
     #[serde(deserialize_with = "parsed")]
     pub ident: ReleaseIdent,
-    /// Settings for the service's process.
+    /// The table `[service]`.
     #[serde(default)]
     pub service: ServiceSettings,
-    /// Settings for individual hooks, by name.
+    /// One table `[hooks.NAME]` for each hook with settings.
     #[serde(default)]
     hooks: BTreeMap<String, HookSettings>,
-    /// Exit codes with which `install` reports success and requests a reboot.
+    /// The exit codes with which `install` reports success and asks for a reboot. Change them if your installer uses other
+    /// codes. Default: `[35, 37, 194]`.
     #[serde(default = "default_reboot_codes")]
     pub reboot_exit_codes: Vec<i32>,
-    /// Whether nodes may go back from this release to an earlier one. The coordinator enforces it.
+    /// Set `false` if older releases can't run after this one, for example because it migrates data. Rollcall then refuses to
+    /// roll back from it. You can still downgrade by naming the older release. Default: `true`.
     #[serde(default = "yes")]
     pub rollback: bool,
-    /// Whether the install reboots the machine. If so, the coordinator first checks the machine's other groups.
+    /// Set `true` if `install` reboots the machine or asks for a reboot. The cluster then checks the machine's other groups
+    /// before anything stops. Default: `false`.
     #[serde(default)]
     pub reboots: bool,
-    /// Whether a majority of the group's members must stay up. The coordinator enforces it.
+    /// Set `true` for a service that needs a quorum. Rollcall then keeps a majority of the members up, even if the group's
+    /// policy allows more of them to be down. Default: unset.
     pub needs_majority: Option<bool>,
-    /// The system packages that the agent installs before the `install` hook. Agents before 0.4 refuse this key.
+    /// The tables `[[packages]]`, which the agent installs before the `install` hook. Agents before 0.4 refuse this key.
     #[serde(default)]
     pub packages: Vec<PackagePin>,
-    /// Service bindings. The agent does not interpret them.
+    /// A table that the agent accepts and ignores.
     #[serde(default)]
     pub binds: toml::Table,
     /// The types of the configuration's keys. They have their own file, because agents of version 0.2 refuse a manifest
@@ -70,15 +75,18 @@ pub struct Manifest {
     pub config_types: ConfigTypes,
 }
 
-/// The `[service]` table.
+/// The table `[service]` of a manifest.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ServiceSettings {
-    /// The user for `run` and its related hooks. `None` means the agent's user.
+    /// Set it, as in `user = "redis"`, so that the service does not run as root. The service and its hooks run with this user's
+    /// groups, `HOME`, `USER`, `LOGNAME` and `SHELL`. Only `preflight`, `install`, `uninstall` and `probe` still run as the
+    /// agent's user. The user owns the service's data folder and status file. Default: the agent's user.
     pub user: Option<String>,
-    /// The signal that stops the process.
+    /// The signal that stops the service: `TERM`, `INT`, `QUIT`, `HUP`, `USR1`, `USR2` or `KILL`. Default: `"TERM"`.
     pub stop_signal: StopSignal,
-    /// Time between the stop signal and killing the process group. `"infinity"` becomes [`NO_STOP_TIMEOUT`].
+    /// How long the service may take to stop before the agent kills it. Raise it for a service that saves data when it stops.
+    /// With `"infinity"`, the agent waits without a limit. Default: `"90s"`.
     #[serde(deserialize_with = "stop_timeout")]
     pub stop_timeout: Millis,
 }
@@ -89,16 +97,19 @@ impl Default for ServiceSettings {
     }
 }
 
-/// A `[hooks.<name>]` table.
+/// A table `[hooks.NAME]` of a manifest.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct HookSettings {
-    /// After this time the hook's process group is killed and the hook has failed.
+    /// The longest that one run may take, such as `"1h"`. Default: 10 s for `health-check` and `suitability`, 1 min for
+    /// `ready-to-update`, `post-run` and `probe`, and otherwise 10 min.
     #[serde(deserialize_with = "parsed_option")]
     pub timeout: Option<Millis>,
-    /// The number of retries for `install`.
+    /// How often the agent repeats a failed `install`. Raise it if the hook can fail for a passing reason and is safe to
+    /// repeat. Default: `0`.
     pub retries: u32,
-    /// What to do if the hook started but its outcome is unknown.
+    /// What the agent does after a crash has interrupted the hook: `rerun` it, ask the hook `probe`, or `fail`. Default:
+    /// `"probe"` for `install` and `drain` if the release has that hook, and otherwise `"rerun"`.
     #[serde(deserialize_with = "parsed_option")]
     pub rerun: Option<RerunSetting>,
 }

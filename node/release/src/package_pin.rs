@@ -13,11 +13,15 @@ pub struct PackagePin {
     platforms: BTreeMap<String, String>,
 }
 
+/// A table `[[packages]]` of a manifest. It also applies to the installed packages of the same source package.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Written {
+    /// The system package. If distributions name it differently, write a list, such as `["redis-server", "redis"]`.
     name: Names,
+    /// The exact version, as `apt-cache madison` shows it. For dnf, write `VERSION-RELEASE`.
     version: String,
+    /// Other versions for some platforms, such as `{ "debian-13/amd64" = "1.26.3-3" }`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     platforms: BTreeMap<String, String>,
 }

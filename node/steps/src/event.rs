@@ -237,10 +237,10 @@ impl Failure {
     }
 }
 
-/// The kind of a failure.
+/// Why a step of a rollout has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub enum FailureReason {
-    /// A hook exited with a failure code or was ended by a signal.
+    /// A hook exited with a failure code or was ended by a signal. Remedy: Read `rollcall logs GROUP NODE --hook NAME`.
     HookFailed,
     /// A hook timed out, and its process group was killed.
     HookTimeout,
@@ -248,7 +248,7 @@ pub enum FailureReason {
     HookNotExecutable,
     /// The old process could not be stopped.
     StopFailed,
-    /// The new process keeps exiting.
+    /// The new process has exited five times, or has put itself in the background. Remedy: Read `rollcall logs GROUP NODE`.
     CrashLoop,
     /// The machine rebooted too often in this step.
     MaxReboots,
@@ -256,11 +256,13 @@ pub enum FailureReason {
     PackageUnavailable,
     /// A hook's outcome is unknown, and its re-run policy or probe treats that as a failure.
     OutcomeUnknown,
-    /// The agent's own files couldn't be written.
+    /// The agent's own files couldn't be written. Remedy: Free space on the node.
     Io,
-    /// The log shows progress that the journal has lost. The step fails so that no work is repeated.
+    /// The agent's data folder is older than the cluster's state, or was damaged. No part of the step was repeated. Remedy:
+    /// Check the node, and retry.
     JournalBehind,
-    /// The reboot command did not reboot the machine, even after retries.
+    /// `reboot_command` did not reboot the machine. Remedy: Fix the command and retry, or reboot by hand. If it exited with 0,
+    /// the node keeps its turn until it reboots or you revoke its token.
     RebootFailed,
     /// The cluster refused the reboot because another group needs the machine.
     RebootRefused,

@@ -3,21 +3,29 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// A kind of risk. A schedule can accept each.
+/// Why a night does not restart a service or reboot a machine. `rollcall schedule set --accept` takes these names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Risk {
-    /// A unit or a container runs, and no boot would start it.
+    /// A unit or a container runs, and no boot would start it. The reboot waits. A container without a restart policy counts if
+    /// it has run for a day, and publishes a port or listens in the machine's network.
     NoAutostart,
-    /// A running unit's configuration fails its test.
+    /// The configuration of a running sshd, nginx, HAProxy, Apache or PHP-FPM fails the program's own test, or that test takes
+    /// over 20 seconds. Its updates, its restart and the reboot wait.
     BrokenConfig,
-    /// A job of a timer or of cron is at work.
+    /// A job of a timer or of cron is at work. The reboot waits for two nights. Jobs that are over a day old, that call
+    /// Rollcall, or that are the distribution's housekeeping don't count.
     RunningJob,
-    /// Nothing guards a member of another cluster.
+    /// Nothing guards a member of Kubernetes, Nomad, Swarm, Ceph, Pacemaker, Proxmox or Vault that may have partners. Its
+    /// updates, its restart and the reboot wait. A group with a command or a URL as its `--check`, or with a `--drain`, ends
+    /// the risk. A further unit of the member that has a group of its own needs that too.
     UnguardedCluster,
-    /// Nothing guards the machine's virtual machines and system containers.
+    /// Nothing guards the machine's QEMU or LXC guests. The updates of their program and their manager, the manager's restart
+    /// and the reboot wait. A group with a check or a drain ends the risk. It must have the unit that manages the guests, or
+    /// the service that runs one by itself.
     RunningGuests,
-    /// A database without a group could lose data or its cluster.
+    /// A database without a group replicates, keeps nothing on disk, or can't be asked. Its updates, its restart and the reboot
+    /// wait. Adopting it ends the risk.
     UnguardedDatabase,
 }
 

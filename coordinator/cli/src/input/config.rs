@@ -47,16 +47,23 @@ pub struct Config {
     pub colour: bool,
 }
 
-/// The config file.
+/// The file of `rollcall --config`. Each key is also an option. After `rollcall login`, the CLI needs no file.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    /// The gRPC addresses of the peers. Default: those of the login, or `["127.0.0.1:7400"]`.
     endpoints: Option<Vec<FromText<EndpointList>>>,
+    /// `table` or `wide` for people, and `json` or `yaml` for scripts. Default: `"table"`.
     output: Option<OutputChoice>,
+    /// How long a command keeps trying to get an answer from the cluster. Default: `"10s"`.
     timeout: Option<FromText<Millis>>,
+    /// A PEM file with the cluster's CA certificate, to use instead of a login.
     ca: Option<PathBuf>,
+    /// A PEM file with this client's certificate.
     cert: Option<PathBuf>,
+    /// A file with the private key of `cert`, or with a bearer key.
     key: Option<PathBuf>,
+    /// The format of the CLI's own log on stderr: `text` or `json`. Default: `"text"`.
     log_format: Option<LogFormat>,
 }
 

@@ -21,41 +21,45 @@ pub enum Subject {
     Problem(Box<ProblemKey>),
 }
 
-/// Why a person is needed. Concerns of one severity are listed in this order. The names are part of the API.
+/// Why a person is needed. `rollcall status` lists the concerns of one severity in this order. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum ConcernKind {
-    /// A group has more members down than its budget, or has lost all of them, a whole set or its majority.
+    /// More members are down than `max_unavailable`. Or the whole group, a whole replica set or the majority of its voters does
+    /// not serve. Severity: error.
     GroupDown,
-    /// A rollout is paused.
+    /// A rollout is paused. Severity: error, or decision if only a person has paused it.
     Paused,
-    /// A rollout is not paused, but waiting will not help.
+    /// A rollout is not paused, but waiting will not help. Severity: error.
     Blocked,
-    /// A lock is overdue, or has been held for an hour.
+    /// A lock has passed a timeout, or has been held for an hour. Severity: error after a timeout or with a dead agent, and
+    /// otherwise decision.
     StuckLock,
-    /// A node has been away for `lost_after`.
+    /// A node's agent has been away for `lost_after`. Severity: error.
     AgentDead,
-    /// A rollout waits for its approval.
+    /// A rollout waits for `rollout approve`. Severity: decision.
     Approval,
-    /// An adoption waits for its approval.
+    /// An adoption waits for `adopt --approve`. Severity: decision.
     Adoption,
-    /// A batch waits for its promotion.
+    /// A batch waits for `rollout promote`. Severity: decision.
     Promotion,
-    /// A rollout in manual mode waits for `rollout next`.
+    /// A rollout in manual mode waits for `rollout next`. Severity: decision.
     Next,
-    /// A drained machine serves again, or differs from a restored state.
+    /// A drained machine serves again, differs from a restored snapshot, or can't show that it was undrained. Severity: error.
     DrainMismatch,
-    /// A drained node stays out, because the work that it has missed can't begin.
+    /// A node stays out after `node in`, because a rollback or a restart that it has missed can't begin. Severity: decision.
     MissedWork,
-    /// Only drains keep a group, a whole set or a majority from serving.
+    /// Only `node drain` keeps a group, a whole set or a majority from serving. Severity: decision.
     GroupDrained,
-    /// A rollout or a task has not moved for `progress_deadline`.
+    /// A rollout, a patch or a run has not moved for `progress_deadline`. Downloads, windows and queues don't count. Severity:
+    /// error.
     Stalled,
-    /// An error of `doctor` lasts.
+    /// An error of `rollcall doctor` has lasted for 20 seconds, and no other concern covers it. A few warnings, such as
+    /// `degraded`, count too. Severity: error, or decision for a warning.
     Problem,
-    /// A drained machine is running again.
+    /// A drained machine is running again, and nobody has run `node in`. Severity: decision.
     StillDrained,
-    /// Patches that keep going leave out the versions with which a machine has broken.
+    /// Some packages are not updated, because a machine has broken with their versions. Severity: decision.
     SuspectVersions,
 }
 

@@ -134,7 +134,7 @@ fn encode_store(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus, stat
     for (name, help, value) in [
         ("rollcall_store_releases", "Stored releases", store.releases().len() as u64),
         ("rollcall_store_bytes", "Size of all stored releases", store.used_bytes()),
-        ("rollcall_store_quota_bytes", "The limit for that size", store.limits().quota_bytes),
+        ("rollcall_store_quota_bytes", "The limit for the size of all stored releases", store.limits().quota_bytes),
         ("rollcall_store_missing_releases", "Stored releases that this peer lacks", copies.missing_count() as u64),
         ("rollcall_store_downloads", "Downloads that this peer serves now", copies.download_count() as u64),
     ] {
@@ -168,15 +168,29 @@ impl Family {
 
 fn families(state: &State, now: ClusterTime) -> Vec<Family> {
     let family = |name, help| Family { name, help, values: Vec::new() };
-    let mut states = family("rollcall_rollout_state", "1 for the state of the group's active or else latest rollout");
-    let mut steps = family("rollcall_rollout_steps", "Steps of that rollout by phase");
-    let mut durations = family("rollcall_rollout_duration_seconds", "How long that rollout has run, or ran");
-    let mut paused = family("rollcall_rollout_paused_seconds", "How long the current pause has lasted");
-    let mut waiting = family("rollcall_waiting_on", "1 for the reason why the group's active rollout doesn't move");
-    let mut blocked = family("rollcall_rollout_blocked", "1 if that rollout is a concern although it is not paused");
-    let mut health = family("rollcall_node_health", "Members by their health");
-    let mut down = family("rollcall_members_down", "Members that are down, except those that are out or in a turn");
-    let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token");
+    let mut states = family(
+        "rollcall_rollout_state",
+        "1 for the state of the group's active or else latest rollout. Labels: group, state",
+    );
+    let mut steps =
+        family("rollcall_rollout_steps", "Steps of the group's latest rollout by phase. Labels: group, phase");
+    let mut durations = family(
+        "rollcall_rollout_duration_seconds",
+        "How long the group's latest rollout has run, or ran. Labels: group",
+    );
+    let mut paused = family("rollcall_rollout_paused_seconds", "How long the current pause has lasted. Labels: group");
+    let mut waiting = family(
+        "rollcall_waiting_on",
+        "1 for the reason why the group's active rollout doesn't move. Labels: group, reason",
+    );
+    let mut blocked = family(
+        "rollcall_rollout_blocked",
+        "1 if the active rollout is a concern although it is not paused. Labels: group",
+    );
+    let mut health = family("rollcall_node_health", "Members by their health. Labels: group, health");
+    let mut down =
+        family("rollcall_members_down", "Members that are down, except those that are out or in a turn. Labels: group");
+    let mut tokens = family("rollcall_token_held_seconds", "How long a node has held its token. Labels: group, node");
     for group in state.groups().values() {
         let name = || ("group", group.name.to_string());
         health.values.extend(counted(
@@ -246,7 +260,11 @@ fn of_concerns(state: &State, now: ClusterTime) -> Family {
         };
         (vec![("kind", concern.kind.to_string()), ("severity", concern.severity.to_string()), subject], 1)
     });
-    Family { name: "rollcall_concern", help: "1 for each concern", values: values.collect() }
+    Family {
+        name: "rollcall_concern",
+        help: "1 for each concern. Labels: kind, severity, group, node, rollout",
+        values: values.collect(),
+    }
 }
 
 fn of_schedules(state: &State) -> [Family; 5] {
@@ -283,27 +301,27 @@ fn of_schedules(state: &State) -> [Family; 5] {
     [
         Family {
             name: "rollcall_schedule_machines",
-            help: "The machines that lacked security updates, were unknown or needed help after the last night that has run",
+            help: "Machines of the last night that are lacking, unknown, put_off or needs_person. Labels: schedule, kind",
             values: machines.collect(),
         },
         Family {
             name: "rollcall_schedule_last_timestamp_seconds",
-            help: "When the schedule's last ended night was due",
+            help: "When the schedule's last ended night was due. Labels: schedule, status",
             values: last.collect(),
         },
         Family {
             name: "rollcall_schedule_window_end_timestamp_seconds",
-            help: "When the window of the schedule's running night ends",
+            help: "When the window of the schedule's running night ends. Labels: schedule",
             values: running.collect(),
         },
         Family {
             name: "rollcall_schedule_next_timestamp_seconds",
-            help: "When the schedule's next night is due; absent while it is halted",
+            help: "When the schedule's next night is due; absent while it is halted. Labels: schedule",
             values: next.collect(),
         },
         Family {
             name: "rollcall_schedule_halted",
-            help: "1 while the schedule waits for somebody to set it again",
+            help: "1 while the schedule waits for somebody to set it again. Labels: schedule",
             values: halted.collect(),
         },
     ]
@@ -312,7 +330,7 @@ fn of_schedules(state: &State) -> [Family; 5] {
 fn of_left_machines(state: &State) -> Family {
     let nodes = state.nodes().values().filter(|node| node.left_by_patch.is_some());
     let values = nodes.map(|node| (vec![("node", node.name.to_string())], 1));
-    let help = "1 from when a patch ends without updating the machine until one succeeds there";
+    let help = "1 from when a patch ends without updating the machine until one succeeds there. Labels: node";
     Family { name: "rollcall_node_left_for_later", help, values: values.collect() }
 }
 
@@ -325,7 +343,7 @@ fn of_unknown_updates(state: &State) -> Family {
             || node.session().is_none();
         Some((vec![("node", node.name.to_string())], i64::from(is_unknown)))
     });
-    let help = "1 if the agent could not look for updates or refresh a source, or is away";
+    let help = "1 if the agent could not look for updates or refresh a source, or is away. Labels: node";
     Family { name: "rollcall_node_updates_unknown", help, values: values.collect() }
 }
 
@@ -340,22 +358,34 @@ fn of_pending_updates(state: &State) -> [Family; 8] {
         Family { name, help, values: values.collect() }
     };
     [
-        family("rollcall_node_updates", "Pending updates of system packages", |it| it.update_count.into()),
-        family("rollcall_node_security_updates", "The security updates among them", |it| it.security_count.into()),
-        family("rollcall_node_unclassified_updates", "Those of unknown class", |it| it.unclassified_count.into()),
-        family("rollcall_node_left_out_updates", "Updates that are held, phased or blocked", |it| {
+        family("rollcall_node_updates", "Pending updates of system packages. Labels: node", |it| {
+            it.update_count.into()
+        }),
+        family("rollcall_node_security_updates", "Pending security updates. Labels: node", |it| {
+            it.security_count.into()
+        }),
+        family("rollcall_node_unclassified_updates", "Pending updates of unknown class. Labels: node", |it| {
+            it.unclassified_count.into()
+        }),
+        family("rollcall_node_left_out_updates", "Updates that are held, phased or blocked. Labels: node", |it| {
             it.left_out_count().into()
         }),
-        family("rollcall_node_left_out_security_updates", "The security updates among those", |it| {
-            it.left_out_security_count.into()
-        }),
-        family("rollcall_node_stale_units", "Units that still use replaced files", |it| {
+        family(
+            "rollcall_node_left_out_security_updates",
+            "Held, phased or blocked security updates. Labels: node",
+            |it| it.left_out_security_count.into(),
+        ),
+        family("rollcall_node_stale_units", "Units that still use replaced files. Labels: node", |it| {
             it.stale_units.len() as u64 + u64::from(it.more_stale_unit_count)
         }),
-        family("rollcall_node_reboot_due", "1 if the machine needs a reboot", |it| (!it.reboot.is_empty()).into()),
-        family("rollcall_node_package_lists_timestamp_seconds", "When the package lists were refreshed, or 0", |it| {
-            it.lists_refreshed_at.map_or(0, |at| at.0 / 1000)
+        family("rollcall_node_reboot_due", "1 if the machine needs a reboot. Labels: node", |it| {
+            (!it.reboot.is_empty()).into()
         }),
+        family(
+            "rollcall_node_package_lists_timestamp_seconds",
+            "When the package lists were refreshed, or 0. Labels: node",
+            |it| it.lists_refreshed_at.map_or(0, |at| at.0 / 1000),
+        ),
     ]
 }
 
@@ -367,11 +397,19 @@ fn of_receivers(state: &State) -> [Family; 3] {
         Family { name, help, values: state.receivers().iter().map(of).collect() }
     };
     [
-        family("rollcall_receiver_pending_messages", "Messages that a receiver has yet to get", |it| {
-            it.queue.len() as u64
+        family(
+            "rollcall_receiver_pending_messages",
+            "Messages that a receiver has yet to get. Labels: receiver",
+            |it| it.queue.len() as u64,
+        ),
+        family("rollcall_receiver_failing", "1 while deliveries to a receiver fail. Labels: receiver", |it| {
+            it.failure.is_some().into()
         }),
-        family("rollcall_receiver_failing", "1 while deliveries to it fail", |it| it.failure.is_some().into()),
-        family("rollcall_receiver_missed_messages", "Messages that it will never get", |it| it.missed_count),
+        family(
+            "rollcall_receiver_missed_messages",
+            "Messages that a receiver will never get. Labels: receiver",
+            |it| it.missed_count,
+        ),
     ]
 }
 

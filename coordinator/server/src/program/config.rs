@@ -44,10 +44,11 @@ pub struct Args {
     /// Where to listen for HTTP: status page, metrics, probes [default: 127.0.0.1:7480].
     #[arg(long, value_name = "HOST:PORT", env = "ROLLCALL_HTTP")]
     pub http: Option<String>,
-    /// Who may make this peer part of a cluster while it is blank [default: network].
+    /// Who may make this peer part of a cluster while it is blank: `network` is anybody who reaches it, and `local` only `init`
+    /// and `join` on its machine [default: network].
     #[arg(long, value_enum, ignore_case = true, env = "ROLLCALL_ADOPT")]
     pub adopt: Option<Adopt>,
-    /// Further DNS names or IP addresses for this peer's certificate.
+    /// Up to 24 further DNS names or IP addresses for this peer's certificate, and for browsers.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "ROLLCALL_SAN")]
     pub san: Vec<String>,
     /// Your own PEM certificate chain for the HTTP port; reloaded when it changes [default: the peer's certificate].
@@ -130,7 +131,7 @@ pub struct Config {
     pub security: SecurityConfig,
 }
 
-/// The keys of the config file.
+/// The peer's file, `/etc/rollcall/coordinator.toml`. Each key is also an option. Restart the peer after a change.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {

@@ -64,29 +64,29 @@ pub struct Config {
     pub services: Vec<ServiceConfig>,
 }
 
-/// One service of the config.
+/// A table `[[service]]` of the agent's file. It takes precedence over an assignment to the same group.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ServiceConfig {
-    /// `service.group`
+    /// The group to join, such as `"redis.default"`. Required.
     #[serde(deserialize_with = "parsed")]
     pub group: GroupName,
-    /// The driver that starts and stops the service.
+    /// With `"supervise"`, the agent runs the hook `run`. With `"systemd"`, it rolls a unit. Default: `"supervise"`.
     #[serde(default)]
     pub driver: DriverKind,
-    /// The unit that the `systemd` driver rolls.
+    /// The unit of the `systemd` driver, such as `"redis-server.service"`.
     #[serde(default, deserialize_with = "parsed_option")]
     pub unit: Option<UnitName>,
-    /// The release that describes what the unit runs before its first rollout.
+    /// The release that describes what the unit runs now. With it, you can roll the first rollout back.
     #[serde(default, deserialize_with = "parsed_option")]
     pub adopt: Option<ReleaseToAdopt>,
-    /// Where its releases come from.
+    /// Where the agent fetches releases: `"peers"`, or a depot as `"dir:PATH"` or an `https://` URL. Default: `"peers"`.
     #[serde(default, deserialize_with = "parsed")]
     pub source: Source,
-    /// The time between health checks outside a step.
+    /// The time between health checks outside a step, at least 250 ms. Default: `"30s"`.
     #[serde(default = "default_interval", deserialize_with = "parsed")]
     pub health_check_interval: Millis,
-    /// Values that hooks get as a TOML file and as environment variables.
+    /// Values for the hooks that differ from node to node. Each overrides the same key of the group's `[config]`.
     #[serde(default)]
     pub config: toml::Table,
 }
@@ -157,36 +157,54 @@ pub enum ConfigError {
     },
 }
 
-/// The config file's schema. Keys that an option can supply are optional.
+/// The agent's file, `/etc/rollcall/node.toml`. After a change, run `rollcall-node check`, and restart the agent.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    /// The node's name, which must be unique in the cluster. Default: the host name.
     #[serde(default, deserialize_with = "parsed_option")]
     name: Option<NodeName>,
+    /// The gRPC addresses of the peers, or of a load balancer. An open cluster needs them. Default: from the invitation.
     endpoints: Option<Vec<String>>,
+    /// A file with an invitation, with which the agent joins by itself. `ROLLCALL_JOIN` can hold the invitation instead.
     join_file: Option<PathBuf>,
+    /// The folder for the node's identity, journals, releases and service data. Required.
     data_dir: Option<PathBuf>,
+    /// Facts about the node, such as `{ zone = "a" }`. Groups select, order and place their members by them.
     #[serde(default)]
     labels: BTreeMap<String, String>,
+    /// The command that reboots the machine. Default: `["systemctl", "reboot"]`.
     #[serde(default = "default_reboot_command")]
     reboot_command: Vec<String>,
+    /// How long the agent waits for the reboot before it runs the command again. Default: `"2m"`.
     #[serde(default = "default_reboot_patience", deserialize_with = "parsed")]
     reboot_patience: Millis,
+    /// How long a reboot waits for a lock of `systemd-inhibit`. The step then fails. Default: `"30m"`.
     #[serde(default = "default_inhibitor_timeout", deserialize_with = "parsed")]
     inhibitor_timeout: Millis,
+    /// How long a patch or an upgrade waits for the machine's containers, ports and sites. Default: `"4m"`.
     #[serde(default = "default_serving_deadline", deserialize_with = "parsed")]
     serving_deadline: Millis,
+    /// Shell patterns of the units that no patch and no package restarts or stops. A reboot still does.
     #[serde(default)]
     no_restart: Vec<String>,
+    /// The listen address for the agent's health and metrics. Without it, the agent serves no HTTP.
     http: Option<SocketAddr>,
+    /// Further DNS names by which browsers may reach that address, such as `*.example.com`.
     #[serde(default)]
     http_names: Vec<String>,
+    /// Identifies this machine. Set it if cloned machines share their id. Default: from `/etc/machine-id`.
     machine_id: Option<String>,
+    /// The address or id of the peer on this machine. Default: the peer with the same machine id.
     #[serde(default, deserialize_with = "peer_name")]
     hosts_peer: Option<String>,
+    /// The table `[download]`.
     #[serde(default)]
     download: DownloadSettings,
+    /// Whether admins may assign services to the node, patch it and run commands. Default: `true` only after `rollcall-node
+    /// join`.
     managed: Option<bool>,
+    /// One table `[[service]]` for each group that the node joins through this file.
     #[serde(default)]
     service: Vec<ServiceConfig>,
 }

@@ -30,8 +30,16 @@ impl Default for Metrics {
         let (session, sessions, health, failures) = metrics;
         registry.register("rollcall_agent_session_up", "1 while a peer hosts this agent's session", session.clone());
         registry.register("rollcall_agent_sessions", "Sessions opened since the agent started", sessions.clone());
-        registry.register("rollcall_agent_service_health", "1 for the health that a service has", health.clone());
-        registry.register("rollcall_agent_phase_failures", "Phases of steps that failed", failures.clone());
+        registry.register(
+            "rollcall_agent_service_health",
+            "1 for the health that a service has. Labels: group, health",
+            health.clone(),
+        );
+        registry.register(
+            "rollcall_agent_phase_failures",
+            "Phases of steps that failed. Labels: group, reason",
+            failures.clone(),
+        );
         Self { registry, session, sessions, health, failures }
     }
 }

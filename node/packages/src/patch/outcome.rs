@@ -69,27 +69,27 @@ pub struct LeftOut {
     pub reason: Omission,
 }
 
-/// Why an update is left out.
+/// Why a patch does not update a package.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Omission {
     /// A hold, a version lock or a priority on this machine forbids it.
     Held,
-    /// A pattern of the wish matches it.
+    /// `--exclude` matches it.
     Excluded,
     /// A phased update has not reached this machine.
     Phased,
-    /// Its dependencies can't be met, for this cause.
+    /// Its dependencies can't be met.
     Blocked(String),
-    /// It would remove these packages.
+    /// It would remove other packages.
     Removes(Vec<String>),
-    /// It belongs to this group, or would move a package that does.
+    /// It belongs to a group, or would move a package that does. `rollcall upgrade` or a schedule moves it.
     Adopted(String),
-    /// Only security updates are wanted.
+    /// The patch has `--security`.
     NotSecurity,
-    /// The exact list does not have it.
+    /// `not_in_set`: The patch's set of versions does not have it.
     NotListed,
-    /// The exact list has a version that no source of this machine offers.
+    /// The patch's version comes from a source that this machine lacks.
     NotOffered,
     /// A machine has broken with this version.
     Suspect,

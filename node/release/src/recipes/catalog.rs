@@ -47,7 +47,7 @@ pub struct Pack {
     folder: Option<Arc<Folder>>,
 }
 
-/// What `rollcall adopt` looks for on a node, and the policy that it gives the group.
+/// A pack's `adopt.toml`: what `rollcall adopt` looks for on a node, and the policy that it gives the group.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdoptionRules {
@@ -62,16 +62,16 @@ pub struct AdoptionRules {
     /// The policy of a new group.
     #[serde(default)]
     pub policy: toml::Table,
-    /// Which versions may follow which.
+    /// The tables `[[hops]]`. Without any, every upgrade is allowed. With any, only those that they list.
     #[serde(default)]
     pub hops: Vec<HopRule>,
-    /// The series on which the pack has passed a trial.
+    /// The series on which the pack has passed a trial. `upgrade` warns before a one-way hop to any other.
     #[serde(default)]
     pub tried_series: Vec<String>,
     /// The agents leave these units out of a discovery.
     #[serde(default, rename = "helper_units")]
     _helper_units: Vec<String>,
-    /// The agents ask this pack only if all of those have said no.
+    /// Other packs for the same unit. The agents ask this pack only if all of those have said no.
     #[serde(default)]
     pub yields_to: Vec<String>,
     /// The service is a database or a broker, which a restart without hooks can harm.
@@ -79,14 +79,18 @@ pub struct AdoptionRules {
     pub holds_data: bool,
 }
 
-/// A [`Hop`] as a pack writes it.
+/// A table `[[hops]]` of `adopt.toml` says which versions may follow which. The first that matches applies.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HopRule {
+    /// The beginning of the version that runs, without an epoch. `"*"` stands for every series.
     from: String,
+    /// The beginnings of the versions that may follow it.
     to: Vec<String>,
+    /// The earlier version can't run afterwards.
     #[serde(default)]
     one_way: bool,
+    /// The hop waits until the version that runs is finalized.
     #[serde(default)]
     pub needs_finalize: bool,
 }

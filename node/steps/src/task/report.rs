@@ -77,28 +77,37 @@ pub struct TaskFailure {
     pub exit_code: Option<i32>,
 }
 
-/// The kinds of failure. Released variants are stored on disks, so never edit or reorder them.
+/// Why a step of a patch or a run has failed. Apply the remedy, and then retry or skip the machine.
+///
+/// Released variants are stored on disks, so never edit or reorder them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
 pub enum TaskFault {
-    /// The patch can't be planned or downloaded.
+    /// The machine can't plan or download the patch. A mirror is down, a version is withdrawn, or `/boot` is full. Nothing has
+    /// changed on it. Remedy: Fix the named cause. For a withdrawn version, stop the patch and start a new one.
     NotPrepared,
-    /// The installation has failed, or has taken too long.
+    /// The package manager has failed, or has reached `--timeout`, or a script must stop a service that was not drained.
+    /// Remedy: Read its output, and repair the package. For such a script, only retry.
     InstallFailed,
-    /// A service or a unit has not restarted.
+    /// A service or a unit has not come back, or a service's `preflight` has refused its restart or the reboot. Remedy: Read
+    /// the named unit's log, and repair the unit or its configuration.
     RestartFailed,
-    /// Something that should have restarted uses a replaced file.
+    /// Something that should have restarted still uses a replaced file. Remedy: Restart it, or start a new patch with
+    /// `--no-restart`.
     StaleFiles,
-    /// The machine has booted another kernel than the expected one.
+    /// The machine has booted another kernel than the expected one. It does not reboot again. Remedy: Check the boot loader.
     WrongKernel,
-    /// The machine has not rebooted.
+    /// `reboot_command` did not reboot the machine, or a lock of `systemd-inhibit` has blocked the reboot for too long. Remedy:
+    /// Fix the command or end that lock, or reboot by hand.
     RebootFailed,
-    /// The command could not start, or has not exited with 0.
+    /// The command could not start, or has not exited with 0. Remedy: Read its output. A retry runs it again.
     CommandFailed,
-    /// The command has taken too long.
+    /// The command has reached `--timeout`, and was killed. Remedy: Check what it has left half done.
     CommandTimeout,
-    /// The job may or may not have run.
+    /// Rollcall can't tell whether the command has finished. The machine went down during it, or the cluster was restored from
+    /// an earlier state. Remedy: Check whether the command has done its work. Skip the machine if it has.
     UnknownOutcome,
-    /// A unit that ran before the patch has failed, crashes, or has not started.
+    /// A unit, a container, a port or a site from before the patch is not back. Remedy: Read its log, and repair it. If you
+    /// don't need a unit, disable it and run `systemctl reset-failed`.
     UnitFailed,
 }
 

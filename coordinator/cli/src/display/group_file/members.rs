@@ -10,13 +10,19 @@ use toml::Value;
 use crate::display::view::AssignmentView;
 use crate::input::config::FromText;
 
-/// Every key is optional: a missing key keeps its value.
+/// The table `[members]` of a group file assigns nodes to the group. Changing it needs an admin.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MembersTable {
+    /// Up to 256 name patterns, such as `["web-*", "m[1-12]", "db-[a,c]"]`. Case is ignored.
     nodes: Option<Vec<FromText<NodePattern>>>,
+    /// Labels from the agents' configs, such as `{ role = "web" }`. If you set both `nodes` and `labels`, a node must match
+    /// both.
     labels: Option<BTreeMap<String, String>>,
+    /// With `"supervise"`, the agent runs the process itself. With `"systemd"`, it controls an existing unit. Default:
+    /// `"supervise"`.
     driver: Option<Driver>,
+    /// The systemd unit. Setting it selects the driver `"systemd"`.
     unit: Option<FromText<UnitName>>,
 }
 

@@ -49,13 +49,19 @@ struct File {
 /// A group's declaration, and the change of its assignment if the file has `[members]`.
 pub type GroupFile = (v1::GroupSpec, Option<v1::AssignRequest>);
 
+/// The table `[group]` of a group file.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct GroupTable {
+    /// The group's name, in the form `service.group`, such as `redis.staging`. Required.
     name: FromText<GroupName>,
+    /// The package whose releases the group runs, in the form `origin/name`. A new group needs it, and you can't change it
+    /// later.
     package: Option<FromText<PackageName>>,
-    /// An empty string stops following a channel.
+    /// The channel to follow. `""` stops following one.
     channel: Option<OrEmpty<ChannelName>>,
+    /// With `latest`, the group moves only to a higher release of its channel. With `track-channel`, it always moves to the
+    /// channel's highest release, also back after a demotion. Default: `"latest"`.
     update_condition: Option<UpdateCondition>,
 }
 

@@ -25,7 +25,8 @@ macro_rules! policy_table {
         $(#[$doc:meta])+ $tag:literal $key:ident: $type:ty = $default:expr, $(since $feature:ident else $earlier:expr,)?
             file $file:ty, api $api:ident: $json:ty;
     )+) => {
-        /// Every key is optional: a missing key keeps its value.
+        /// The table `[policy]` of a group file. A missing key keeps its value. A duration is a string such as `"90s"` or
+        /// `"1h30m"`. A percentage of the members is rounded down, but never below 1.
         #[derive(Debug, Default, Deserialize)]
         #[serde(deny_unknown_fields, default)]
         pub struct PolicyTable {

@@ -10,13 +10,18 @@ use crate::input::config::FromText;
 use crate::input::failure::Failure;
 use crate::input::maintenance::Window;
 
-/// One window.
+/// A table `[[window]]` of a group file is a recurring period in which steps may start. A group without one is always open.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WindowTable {
+    /// The days on which the window opens, such as `sat`, `Saturday` or `mon-fri`. `1st-tue` to `4th-tue` and `last-tue` are
+    /// one Tuesday in each month. Default: every day.
     days: Option<Spanned<Vec<FromText<Days>>>>,
+    /// The time at which it opens, such as `"03:00"`, `"3:00"` or `"3am"`. Required.
     start_time: FromText<StartTime>,
+    /// How long it stays open, such as `"2h"`, `"1.5h"` or `"180min"`. Required.
     length: Spanned<FromText<Length>>,
+    /// An IANA zone name, such as `"Europe/Berlin"`. Default: `"UTC"`.
     time_zone: Option<Spanned<String>>,
 }
 

@@ -69,6 +69,13 @@ impl Transition<'_> {
     }
 
     /// Fails a step, with or without a turn, and pauses its task. `run --now` goes on with the other machines.
+    ///
+    /// - `retry_expired`: The retry got no turn before the time of its patch was over. Remedy: Retry when the machine can take
+    ///   its turn.
+    /// - `too_many_turns`: The machine has had four turns in this patch, and still has something to install or restart. Remedy:
+    ///   Find what keeps changing its packages or processes.
+    /// - `until_passed`: The `--until` time of a drain passed while the drain still waited for its turn. Remedy: Stop it, and
+    ///   drain the node again.
     pub(in crate::apply) fn fail_task_step(
         &mut self,
         id: RolloutId,

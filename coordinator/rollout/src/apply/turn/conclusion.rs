@@ -11,7 +11,8 @@ use crate::model::history::Event;
 use crate::model::state::{LockPhase, NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, PackageChange};
 use crate::rules::work::turn_rules::TurnRule;
 
-/// The failure reason of a turn whose service is not verified and undrained in time.
+/// `healthy_deadline`: The service has not become healthy in time. Remedy: Read `rollcall logs GROUP NODE`. Go back, or repair
+/// it and retry.
 const HEALTHY_DEADLINE: &str = "healthy_deadline";
 
 impl Transition<'_> {

@@ -10,7 +10,7 @@ use crate::model::state::{Rollout, RolloutKind, State};
 /// The days for which advice takes a node out.
 const OUT_DAYS: u64 = 7;
 
-/// What an operator can do. The names are part of the API.
+/// The `action` of a piece of advice in JSON. Its `command` has the command line. The names are part of the API.
 #[derive(Debug, Clone, PartialEq, Eq, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 #[expect(missing_docs, reason = "the fields are the arguments of the command")]
@@ -55,7 +55,7 @@ pub enum Action {
     ApproveAdoption { group: GroupName },
     /// `node release`
     Release { node: NodeName },
-    /// `node out`, for [`Action::OUT_FOR`].
+    /// `node out`, for a week.
     Out { node: NodeName },
     /// `node out --waive-majority`
     WaiveMajority { node: NodeName, until: Option<WallTime> },

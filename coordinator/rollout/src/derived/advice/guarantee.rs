@@ -1,6 +1,6 @@
 //! The guarantees that an operator can give up.
 
-/// What Rollcall no longer ensures after an action. The names are part of the API.
+/// What a piece of advice `gives_up`. A program should leave such advice to a person. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum Guarantee {

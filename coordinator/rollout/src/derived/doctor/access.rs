@@ -23,6 +23,7 @@ fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
     }
 }
 
+/// Every viewer may download every release. Severity: note.
 pub(super) fn downloads_open(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     let has_roles = state.access().mode != SecurityMode::Open;
@@ -32,6 +33,7 @@ pub(super) fn downloads_open(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The cluster serves callers without a key. Severity: note; warning while it is being secured.
 pub(super) fn cluster_open(context: &Context<'_>, found: &mut Findings) {
     let text = "anyone who reaches a peer can start a rollout, which runs hooks on every machine";
     match context.state.access().mode {
@@ -48,10 +50,12 @@ pub(super) fn cluster_open(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A peer, a node or a recent writer does not connect with a key of its own. Severity: warning.
 pub(super) fn key_missing(context: &Context<'_>, found: &mut Findings) {
     of_callers(found, context.state.callers_without_key(context.now), "it does not connect with a key of its own");
 }
 
+/// Two keys claimed one node while the cluster was being secured. Severity: error.
 pub(super) fn second_key(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.access().nodes.values() {
         let (name, Some(first), Some(second)) = (&node.name, node.key, node.second_key) else { continue };
@@ -64,6 +68,7 @@ pub(super) fn second_key(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The CA certificate ends within a year. Severity: warning; error once expired.
 pub(super) fn ca_expiring(context: &Context<'_>, found: &mut Findings) {
     let Some(ca) = &context.state.access().ca else { return };
     let left = Millis(ca.expires_at.0.saturating_sub(context.now.wall_time.0));
@@ -74,6 +79,7 @@ pub(super) fn ca_expiring(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The current CA key exists only on the peers. Save it with `rollcall cluster export-ca-key`. Severity: warning.
 pub(super) fn ca_key_not_exported(context: &Context<'_>, found: &mut Findings) {
     let access = context.state.access();
     if access.ca.is_some() && !access.is_ca_exported {
@@ -87,6 +93,7 @@ pub(super) fn ca_key_not_exported(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A removed peer may have the CA key, or a caller still trusts an earlier CA. Severity: warning.
 pub(super) fn ca_rotation_unfinished(context: &Context<'_>, found: &mut Findings) {
     if context.state.access().needs_rotation {
         of_cluster(
@@ -99,6 +106,7 @@ pub(super) fn ca_rotation_unfinished(context: &Context<'_>, found: &mut Findings
     of_callers(found, context.state.callers_on_old_ca(), "it still trusts an earlier CA");
 }
 
+/// A bearer key has expired, or ends within 14 days. Severity: warning.
 pub(super) fn key_expiring(context: &Context<'_>, found: &mut Findings) {
     let access = context.state.access();
     for key in access.bearer_keys.values().filter_map(|id| access.keys.get(id)) {
@@ -113,6 +121,9 @@ pub(super) fn key_expiring(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// An invitation that was valid for more than a day has less than a tenth of its time left, and ends within 14 days. Severity:
+/// warning.
+///
 /// Finds a long-lived invitation in the last tenth of its life. Machine images may still depend on it.
 pub(super) fn invitation_expiring(context: &Context<'_>, found: &mut Findings) {
     for (id, invitation) in context.state.access().invitations.iter().filter(|(_, it)| it.is_usable(context.now)) {
@@ -127,6 +138,7 @@ pub(super) fn invitation_expiring(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// People have not been confirmed since a restore. Severity: warning.
 pub(super) fn user_suspended(context: &Context<'_>, found: &mut Findings) {
     let suspended = context.state.access().users.iter().filter(|(_, user)| user.is_suspended);
     if let Some(names) = few(suspended.map(|(name, _)| name.as_str())) {
@@ -137,6 +149,7 @@ pub(super) fn user_suspended(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The group's hooks run on a peer's machine and can read the CA key. Severity: note; warning with `--allow-operators`.
 pub(super) fn group_hosts_peer(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     for group in

@@ -12,6 +12,7 @@ use crate::model::state::{Group, State};
 /// How long a silence that was not made is a finding, unless a later one is made.
 const FAILURE_SHOWN_FOR: Millis = Millis::from_secs(7 * 86_400);
 
+/// Groups or machines use alerts or silences, and no Alertmanager is connected. Severity: warning.
 pub(super) fn alertmanager_missing(context: &Context<'_>, found: &mut Findings) {
     let alerting = &context.state.alerting;
     let uses_alerts =
@@ -25,6 +26,8 @@ pub(super) fn alertmanager_missing(context: &Context<'_>, found: &mut Findings) 
     }
 }
 
+/// The leader has no usable answer from any Alertmanager, so no step begins in the group. Severity: warning; error if a rollout
+/// is blocked.
 pub(super) fn alerts_unknown(context: &Context<'_>, found: &mut Findings) {
     let alerting = &context.state.alerting;
     for (name, watch) in alerting.watches.iter().filter(|_| alerting.connection.is_some()) {
@@ -35,6 +38,7 @@ pub(super) fn alerts_unknown(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// In the last week, a node went down without its silence, and no silence has been created since. Severity: warning.
 pub(super) fn silence_failed(context: &Context<'_>, found: &mut Findings) {
     let Some((since, problem)) = &context.state.alerting.silence_failure else { return };
     if context.since(*since) < FAILURE_SHOWN_FOR {
@@ -45,6 +49,8 @@ pub(super) fn silence_failed(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A group has `fail_on_alerts` and silences, and no `alert_watch_time`. A silence can then hide an alert until the rollout has
+/// succeeded. Severity: warning.
 pub(super) fn alerts_hidden(context: &Context<'_>, found: &mut Findings) {
     for group in context.state.groups.values() {
         if let Some(text) = hidden_alerts_warning(context.state, group) {
@@ -54,6 +60,8 @@ pub(super) fn alerts_hidden(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A group has `fail_on_alerts`, and no heartbeat is named. A bad release then succeeds while Prometheus is down. Severity:
+/// warning.
 pub(super) fn heartbeat_missing(context: &Context<'_>, found: &mut Findings) {
     if let Some((text, advice)) = heartbeat_warning(context.state) {
         found.add(Severity::Warning, "alertmanager".to_owned(), text, advice);

@@ -13,6 +13,7 @@ use crate::model::state::State;
 const DELIBERATE_SETTINGS: [&str; 6] =
     ["check_url", "check_host", "check_command", "validate_command", "drain_command", "undrain_command"];
 
+/// An assigned node does not run the service. Severity: warning.
 pub(super) fn not_taken_up(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     for group in state.groups.values() {
@@ -29,6 +30,7 @@ pub(super) fn not_taken_up(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// An adoption waits for a second person. Severity: warning.
 pub(super) fn awaits_approval(context: &Context<'_>, found: &mut Findings) {
     for group in context.state.groups.values() {
         let Some(proposed) = &group.proposed_assignment else { continue };
@@ -38,6 +40,10 @@ pub(super) fn awaits_approval(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A group of the generic pack has adopted a usual daemon of every machine, a unit that a patch never restarts, or one instance
+/// of a template. Or Pacemaker runs a member's unit. `rollcall group delete GROUP --unassign` releases the units. Severity:
+/// warning.
+///
 /// Finds the groups that guard nothing, and only hold patches up.
 pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;

@@ -24,6 +24,7 @@ pub fn copy_advice(state: &State) -> Advice {
     ))
 }
 
+/// The cluster has refused a copy of a node that has another name. Severity: error.
 pub(super) fn cloned_node(context: &Context<'_>, found: &mut Findings) {
     let still_runs = |copy: &&Claimant| {
         copy.refused_as_copy_at.is_some_and(|at| context.now.cluster_time.since(at) < REFUSED_AGENT_RETRY)
@@ -47,6 +48,7 @@ pub(super) fn cloned_node(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// An agent knew more than the log, so the peers were reverted. Severity: error.
 pub(super) fn peers_reverted(context: &Context<'_>, found: &mut Findings) {
     let ahead = || context.state.nodes.values().filter(|node| node.forgotten_revision.is_some());
     let Some(revision) = ahead().filter_map(|node| node.forgotten_revision).max() else { return };

@@ -14,6 +14,8 @@ use crate::rules::gates::gate::Point;
 use crate::rules::gates::waiter::Waiter;
 use crate::rules::work::pace::{Pace, pace_of_wait};
 
+/// A node has held a lock for an hour. It is an error once a timeout of the policy has passed or the agent is dead, unless the
+/// node is out. Severity: warning or error.
 pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
     for (id, lock) in context.state.locks().iter().filter(|(_, lock)| lock.phase.is_held()) {
         let Some((node, (_, granted_at))) = context.state.nodes.get(id).zip(lock.grant) else { continue };
@@ -27,6 +29,8 @@ pub(super) fn stuck_lock(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A lock has waited for its turn for `progress_deadline`. Severity: error.
+///
 /// Finds a lock that has waited for `progress_deadline`, and not for a window or for work that moves. The locks behind it
 /// in its queue are not named.
 pub(super) fn lock_stalled(context: &Context<'_>, found: &mut Findings) {
@@ -54,6 +58,9 @@ pub(super) fn lock_stalled(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A service's `undrain` fails, or a step or a lock has ended and left a service drained or a reboot pending. The node still
+/// uses the budget. Severity: error.
+///
 /// Finds a failing `undrain`, and ended work that has left a reboot pending or a service drained.
 pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
     for (id, open) in context.state.disruptions.iter() {
@@ -76,6 +83,7 @@ pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Repairs of different groups block each other. Severity: error.
 pub(super) fn repair_cycle(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| node.services.len() > 1) {
         if let Some(cycle) = RepairCycle::through(context.state, node).filter(|cycle| cycle.first().id == node.id) {
@@ -84,6 +92,8 @@ pub(super) fn repair_cycle(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Outdated agents give weaker guarantees. Severity: warning.
+///
 /// Agents that know locks and reboots, but not the sequence.
 pub(super) fn agent_lacks_guarantees(context: &Context<'_>, found: &mut Findings) {
     let old = context.state.nodes_by_name(None).filter(|node| node.has_capable_agent() && !node.runs_sequences);

@@ -11,6 +11,8 @@ use crate::model::policy::WarningPolicy;
 use crate::model::policy::{Closed, Order, openness};
 use crate::model::state::{Health, Node, PauseCause, Rollout, RolloutStatus, Service, member_count};
 
+/// No step can start in the group, because departed nodes use up its budget. Severity: error while a rollout waits; else
+/// warning.
 pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let unavailable = group.unavailable.keys().filter_map(|id| context.state.nodes.get(id));
@@ -33,6 +35,8 @@ pub(super) fn budget_used_by_departed(context: &Context<'_>, found: &mut Finding
     }
 }
 
+/// A connected member is unhealthy outside its own step. Severity: error while a rollout waits; else warning.
+///
 /// Finds connected, unhealthy members without a step in flight. Disconnected members are reported once they have
 /// departed.
 pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
@@ -69,6 +73,7 @@ pub(super) fn member_unhealthy(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// No step can start in the group, because all its members are held. Severity: error while a rollout waits; else warning.
 pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let mut members = context.state.members(group).map(|(node, _)| node).peekable();
@@ -80,6 +85,7 @@ pub(super) fn every_member_held(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The inventory or the label that sets the update order does not match the members, so rollouts are refused. Severity: error.
 pub(super) fn order_does_not_fit(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups().filter(|(group, _)| !group.members.is_empty()) {
         let members: Vec<&Node> = context.state.members(group).map(|(node, _)| node).collect();
@@ -117,6 +123,7 @@ fn misfit_of_label(key: &str, members: &[&Node]) -> Option<String> {
     few(without).map(|without| format!("{without} have no label {key:?}"))
 }
 
+/// None of the group's windows opens within a week. Severity: error while a rollout waits; else warning.
 pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups().filter(|(group, _)| !group.windows.is_empty()) {
         let by_windows = openness(group.windows.values(), [], context.now.wall_time);
@@ -130,6 +137,7 @@ pub(super) fn window_never_opens(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A freeze has no end, and may have been forgotten. Severity: warning.
 pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
     for freeze in context.state.freezes.values() {
         if freeze.until.is_some() || freeze.from > context.now.wall_time {
@@ -143,6 +151,7 @@ pub(super) fn endless_freeze(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// No node has joined the group or is assigned to it. Severity: warning.
 pub(super) fn group_without_members(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups().filter(|(group, _)| group.members.is_empty()) {
         let advice = Advice::manual(format!("start an agent with `group = \"{}\"` in its configuration", group.name))
@@ -151,6 +160,8 @@ pub(super) fn group_without_members(context: &Context<'_>, found: &mut Findings)
     }
 }
 
+/// An agent names a group that does not exist. Severity: warning.
+///
 /// Finds groups that agents are configured for but that do not exist. Such a service waits forever.
 pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
     let mut unknown = BTreeMap::<_, Vec<&str>>::new();
@@ -171,6 +182,8 @@ pub(super) fn unknown_group(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A member's health check warns, in a group that accepts warnings with `on_warning = "pass"`. Severity: note.
+///
 /// Finds the warnings that `on_warning = "pass"` keeps from every other check.
 pub(super) fn member_warns(context: &Context<'_>, found: &mut Findings) {
     let warning_of = |service: &Service| match service.health {

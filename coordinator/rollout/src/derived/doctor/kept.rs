@@ -3,6 +3,8 @@
 use super::{Context, Findings, Severity, of_group};
 use crate::derived::explain::kept_members;
 
+/// A member is not updated, because that would downgrade it or take a hop that its pack forbids. Severity: warning; error for a
+/// hop.
 pub(super) fn member_kept(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         for kept in kept_members(context.state, group) {

@@ -279,6 +279,7 @@ fn because(reason: Option<&str>) -> String {
     reason.map_or_else(String::new, |reason| format!(": {reason}"))
 }
 
+/// An invariant is broken. This is a bug in Rollcall. Severity: error.
 fn state_unsound(context: &Context<'_>, found: &mut Findings) {
     for violation in check(context.state) {
         let advice = "this is a defect of Rollcall, and a restart won't fix it: pause the rollouts, keep the folder of one \

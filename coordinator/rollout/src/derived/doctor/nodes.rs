@@ -8,6 +8,8 @@ use crate::derived::explain::{away_advice, clear_health, release};
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::state::{Health, Presence};
 
+/// A node has been disconnected for longer than `lost_after`. It is a warning while the node may be away for its step or lock,
+/// or if another error, such as `group_down`, already covers it. Severity: error or warning.
 pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
     // `node_out` reports the others.
     for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
@@ -18,6 +20,7 @@ pub(super) fn node_departed(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A hold has no end, and may have been forgotten. Severity: warning.
 pub(super) fn node_held(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values() {
         let Some(hold) = node.hold.as_ref().filter(|hold| hold.until.is_none()) else { continue };
@@ -28,6 +31,7 @@ pub(super) fn node_held(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A person has overridden a node's health, and may have forgotten it. Severity: warning.
 pub(super) fn health_overridden(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values() {
         let Some(word) = &node.health_override else { continue };
@@ -39,6 +43,7 @@ pub(super) fn health_overridden(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Agents run different versions. Severity: warning.
 pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
     let mut versions = BTreeMap::<&str, usize>::new();
     for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
@@ -53,6 +58,8 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// An outdated agent does not check health once more at the end of `min_healthy_time`. Severity: warning.
+///
 /// Agents of version 0.1.0.
 pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) {
     let nodes = context.state.nodes.values().filter(|node| node.is_soak_unconfirmed);
@@ -65,6 +72,8 @@ pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) 
     }
 }
 
+/// A service was unassigned or removed from its agent's config, but not retired. It may still run without checks or updates.
+/// Severity: warning.
 pub(super) fn service_left_behind(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
         for group in &node.left_behind {
@@ -80,6 +89,8 @@ pub(super) fn service_left_behind(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The agent can't read something that a healthy service reports, such as its role, or can't undrain it. Severity: warning.
+///
 /// Finds healthy services for which the agent reports a problem, such as an unreadable role.
 pub(super) fn service_remark(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
@@ -92,6 +103,9 @@ pub(super) fn service_remark(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Units of the node still use files that a package has replaced. A patch restarts them, or lists those that need a reboot.
+/// Severity: warning.
+///
 /// Each service of a node reports the units of the whole machine, so they are merged.
 pub(super) fn stale_units(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| node.session().is_some()) {
@@ -104,6 +118,8 @@ pub(super) fn stale_units(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A program such as unattended-upgrades installs packages or restarts services outside the budgets. Severity: warning.
+///
 /// Programs that install or restart on their own schedule.
 pub(super) fn other_updater(context: &Context<'_>, found: &mut Findings) {
     let mut nodes_of = BTreeMap::<&str, Vec<&str>>::new();

@@ -21,6 +21,7 @@ enum WithheldBy {
     Repair,
 }
 
+/// A schedule's machine has lacked a security update, or has been unknown, for `--overdue-after`. Severity: error.
 pub(super) fn machines_overdue(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         let by_scans = overdue(context, schedule, &WithheldBy::Nobody);
@@ -30,6 +31,7 @@ pub(super) fn machines_overdue(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A machine is overdue, because a person holds the package or the machine. Severity: warning.
 pub(super) fn updates_held(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         let held = overdue(context, schedule, &WithheldBy::Hold);
@@ -37,6 +39,7 @@ pub(super) fn updates_held(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A machine is overdue, because it is out. Severity: warning.
 pub(super) fn machines_out(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         let out = overdue(context, schedule, &WithheldBy::Repair);

@@ -7,6 +7,8 @@ use crate::derived::explain::{confirmation_advice, hosts_peer_advice};
 use crate::model::state::{Peer, PeerFacts};
 use crate::rules::cluster::quorum::{awaits_confirmation, clones_of, is_named_by, may_host_a_peer};
 
+/// An agent's `hosts_peer` matches no peer. Severity: warning.
+///
 /// Finds a `hosts_peer` that names no peer. The quorum guard then has only the node's machine id.
 pub(super) fn hosts_no_peer(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values() {
@@ -20,6 +22,7 @@ pub(super) fn hosts_no_peer(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// An agent's `hosts_peer` needs an admin's confirmation. Severity: warning.
 pub(super) fn hosts_peer_unconfirmed(context: &Context<'_>, found: &mut Findings) {
     for node in context.state.nodes.values().filter(|node| awaits_confirmation(context.state, node)) {
         let text = format!(
@@ -35,6 +38,8 @@ fn has_clones(context: &Context<'_>, peer: &Peer) -> bool {
     clones_of(context.state, peer).next().is_some()
 }
 
+/// Different machines of peers have the same `/etc/machine-id`. Severity: warning.
+///
 /// Finds peers on machines that were cloned from one image and kept its machine id.
 pub(super) fn peers_are_clones(context: &Context<'_>, found: &mut Findings) {
     let clones = context.state.peers.values().filter(|peer| has_clones(context, peer));
@@ -51,6 +56,7 @@ pub(super) fn peers_are_clones(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Nodes have the machine id of several peers, and the quorum guard can't tell which hosts which. Severity: warning.
 pub(super) fn peer_host_unknown(context: &Context<'_>, found: &mut Findings) {
     let nodes = context.state.nodes.values().filter(|node| may_host_a_peer(context.state, node));
     let Some(names) = few(nodes.map(|node| node.name.as_str())) else { return };
@@ -61,6 +67,9 @@ pub(super) fn peer_host_unknown(context: &Context<'_>, found: &mut Findings) {
     found.add(Severity::Warning, "peers".to_owned(), text, hosts_peer_advice());
 }
 
+/// Several peers run on one machine, and would be lost together. The quorum guard may never allow a step there. Severity:
+/// warning.
+///
 /// Finds peers that share a machine. If all of them do, the cluster is assumed to be for development.
 pub(super) fn peers_share_a_machine(context: &Context<'_>, found: &mut Findings) {
     let mut machines = BTreeMap::<&str, Vec<String>>::new();

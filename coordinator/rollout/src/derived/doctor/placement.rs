@@ -14,6 +14,7 @@ use crate::model::state::{Group, Node, Service, State, member_count};
 /// The label that stands for the failure domain in a group that names none.
 const USUAL_DOMAIN_LABEL: &str = "zone";
 
+/// A member lacks the label of `failure_domain` or `set_label`, so rollouts are refused. Severity: error.
 pub(super) fn label_missing(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         let verdict = context.state.has_policy_labels(group);
@@ -26,6 +27,7 @@ pub(super) fn label_missing(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A member's sets are unknown. Severity: warning.
 pub(super) fn sets_unknown(context: &Context<'_>, found: &mut Findings) {
     for group in groups_with_sets(context) {
         // A member reports its sets again when its step ends.
@@ -43,6 +45,8 @@ pub(super) fn sets_unknown(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A replica set has only one member, so the set is down during each step of that member. Severity: warning; note if every set
+/// has one member.
 pub(super) fn set_of_one(context: &Context<'_>, found: &mut Findings) {
     for group in groups_with_sets(context) {
         let sets = members_by_set(context.state, group);
@@ -56,6 +60,7 @@ pub(super) fn set_of_one(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The policy allows all members of a replica set to be down together. Severity: warning.
 pub(super) fn set_not_limited(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         let text = match group.policy.max_unavailable_per_set.0 {
@@ -79,6 +84,7 @@ pub(super) fn set_not_limited(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The names of two replica sets differ only in case, so they count as different sets. Severity: warning.
 pub(super) fn set_names_alike(context: &Context<'_>, found: &mut Findings) {
     for group in groups_with_sets(context) {
         let mut spellings = BTreeMap::<String, Vec<&str>>::new();
@@ -97,6 +103,8 @@ pub(super) fn set_names_alike(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// All members of a replica set are in one failure domain, or have the same value of the label `zone`. Severity: warning; note
+/// without `failure_domain`.
 pub(super) fn set_in_one_domain(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups().filter(|(it, _)| it.policy.limits_sets() || !it.policy.failure_domain.is_empty())
     {
@@ -116,6 +124,7 @@ pub(super) fn set_in_one_domain(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A node is out. Severity: note; warning without `--until`.
 pub(super) fn node_out(context: &Context<'_>, found: &mut Findings) {
     for (node, out) in context.state.nodes.values().filter_map(|node| Some((node, node.out.as_ref()?))) {
         let (severity, end) = match out.until {

@@ -9,6 +9,7 @@ use crate::model::notify::{MessageId, Queued};
 /// How long a missed message is a finding.
 const MISSED_FOR: Millis = Millis::from_secs(7 * 86_400);
 
+/// A receiver does not accept its messages, or is disabled. Severity: error.
 pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
     for (name, receiver) in context.state.receivers().iter() {
         let Some((since, problem)) = &receiver.failure else { continue };
@@ -28,6 +29,7 @@ pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A receiver has missed messages in the last week. Severity: warning.
 pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
     for (name, receiver) in context.state.receivers().iter() {
         if receiver.missed_at.is_some_and(|at| context.since(at) < MISSED_FOR) {

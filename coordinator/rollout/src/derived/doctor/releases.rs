@@ -9,6 +9,7 @@ use crate::derived::plan::notes_of_kind;
 use crate::model::state::{Group, Rollout, Service, State};
 use crate::rules::gates::finalization::members_behind;
 
+/// A member's process or package differs from its release. Severity: warning.
 pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         for note in notes_of_kind(context.state, group, "drift", |service| service.facts.drift.clone()) {
@@ -18,6 +19,8 @@ pub(super) fn drift(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Members run a release that was demoted from their group's channel, and no rollout replaces it. Severity: warning.
+///
 /// One finding for each group, because a concern has only the check and the group as its key.
 pub(super) fn release_demoted(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
@@ -63,6 +66,7 @@ pub(super) fn lacks_guard_for_data(state: &State, group: &Group) -> bool {
     facts.any(|facts| facts.pack_revision.is_some_and(|revision| lacks_data_guard(&facts.pack, revision)))
 }
 
+/// A release was made from an older revision of its pack. `rollcall upgrade GROUP` brings the new hooks. Severity: warning.
 pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     let outdated_release = |service: &Service| {
         service
@@ -87,6 +91,7 @@ pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A group runs a version that is not finalized. Severity: warning.
 pub(super) fn awaits_finalize(context: &Context<'_>, found: &mut Findings) {
     for (group, _) in context.groups() {
         let is_idle = group.settled && group.active_rollout.is_none() && group.target.is_some();

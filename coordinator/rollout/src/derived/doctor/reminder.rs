@@ -9,6 +9,9 @@ use crate::model::task::Job;
 
 const OVERDUE_AFTER: Millis = Millis::from_secs(14 * 24 * 3_600);
 
+/// Rollcall has patched a machine before, no schedule selects it, and it has had a security update pending, or old package
+/// lists, for 14 days. Machines that are out or held don't count, and neither do held packages. A patch's `--exclude` counts
+/// for 14 days. Severity: warning.
 pub(super) fn unpatched_without_schedule(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     // An older peer would take the reminder for an error.

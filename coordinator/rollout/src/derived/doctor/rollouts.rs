@@ -16,6 +16,8 @@ use crate::rules::gates::waiting::waiting_on;
 /// How long a rollout may wait for an operator before that is a finding.
 const MAX_OPERATOR_WAIT: Millis = Millis::from_secs(3600);
 
+/// A node in a step has been disconnected for longer than `reboot_timeout`, or has stayed in one phase for twice that phase's
+/// deadline. Severity: error.
 pub(super) fn stuck_token(context: &Context<'_>, found: &mut Findings) {
     for (id, token) in context.state.tokens().iter().filter(|(id, _)| context.state.step_of(**id).is_some()) {
         let (Some(node), Some(group)) = (context.state.nodes.get(id), context.state.groups.get(&token.group)) else {
@@ -62,6 +64,7 @@ fn stuck(context: &Context<'_>, id: NodeId, node: &Node, token: &Token, policy: 
     })
 }
 
+/// A rollout is paused. Severity: error; warning if an operator paused.
 pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
     for rollout in context.active_rollouts().filter(|rollout| rollout.status == RolloutStatus::Paused) {
         let ends_by_itself = context.state.alarms.get(&AlarmKey::ResumeRollout(rollout.id)).is_some();
@@ -91,6 +94,7 @@ pub(super) fn quarantine_of_target<'a>(
     Some((target, state.quarantined(&group.name, target)?))
 }
 
+/// The group's target is in quarantine. Severity: error.
 pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
     for (group, rollout) in context.groups() {
         let Some((target, quarantine)) = quarantine_of_target(context.state, group) else { continue };
@@ -106,6 +110,8 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Nodes can't fetch the group's target release, the release fails its checks, or the nodes' copies of it differ. Severity:
+/// error.
 pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
     for rollout in context.active_rollouts() {
         let Some(waiting) = &rollout.waiting else { continue };
@@ -118,6 +124,7 @@ pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A rollout has waited over an hour for `approve`, `promote` or `next`. Severity: warning.
 pub(super) fn word_pending(context: &Context<'_>, found: &mut Findings) {
     for rollout in context.active_rollouts() {
         let Some(waiting) = &rollout.waiting else { continue };
@@ -131,6 +138,8 @@ pub(super) fn word_pending(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The last rollout ended early, and members run different releases. Severity: warning.
+///
 /// Finds groups whose last rollout ended before all members reached the target.
 pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
     let half_way =

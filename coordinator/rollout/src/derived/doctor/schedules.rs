@@ -32,6 +32,7 @@ pub(super) fn machines_where(
     few(in_service.filter(|node| holds(node)).map(|node| node.name.as_str()))
 }
 
+/// A schedule patches nothing until somebody sets it again. Severity: error.
 pub(super) fn schedule_halted(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in context.state.schedules.iter() {
         if let Some(halt) = schedule.halt_in(context.state) {
@@ -42,6 +43,7 @@ pub(super) fn schedule_halted(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The last window of a schedule has passed without a patch. Severity: error.
 pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         let is_patching = schedule.running.as_ref().is_some_and(|running| running.patch.is_some());
@@ -60,6 +62,7 @@ pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Two nights in a row have not updated a machine or a group. Severity: error.
 pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     for (name, schedule) in working(context) {
@@ -82,6 +85,8 @@ pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A schedule can't do some work alone, because of windows, a policy, a partly covered group, its rights or too little time. It
+/// is an error if it selects no machine, and an earlier occurrence had some. Severity: warning or error.
 pub(super) fn schedule_needs_person(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         let has_lost_all = schedule.machines_in(context.state).next().is_none()
@@ -95,6 +100,7 @@ pub(super) fn schedule_needs_person(context: &Context<'_>, found: &mut Findings)
     }
 }
 
+/// A schedule's machine has no source for security updates, or none for its distribution's packages. Severity: warning.
 pub(super) fn security_source_missing(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         for text in missing_sources(context.state, schedule) {
@@ -108,6 +114,7 @@ pub(super) fn security_source_missing(context: &Context<'_>, found: &mut Finding
     }
 }
 
+/// The support of a machine's distribution has ended, or ends within 30 days. Severity: warning.
 pub(super) fn support_ended(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         for text in ended_support(context.state, schedule, context.now.wall_time) {
@@ -117,6 +124,8 @@ pub(super) fn support_ended(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// Two schedules cover one machine. It is a note if both install the same. Severity: warning or note.
+///
 /// Two schedules with the same rules are a second chance for a machine.
 pub(super) fn schedules_overlap(context: &Context<'_>, found: &mut Findings) {
     for (name, _) in working(context) {
@@ -131,6 +140,7 @@ pub(super) fn schedules_overlap(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// No receiver gets a schedule's results, and it has no ping. Severity: warning.
 pub(super) fn nobody_listens(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         if let Some(text) = missing_listener(context.state, schedule) {
@@ -140,6 +150,7 @@ pub(super) fn nobody_listens(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// The last ping of a schedule has not arrived within an hour. Severity: warning.
 pub(super) fn ping_failed(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         if let Some(problem) = schedule.ping.as_ref().and_then(|ping| ping.problem.as_ref()) {

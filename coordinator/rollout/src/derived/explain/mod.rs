@@ -9,6 +9,7 @@ mod cycle;
 mod degraded;
 mod disruption;
 mod drain;
+mod explanation;
 mod hooks;
 mod kept;
 mod logs;
@@ -31,6 +32,7 @@ pub(crate) use cycle::RepairCycle;
 pub(crate) use degraded::Degradation;
 pub(crate) use disruption::recovery_advice;
 pub(crate) use drain::drain_advice;
+pub use explanation::Explanation;
 pub(crate) use kept::kept_members;
 pub(crate) use logs::log_advice;
 pub(crate) use member::{any_release, away_advice, clear_health, hosts_peer_advice, repair};
@@ -60,23 +62,6 @@ const MAX_STEPS: usize = 8;
 const MAX_LOOK_BACK: usize = 100;
 
 pub(crate) const APPLY_GROUP: &str = "rollcall group apply -f FILE";
-
-/// One link of the chain.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Explanation {
-    /// What it is about: `group redis.default`, `rollout r42`, `node redis-1`.
-    pub subject: String,
-    /// The reason's name, in snake_case.
-    pub reason: &'static str,
-    /// The reason as a sentence.
-    pub text: String,
-    /// When this state began.
-    pub since: Stamp,
-    /// What to do. It is never empty.
-    pub advice: AdviceList,
-    /// How deep in the chain; 0 is the subject asked for.
-    pub depth: u32,
-}
 
 /// The non-empty chain of reasons for `subject`, or `None` if the subject does not exist.
 #[must_use]

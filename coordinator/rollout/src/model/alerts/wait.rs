@@ -10,22 +10,29 @@ use super::Alert;
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum AlertWait {
-    /// An alert of one of the group's lists fires. `None` stands for those beyond the listed ones.
+    /// An alert that the group's policy lists is firing. Remedy: The alert ends or is silenced, or you run `rollcall rollout
+    /// pass-alert`.
+    ///
+    /// `None` stands for the alerts beyond the listed ones.
     AlertFiring(Option<Box<Alert>>),
-    /// The leader is asking.
+    /// The leader is asking Alertmanager which alerts fire. Remedy: Alertmanager answers.
     AlertsAsked,
-    /// Why no answer counts.
+    /// The leader has no usable answer from any Alertmanager. `explain` says why. Remedy: One answers.
     AlertsUnknown(String),
-    /// The group has a list, and the cluster has no connection.
+    /// The group's policy lists alerts, but no Alertmanager is connected. Remedy: An admin connects one, or you empty the
+    /// lists.
     AlertmanagerMissing,
-    /// A member's step runs or has succeeded, and `alert_watch_time` has not passed.
+    /// After its first and its last member, the rollout waits to see whether an alert begins to fire. Remedy: The silence's
+    /// grace period passes, and then `alert_watch_time`.
     AlertWatch {
         /// It is the watch at the end of the rollout, and not that of the first member.
         is_last: bool,
     },
-    /// The watch's time is over, and our silence with this comment can hide its alerts. Since feature level 8.
+    /// The watch's time is over, but one of Rollcall's silences can hide its alerts. `explain` names it. Remedy: That turn and
+    /// its grace end. Since feature level 8.
     AlertWatchSilenced(String),
-    /// The watch's time is over, and this heartbeat has not been repeated since. Since feature level 8.
+    /// The watch's time is over, and Prometheus has not repeated the heartbeat since. Remedy: Prometheus repeats it. If it has
+    /// died, the alerts become unknown. Since feature level 8.
     AlertWatchHeartbeat(String),
 }
 

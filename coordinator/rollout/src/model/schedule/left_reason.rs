@@ -9,44 +9,66 @@ use super::GroupOutcome;
 use crate::model::state::SkipCause;
 use crate::model::task::LeftStep;
 
-/// Why an occurrence has not finished a machine, or has left something on it. The names are part of the API.
+/// Why a night has not updated a machine, or what else it has to say of it. The names are part of the API.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 #[expect(missing_docs, reason = "the text of each reason says what it is")]
 pub enum LeftReason {
+    /// Whoever has set the schedule may not patch the machine. Remedy: Let somebody with those rights set it.
     BeyondRights,
+    /// The machine got no turn in time. The message says what it has waited for.
     LeftForLater(Box<LeftStep>),
+    /// The machine was off or out, or its agent accepts no patches. Remedy: For a machine that is off every night, set a second
+    /// schedule by day.
     Skipped(SkipCause),
+    /// Its step has failed. Remedy: Repair the machine, and retry.
     Failed,
+    /// The patch has not finished with it.
     Unfinished,
+    /// The schedule did not cover it when the patch began.
     SelectedLater,
+    /// An earlier patch has not finished with it. Remedy: Resume or stop that patch.
     InOtherPatch(RolloutId),
-    NotUpgraded {
-        group: GroupName,
-        step: Option<Box<LeftStep>>,
-    },
+    /// It lacks the upgrade of an adopted group.
+    NotUpgraded { group: GroupName, step: Option<Box<LeftStep>> },
+    /// The patch has not started in time.
     PatchNotStarted,
-    /// Since feature level 10, as are the reasons below.
+    /// A hold, a version lock or a priority on the machine forbids the update. Remedy: Release it, or add the package to
+    /// `--exclude`.
     Held,
+    /// The update's dependencies can't be met.
     Blocked(Option<String>),
+    /// A machine has broken with this version.
     Suspect,
-    Adopted {
-        group: GroupName,
-        outcome: Option<GroupOutcome>,
-    },
+    /// A group has adopted the package, and the schedule has not upgraded it. Remedy: Run `rollcall upgrade GROUP`.
+    Adopted { group: GroupName, outcome: Option<GroupOutcome> },
+    /// The schedule has `--security`, and the update's source does not mark security updates.
     Unmarked,
+    /// The update has appeared after the patch was planned.
     Unplanned,
+    /// The machine's scan has failed, or has not ended within five minutes.
     NoScan(Option<String>),
+    /// A package source has failed, or has sent under 1 kB/s for a minute.
     DeadSources(Vec<String>),
+    /// The schedule has `--security`, and none of the machine's sources marks security updates.
     NoSecuritySource,
+    /// No source offers the distribution's own packages, as after a lapsed subscription.
     NoSystemSource(String),
+    /// A reboot is due.
     RebootDue(String),
+    /// These units still run replaced files.
     OldCode(Vec<String>),
+    /// Packages have brought new configuration files, such as `.dpkg-dist`.
     NewConfigFiles(Vec<String>),
+    /// Scripts of packages have failed.
     FailedScripts(Vec<String>),
+    /// The schedule excludes the package.
     Excluded,
+    /// The distribution's phased update has not reached the machine.
     Phased,
+    /// A restart or the reboot has a risk. Remedy: Remove the cause, or pass `--accept` to the schedule.
     PutOff(Box<super::PutOff>),
+    /// The machine was rebooted after two nights of waiting, which has ended these jobs.
     InterruptedJobs(Vec<String>),
 }
 

@@ -72,7 +72,8 @@ pub struct LackedUpdate {
     pub version: String,
 }
 
-/// What remains, from worst to best. The names are part of the API.
+/// What a machine still lacks after a night, from worst to best. The first four make the night `incomplete`. The names are part
+/// of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum RemainderKind {
@@ -82,13 +83,13 @@ pub enum RemainderKind {
     Unknown,
     /// Its reboot or a restart waits, because something would not come back.
     PutOff,
-    /// The occurrence has not finished it, and no security update is known to wait for that.
+    /// The night has not finished it, and no security update is known to wait for that.
     Unfinished,
     /// It lacks security updates that are excluded or phased.
     DeferredUpdates,
     /// It lacks updates whose sources do not say whether they are security updates.
     UnmarkedUpdates,
-    /// It has its updates, and a person may want to know something.
+    /// It has its updates, and a person may want to know something, such as that a reboot is due.
     Remark,
 }
 

@@ -14,21 +14,21 @@ const MAX_DESCRIBED: usize = 5;
 /// A leader records the end of a window within this time.
 const PROMPT_RECORD: Millis = Millis::from_secs(10);
 
-/// How an occurrence has ended. The names are part of the API.
+/// How a night of a schedule has ended. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum OccurrenceOutcome {
     /// Every machine is finished, and is known to lack no security update, except phased and excluded ones.
     Complete,
-    /// It has left machines, groups or security updates, a machine is unknown, or it has no machine.
+    /// A machine or a group is not updated, a machine is unknown, or the schedule selects no machine.
     Incomplete,
-    /// Its patch or one of its upgrades is paused.
+    /// Its patch or one of its upgrades was paused at the window's end.
     Paused,
     /// Its patch was stopped or denied.
     Stopped,
     /// Its window has passed without a patch.
     Missed,
-    /// All groups were frozen.
+    /// All groups were frozen until the window's end.
     Frozen,
     /// The schedule waited for a person to take it over.
     Halted,

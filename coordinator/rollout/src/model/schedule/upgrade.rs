@@ -12,7 +12,7 @@ use crate::model::log::Actor;
 use crate::model::state::{Rollout, Upgrade};
 use crate::model::task::PatchedVersion;
 
-/// How an occurrence stands with an adopted group, from worst to best. The names are part of the API.
+/// What a night has done with an adopted group, from worst to best. The names are part of the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Encode, Decode, strum::Display)]
 #[strum(serialize_all = "snake_case")]
 pub enum GroupOutcome {
@@ -22,7 +22,8 @@ pub enum GroupOutcome {
     Paused,
     /// A person has ended its upgrade.
     Stopped,
-    /// It may lack a version that the schedule can't give it.
+    /// It is not updated, because the version has failed before, is suspect, needs a one-way hop or more than a patch's rights,
+    /// or because `upgrade` would refuse.
     Left,
     /// Some members lack its versions.
     Incomplete,
@@ -33,7 +34,8 @@ pub enum GroupOutcome {
     Running,
     /// Its members have got new versions.
     Upgraded,
-    /// A person's hold, or an option of the schedule, keeps a version from it.
+    /// It is not updated, because a package is held or excluded. Or the schedule has `--security`, and the group has no
+    /// security update.
     Withheld,
     /// The group that it follows proves no version yet, its members are out, or a window or a freeze keeps it closed.
     Waiting,

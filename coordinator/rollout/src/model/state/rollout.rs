@@ -341,30 +341,37 @@ impl RolloutStatus {
     }
 }
 
-/// Why a rollout is paused.
+/// Why a rollout is paused. It can have several causes, and goes on when all of them are gone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum PauseCause {
-    /// An operator paused it or revoked a token.
+    /// A person has paused it, or has revoked a token. Remedy: `rollout resume`.
     Operator,
-    /// A step has failed.
+    /// A step has failed. Remedy: `rollout retry`, `rollout skip` or `rollout stop`. Or go back, or start a good release.
     StepFailed,
-    /// A member that was updated isn't healthy any more.
+    /// A service has become unhealthy on a machine that is done. Remedy: Read its log. Repair it and `rollout resume`, or go
+    /// back.
     MemberUnhealthy,
-    /// A node is away for too long.
+    /// A node has been away for `reboot_timeout` during its step, or for `lost_after` before it. Remedy: Start the machine and
+    /// `rollout resume`. Or skip the node, or remove it.
     NodeAway,
-    /// Nothing has moved for `progress_deadline`.
+    /// Nothing has moved for `progress_deadline`. Remedy: Fix what `rollcall explain` names, and `rollout resume`.
     ProgressDeadline,
-    /// More steps have failed than `max_failure_ratio` allows.
+    /// More members have failed than `max_failure_ratio` allows. Remedy: As for `step_failed`. If no step has failed, repair
+    /// the unhealthy members and `rollout resume`.
     FailureRatio,
-    /// A step of the rollback has failed.
+    /// A step of the rollback has failed, or a member has become unhealthy after it. Remedy: `rollout retry`, or `rollout
+    /// resume` if no step has failed. Or start a good release.
     RollbackFailed,
-    /// A service was killed or ended uncleanly during its stop. Since feature level 2.
+    /// A service was killed, or has ended uncleanly during its stop. Remedy: Check its data, and `rollout resume`. Since
+    /// feature level 2.
     ServiceKilled,
-    /// A member could not be rolled back after its update.
+    /// A member could not be rolled back after its update. Remedy: `rollout resume` to accept that, or `rollout stop`.
     NoWayBack,
-    /// An alert of `fail_on_alerts` has begun since its first member went down. Since feature level 7.
+    /// An alert of `fail_on_alerts` has begun since the first member went down. Remedy: Go back, or `rollout resume` once the
+    /// alert has ended, or `rollout pass-alert`. Since feature level 7.
     AlertFiring,
-    /// Whoever started the task was removed, or their key was revoked. Since feature level 8.
+    /// Whoever started the patch, run or drain was removed, or their key was revoked. Remedy: `rollout resume` to take it over,
+    /// or `rollout stop`. Since feature level 8.
     StarterRemoved,
 }

@@ -15,10 +15,12 @@ use crate::model::task::MachineStep;
 /// BOUND: the phases that a step remembers.
 const MAX_HISTORY: usize = 64;
 
-/// The failure reason of a step whose system packages or command have broken another service on its machine.
+/// `neighbour_unhealthy`: The packages or the command have broken another service on the machine. Remedy: Read that service's
+/// log. Repair it and retry, or go back.
 pub(crate) const NEIGHBOUR_UNHEALTHY: &str = "neighbour_unhealthy";
 
-/// The failure reason of a step that has waited in vain for another service, which was unhealthy before the step.
+/// `neighbour_was_unhealthy`: The step has waited in vain for another service, which was unhealthy before. Remedy: Repair that
+/// service, and retry.
 pub(crate) const NEIGHBOUR_WAS_UNHEALTHY: &str = "neighbour_was_unhealthy";
 
 /// One node's part of a rollout.

@@ -64,12 +64,20 @@ pub struct LeftStep {
 #[strum(serialize_all = "snake_case")]
 #[expect(missing_docs, reason = "the text of each wait says what it is")]
 pub enum PatchWait {
+    /// The patch's time is over. Remedy: The next patch takes the machine first.
     OutOfTime,
+    /// The machine could not begin, or was slow. Remedy: It tries again by itself, until the patch's time is over.
     Setback { node: NodeName, why: Reason },
+    /// An earlier patch has not finished with the machine. Remedy: That patch ends or releases it.
     InOtherPatch { node: NodeName, rollout: RolloutId },
+    /// A service that the turn would verify is unhealthy already. Remedy: It is healthy. A plain patch does not wait for that.
     UnhealthyBefore { node: NodeName, group: GroupName },
+    /// The turn would install or start a suspect version. Remedy: The version is freed.
     SuspectVersions { rollout: RolloutId },
+    /// A schedule may not upgrade the member, for example because of a held package. Remedy: The cause is gone, or you run
+    /// `rollcall upgrade` after the window.
     BeyondSchedule { node: NodeName, why: Reason },
+    /// A member of another generic group with the same package is down. Remedy: That member is healthy again.
     SamePackageDown { node: NodeName, group: GroupName },
 }
 

@@ -33,7 +33,7 @@ impl fmt::Debug for Guard {
 
 impl Collector for Guard {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Calls and enrolments that this peer's access checks refused";
+        let help = "Calls and enrolments that this peer's access checks refused. Labels: reason";
         self.0.refusals.encode(encoder.encode_descriptor(
             "rollcall_refused_calls",
             help,
@@ -42,7 +42,7 @@ impl Collector for Guard {
         )?)?;
         let Some(view) = self.0.peer.consensus().map(|consensus| consensus.state()) else { return Ok(()) };
         let access = view.state.access();
-        let help = "1 for the cluster's security mode";
+        let help = "1 for the cluster's security mode. Labels: mode";
         let mut modes = encoder.encode_descriptor("rollcall_security_mode", help, None, MetricType::Gauge)?;
         for mode in [SecurityMode::Open, SecurityMode::Securing, SecurityMode::Secure] {
             modes.encode_family(&[("mode", mode.to_string())])?.encode_gauge(&i64::from(mode == access.mode))?;

@@ -9,6 +9,9 @@ pub(super) const CHECK_COUNT: usize = 2;
 
 const NO_SILENCE: &str = "its turns get no silence";
 
+/// Its checks:
+///
+/// - `alertmanager_key_missing`: A peer can't decrypt the credentials for Alertmanager. Severity: warning.
 pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Finding> {
     let Some((key, _)) = state.alerting().connection.as_ref().and_then(|it| it.sealed_header.as_ref()) else {
         return Vec::new();
@@ -25,6 +28,8 @@ pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Fi
 }
 
 /// The lists of matchers into which some node has nothing to insert.
+///
+/// - `matchers_incomplete`: An alert matcher refers to a label of the node, and a node lacks that label. Severity: warning.
 pub(super) fn incomplete_silences(state: &State) -> Vec<Finding> {
     let mut found = Vec::new();
     for group in state.groups().values() {

@@ -40,6 +40,7 @@ fn finding(
     Finding { severity, check, subject: format!("peer {peer}"), text: text.to_owned(), advice: advice.into() }
 }
 
+/// A peer lacks the current CA key. Severity: error.
 fn ca_key_missing(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     let text = "it lacks the current CA key, so it can't sign certificates, and clients don't trust it";
     let advice = if evidence.reports().any(|(_, report)| report.has_ca_key) {
@@ -55,6 +56,7 @@ fn ca_key_missing(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer's key is registered, but its `join` was interrupted. Severity: warning.
 fn peer_join_unfinished(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     for &peer in evidence.state.access().peer_keys.keys() {
         if evidence.members.iter().all(|member| member.peer != peer) {
@@ -66,6 +68,7 @@ fn peer_join_unfinished(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer's `http_cert` expires within 14 days. Severity: warning; error once expired.
 fn http_certificate(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
     for (peer, report) in evidence.reports() {
         let Some(expires_at) = report.http_certificate_expires_at else { continue };

@@ -9,6 +9,9 @@ use crate::consensus::raft::Consensus;
 /// `receiver_key_missing`
 pub(super) const CHECK_COUNT: usize = 1;
 
+/// Its checks:
+///
+/// - `receiver_key_missing`: A peer can't decrypt a receiver's URL. Severity: warning.
 pub(super) async fn examine(consensus: &Consensus, state: &State) -> Vec<Finding> {
     let keys = Vec::from_iter(BTreeSet::from_iter(state.receivers().values().map(|it| it.subscription.key)));
     if keys.is_empty() {

@@ -15,6 +15,11 @@ const MAX_NAMED: usize = 20;
 const LOOK_AT_PEERS: &str =
     "peers fetch missing releases by themselves; if this stays, check their free space and logs";
 
+/// Its checks:
+///
+/// - `release_missing`: A stored release is on none of the peers that answer. Severity: error.
+/// - `release_few_copies`: A stored release is not on a majority of the peers. Severity: warning.
+/// - `peer_lacks_releases`: A peer lacks stored releases. It fetches them by itself. Severity: note.
 pub(super) async fn examine(consensus: &Consensus, store: &Store) -> Vec<Finding> {
     let files: Vec<_> = store.releases().values().map(|stored| stored.archive.file).collect();
     if files.is_empty() {

@@ -1,4 +1,6 @@
 //! The reasons why a rollout or a step waits.
+//!
+//! LONG: one stored enum. The manual's reference is made of its comments.
 
 mod inner;
 mod nodes;
@@ -15,39 +17,42 @@ use crate::model::log::Stamp;
 use crate::model::state::{PauseCause, Phase};
 use crate::model::task::PatchWait;
 
-/// What a rollout or a step is waiting for.
+/// What a rollout or a step is waiting for. `rollcall explain` prints these names, and JSON has them in `waiting_on.reason`.
+///
+/// - `not_ready`: The hook `ready-to-update` keeps answering "not yet". Remedy: Wait, skip the node, or retry with
+///   `--skip-drain`.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(serialize_all = "snake_case")]
 pub enum WaitingOn {
-    /// The rollout is paused.
+    /// The rollout is paused. Remedy: See its pause cause.
     Paused {
         /// The pause causes.
         causes: Vec<PauseCause>,
     },
-    /// The rollout has ended.
+    /// The rollout has ended. Remedy: A new rollout.
     Ended,
-    /// A second person must approve the rollout.
+    /// A second person must approve the work. Remedy: They run `rollcall rollout approve ID`, or `deny`.
     Approval,
-    /// An operator must promote the next batch.
+    /// The canary or a batch is done. Remedy: Run `rollcall rollout promote ID`, or go back.
     Promotion {
         /// The batch.
         batch: u32,
     },
-    /// The group is in manual mode and needs `rollout next`.
+    /// The group is in manual mode, so a person must allow each step. Remedy: `rollcall rollout next ID`, once per step.
     Next,
-    /// The delay between batches.
+    /// The policy's `delay` is running. Remedy: Wait.
     Delay,
-    /// The current batch must finish.
+    /// The current batch is not done. Remedy: Its steps succeed.
     BatchRuns {
         /// The batch.
         batch: u32,
     },
-    /// None of the group's windows is open.
+    /// No window is open. Remedy: A window opens.
     OutsideWindow {
         /// When the next one opens.
         opens_at: Option<WallTime>,
     },
-    /// A change freeze holds.
+    /// A freeze covers the group. Remedy: The freeze ends.
     Frozen {
         /// The freeze.
         freeze: FreezeId,
@@ -56,12 +61,12 @@ pub enum WaitingOn {
         /// The reason.
         reason: Option<String>,
     },
-    /// The target was put into quarantine.
+    /// The target is in quarantine. Remedy: `rollcall rollback GROUP`, or `rollcall quarantine remove IDENT`.
     Quarantined {
         /// The target.
         release: ReleaseIdent,
     },
-    /// An operator holds the node.
+    /// The next node is held. Remedy: `rollcall node release NODE`, or skip it.
     NodeHeld {
         /// The node.
         node: NodeName,
@@ -70,43 +75,47 @@ pub enum WaitingOn {
         /// The reason.
         reason: Option<String>,
     },
-    /// Nodes are fetching the target.
+    /// Nodes are still downloading the release. As long as bytes arrive, the rollout counts as making progress. Remedy: They
+    /// finish.
     Prefetching {
         /// The nodes.
         nodes: NameList,
     },
-    /// Nodes can't get the target.
+    /// The release is missing, has another digest, or fails the checks or its `preflight`. Remedy: Fix the cause. Nodes retry
+    /// automatically.
     PrefetchFailed {
         /// The nodes.
         nodes: NameList,
         /// What the first of them reports.
         why: String,
     },
-    /// The group has reached `max_unavailable`.
+    /// The group's budget is used up: `max_unavailable` members are not known to be healthy. Remedy: Repair them.
     BudgetExhausted {
         /// Those that use the budget.
         nodes: NameList,
         /// The budget.
         max_unavailable: u32,
     },
-    /// The group has reached `max_parallel`.
+    /// `max_parallel` steps are running. Remedy: One ends.
     StepsInFlight {
         /// The nodes.
         nodes: NameList,
         /// The limit.
         max_parallel: u32,
     },
-    /// Another node is before it in the order.
+    /// Another node comes first. Remedy: That node's step; see `rollcall explain NODE`.
     OrderTurn {
         /// The first node in the queue.
         before: NodeName,
     },
-    /// It is the primary, and replicas are still to come.
+    /// The node is a primary, and goes after the replicas. In a group with replica sets, it waits only for the replicas of its
+    /// own sets. Remedy: Their steps succeed.
     PrimaryLast {
         /// The queued replicas.
         before: NameList,
     },
-    /// The node hosts a peer that the quorum needs.
+    /// A peer runs on this machine, and the other peers would have no majority without it. Remedy: The other peers return; see
+    /// `rollcall cluster status`. A peer on a drained machine counts only after `node in`.
     QuorumGuard {
         /// The node.
         node: NodeName,
@@ -121,21 +130,21 @@ pub enum WaitingOn {
         /// A majority of them.
         needed: u32,
     },
-    /// The node hosts the leader, which must transfer leadership first.
+    /// The leader runs on this machine, and must hand over before the step. Remedy: Leadership moves automatically.
     LeaderMoves {
         /// The node.
         node: NodeName,
         /// The peer.
         leader: PeerId,
     },
-    /// The node isn't connected.
+    /// The node is not connected. Remedy: It returns, or you remove it.
     NodeAway {
         /// The node.
         node: NodeName,
         /// Whether it has been away for so long that it counts as departed.
         departed: bool,
     },
-    /// The node holds the token of another group or rollout.
+    /// The node is in a step of another group. Remedy: That step ends.
     TokenElsewhere {
         /// The node.
         node: NodeName,
@@ -144,40 +153,42 @@ pub enum WaitingOn {
         /// The rollout.
         rollout: RolloutId,
     },
-    /// The step runs.
+    /// The node is working on the named phase. Remedy: The phase ends.
     StepRuns {
         /// The node.
         node: NodeName,
         /// The step's phase.
         phase: Phase,
     },
-    /// The step is being turned back.
+    /// The step is being cancelled. Remedy: The running hook and `undrain` finish.
     TurningBack {
         /// The node.
         node: NodeName,
     },
-    /// The new process isn't healthy yet.
+    /// The new process is not healthy yet. Remedy: A health check passes, or the step fails at `healthy_deadline`.
     HealthNotGood {
         /// The node.
         node: NodeName,
         /// What the health check says.
         detail: Reason,
     },
-    /// Healthy, but not for long enough.
+    /// The new process is healthy, and must stay so for `min_healthy_time`. Remedy: That time passes without a failed check.
     Soak {
         /// The node.
         node: NodeName,
     },
-    /// The step has failed.
+    /// This node's step failed. Remedy: A retry, a rollback or a good release.
     StepFailed {
         /// The node.
         node: NodeName,
         /// The reason.
         reason: String,
     },
-    /// Nothing blocks the step. The planner grants it next.
+    /// Nothing holds the rollout up, and the leader is about to grant the next step. Remedy: If this lasts, run `rollcall
+    /// cluster status`.
     Nothing,
-    /// The step takes down another group's service on its machine, and that group needs it.
+    /// The step would also take down the named group's service on this machine, by a reboot, a package change or a dependent
+    /// unit. That group does not allow it now. Remedy: That group's windows, freezes and budget allow it.
     MachineNeeded {
         /// The node.
         node: NodeName,
@@ -186,22 +197,26 @@ pub enum WaitingOn {
         /// Why that group can't allow the reboot.
         on: InnerWait,
     },
-    /// A command runs under the node's lock. Since feature level 5.
+    /// A command runs under the node's lock. Remedy: The lock ends, or you revoke it. Since feature level 5.
     NodeLocked {
         /// The node.
         node: NodeName,
     },
-    /// The node's agent does not know restarts and reboots. Since feature level 5.
+    /// The node's agent can't take a restart or reboot step. Remedy: You upgrade the agent or skip the node. Since feature
+    /// level 5.
     AgentTooOld {
         /// The node.
         node: NodeName,
     },
-    /// Another node that no budget covers has its turn.
+    /// Nodes that no group's budget covers go down one at a time, unless a patch has `--ungrouped-parallel`. Another of them
+    /// has its turn. Remedy: That node's turn ends.
     UncoveredTurn {
         /// That node.
         nodes: NameList,
     },
-    /// The step waits for another service on its machine.
+    /// The step also affects another service on the machine, and waits for that service's named hook or for its health. After a
+    /// change of packages, the machine's other services must pass a health check too. Remedy: That hook or check succeeds, or
+    /// the timeout of that service's group passes.
     OtherService {
         /// The node.
         node: NodeName,
@@ -218,40 +233,45 @@ pub enum WaitingOn {
         /// How far it is.
         progress: Reason,
     },
-    /// Members have fetched different files under the target's ident.
+    /// Members have different files under the target's ident. Remedy: Roll out one build under a new timestamp, or skip the
+    /// named node.
     ContentsDiffer {
         /// Those with the rarer copy, or with another one than the updated members.
         nodes: NameList,
         /// Queued members with the other copy.
         others: NameList,
     },
-    /// Members could not be rolled back after their update.
+    /// A member reports that it could not be rolled back after this update. Remedy: The rollout pauses. `resume` accepts the
+    /// risk.
     NoWayBack {
         /// The members.
         nodes: NameList,
         /// What the first of them reports.
         why: String,
     },
-    /// The service needs a majority of its voters.
+    /// The service needs a majority of its voters. Remedy: Repair the named members, or add voters.
     MajorityNeeded {
         /// The voters that are not known to be healthy.
         nodes: NameList,
         /// The number of all voters.
         voters: u32,
     },
-    /// The step would take down a group outside the limit of whoever started the rollout.
+    /// The step would also take down another group, and whoever started the rollout has no rights for that group. Remedy: Stop
+    /// the rollout, and let somebody with the rights for both groups start it.
     RightsMissing {
         /// The node.
         node: NodeName,
         /// That group.
         group: GroupName,
     },
-    /// An admin must confirm the node's `hosts_peer`.
+    /// The node's config says that a peer runs on its machine, but their machine ids differ. Remedy: An admin runs `rollcall
+    /// node confirm-peer NODE`.
     HostsPeerUnconfirmed {
         /// The node.
         node: NodeName,
     },
-    /// A replica set has reached `max_unavailable_per_set`.
+    /// In the named replica set, `max_unavailable_per_set` members are not known to be healthy. Remedy: They recover, or you
+    /// take them out.
     SetBudgetExhausted {
         /// The set.
         set: String,
@@ -260,7 +280,8 @@ pub enum WaitingOn {
         /// The budget.
         max_unavailable: u32,
     },
-    /// A member whose sets are unknown may share one with every other member.
+    /// Rollcall does not know a member's replica sets, so that member may not be down together with any other. Remedy: The
+    /// member reports its sets, or the named members recover.
     SetsUnknown {
         /// That member: the one that waits, or one of `nodes`.
         node: NodeName,
@@ -273,12 +294,13 @@ pub enum WaitingOn {
         /// The set.
         set: String,
     },
-    /// The rollout's first step must succeed before others begin.
+    /// In a group with a limit for each replica set, steps run one at a time until one has succeeded. Remedy: The first step
+    /// succeeds.
     FirstAlone {
         /// Its node.
         node: NodeName,
     },
-    /// Members of another failure domain are not known to be healthy.
+    /// A member of another failure domain is unavailable. Remedy: It recovers, or you take it out.
     OtherDomain {
         /// The policy's `failure_domain`.
         label: String,
@@ -289,7 +311,8 @@ pub enum WaitingOn {
         /// The members.
         nodes: NameList,
     },
-    /// A member is out, and the group or one of its sets would lose its majority.
+    /// A node is out, and one more member down would leave the group or a set without a majority. Remedy: The node returns, or
+    /// you repeat `node out` with `--waive-majority`.
     OutMajority {
         /// The set, or `None` for the group.
         set: Option<String>,
@@ -298,24 +321,28 @@ pub enum WaitingOn {
         /// The number of all members.
         members: u32,
     },
-    /// The node is out, and unavailable.
+    /// The node is out. An update still takes it if it is available and not drained. Remedy: It returns, or the rollout skips
+    /// it.
     NodeOut {
         /// The node.
         node: NodeName,
     },
-    /// A step or a lock that is ahead in the queue needs the same budget. Since feature level 7.
+    /// A step or a lock that is ahead in the queue needs the same budget. Remedy: That step or lock has had its turn. Since
+    /// feature level 7.
     EarlierWaiter {
         /// Its node.
         node: NodeName,
         /// The rollout of its step, or `None` for a lock.
         rollout: Option<RolloutId>,
     },
-    /// The member must keep the release that it runs.
+    /// The step would downgrade the member, take a hop that its pack forbids, or undo what a restore has forgotten. Remedy:
+    /// Start a rollout to the member's release, or again to the group's target.
     MemberKept {
         /// The node.
         node: NodeName,
     },
-    /// A service that would go down reports that it can't be drained. Since feature level 7.
+    /// A health check says that its service can't be drained, as on a primary without a replica. Remedy: Remove the cause, or
+    /// run `rollcall rollout retry ID --skip-drain --node NODE`. Since feature level 7.
     CannotDrain {
         /// The node.
         node: NodeName,
@@ -364,19 +391,23 @@ pub enum WaitingOn {
     },
     /// An alert fires, or the alerts are not known or still watched.
     Alerts(AlertWait),
-    /// A member that has had its turn is down in the turn of other work. Since feature level 8.
+    /// All steps are done, but other work has one of the updated members down. Remedy: Wait. If it stays down, the rollout
+    /// pauses. Since feature level 8.
     MemberNotBack {
         /// Its node.
         node: NodeName,
     },
-    /// A turn is at a commit point, and other members have not passed their fresh check yet. Since feature level 8.
+    /// Before a member goes down, the named members must pass a fresh health check. Remedy: They answer, or count as
+    /// unavailable. Since feature level 8.
     Rechecks {
         /// The node whose turn it is.
         node: NodeName,
         /// Those members.
         nodes: NameList,
     },
-    /// A service that would go down has no release of its own, and lacks the hooks of its group. Since feature level 8.
+    /// A unit that was adopted without a release does not have the hooks of its group yet. Remedy: Its agent has fetched them,
+    /// or you run `rollout retry --skip-drain --node NODE`. An agent before version 0.5 fetches them only for an update. Since
+    /// feature level 8.
     HooksMissing {
         /// The node.
         node: NodeName,
@@ -385,22 +416,26 @@ pub enum WaitingOn {
         /// The release with those hooks.
         release: ReleaseIdent,
     },
-    /// A patch has asked these machines whether their units still run. Since feature level 8.
+    /// A patch asks the named machines whether their units and containers still run. Remedy: They answer, or five minutes pass.
+    /// Since feature level 8.
     UnitChecks {
         /// Those that have not answered.
         nodes: NameList,
     },
-    /// The member needs no turn, because its agent swaps its hooks. Since feature level 8.
+    /// The member swaps its hooks without a turn, but other work has it now. Remedy: Wait, or end that work. Since feature
+    /// level 8.
     HookSwap {
         /// The node.
         node: NodeName,
     },
-    /// A finalization needs these members healthy on the target. Since feature level 8.
+    /// A finalization needs every member healthy on the target, and neither held nor out. Remedy: Repair or release these
+    /// members, or remove their nodes. Since feature level 8.
     MembersBehind {
         /// The members.
         nodes: NameList,
     },
-    /// A member was stopped on purpose after its turn, and has not soaked since. Since feature level 9.
+    /// A member was stopped or restarted after its turn. Remedy: It has soaked again. After `healthy_deadline`, it counts as
+    /// unhealthy. Since feature level 9.
     MemberRestarted {
         /// Its node.
         node: NodeName,
@@ -409,12 +444,13 @@ pub enum WaitingOn {
     },
     /// A wait of a patch with `--keep-going` or `--until`. Since feature level 9.
     Patch(PatchWait),
-    /// No other member serves, and some of them report `cannot_serve`. Since feature level 9.
+    /// No other member can serve, as during a backup. Remedy: One of the named members serves again. Since feature level 9.
     LastServing {
         /// The other members.
         nodes: NameList,
     },
-    /// The step's packages would take another group over a hop that it may not take. Since feature level 10.
+    /// The step would take another group on its machine over a hop that this may not take. Remedy: Stop the rollout, and
+    /// upgrade that group first. Since feature level 10.
     MovedHop {
         /// The node.
         node: NodeName,

@@ -138,6 +138,7 @@ fn cluster() -> String {
     "cluster".to_owned()
 }
 
+/// The peer that you asked was removed. It reports nothing else. Severity: error.
 fn peer_removed(evidence: &Evidence, found: &mut Vec<Finding>) {
     if !evidence.is_removed {
         return;
@@ -153,6 +154,7 @@ fn peer_removed(evidence: &Evidence, found: &mut Vec<Finding>) {
     found.push(finding(Severity::Error, "peer_removed", of(evidence.me), text, advice));
 }
 
+/// This peer has a new address, and finds no majority. Severity: error.
 fn peers_moved(evidence: &Evidence, found: &mut Vec<Finding>) {
     let Some(address) = evidence.unrecorded_address.as_ref().filter(|_| evidence.lacks_majority()) else { return };
     let text = format!(
@@ -165,6 +167,7 @@ fn peers_moved(evidence: &Evidence, found: &mut Vec<Finding>) {
     found.push(finding(Severity::Error, "peers_moved", cluster(), text, advice.to_owned()));
 }
 
+/// No majority answers. Severity: error.
 fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
     if evidence.has_leader() {
         return;
@@ -183,6 +186,7 @@ fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
     found.push(finding(Severity::Error, "no_leader", cluster(), text, Advice::manual(advice).or(recover)));
 }
 
+/// The cluster can't lose another voter. Severity: error; warning with one or two voters.
 fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     let voters = evidence.members.iter().filter(|member| member.voter).count();
     let add = |peers: &str| {
@@ -210,6 +214,7 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     found.push(finding(severity, "quorum", cluster(), text, advice));
 }
 
+/// A peer does not answer. Severity: error.
 fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
     for peer in &evidence.peers {
         let Err(what) = &peer.outcome else { continue };
@@ -240,6 +245,7 @@ fn peer_unreachable(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer is still a learner. Severity: warning.
 fn peer_not_voting(evidence: &Evidence, found: &mut Vec<Finding>) {
     for member in evidence.members.iter().filter(|member| !member.voter) {
         let text = "it is a learner: it has the log and doesn't vote".to_owned();
@@ -249,6 +255,7 @@ fn peer_not_voting(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer is over 1,000 entries behind. Severity: warning.
 fn peer_lags(evidence: &Evidence, found: &mut Vec<Finding>) {
     let Some(furthest) = evidence.answers().map(|(_, checkup)| checkup.applied).max() else { return };
     for (peer, checkup) in evidence.answers() {
@@ -262,6 +269,8 @@ fn peer_lags(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer's disk is nearly full, and the peer stops when it is full. Severity: warning below 10% and 1 GiB free; error below 2%
+/// and 200 MiB.
 fn disk_low(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
         let disk = match &checkup.disk {
@@ -288,6 +297,8 @@ fn disk_low(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// The median of the last 15 syncs is 100 ms or more, or one took a second. Severity: warning; error if two syncs exceed
+/// `election_timeout`.
 fn disk_slow(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
         let slowest = Millis(checkup.slowest_sync_us / 1_000);
@@ -311,6 +322,7 @@ fn disk_slow(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// A peer would use over 80% of its session limit if another peer failed. Severity: warning; error if sessions are refused.
 fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
     // When one peer fails, the others take over its agents.
     let share = evidence.sessions.values().sum::<usize>().div_ceil(evidence.peers.len().saturating_sub(1).max(1));
@@ -333,12 +345,15 @@ fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// In the last minute, the peers refused an agent with a copy of another node's identity. Severity: warning; error if the copy
+/// has another name.
 fn cloned_node(evidence: &Evidence, found: &mut Vec<Finding>) {
     if let Some((text, advice)) = evidence.refused_clone.clone() {
         found.push(finding(Severity::Warning, "cloned_node", cluster(), text, advice));
     }
 }
 
+/// A peer's wall clock is more than a second off. Severity: warning.
 fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
     for (peer, checkup) in evidence.answers() {
         // A correct clock was read between the request and the reply.
@@ -353,6 +368,7 @@ fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// Peers differ in their version or their highest feature level. Severity: warning.
 fn peer_versions(evidence: &Evidence, found: &mut Vec<Finding>) {
     let versions: BTreeSet<&str> = evidence.answers().map(|(_, checkup)| checkup.version.as_str()).collect();
     // The programs of release 0.2.0 call themselves 0.1.0, so only the level tells the two apart.
@@ -369,6 +385,7 @@ fn peer_versions(evidence: &Evidence, found: &mut Vec<Finding>) {
     }
 }
 
+/// Many agents are connected and one peer has none of them, or a peer is close to its limit of sessions. Severity: warning.
 fn sessions_uneven(evidence: &Evidence, found: &mut Vec<Finding>) {
     let all: usize = evidence.sessions.values().sum();
     for (peer, count) in &evidence.sessions {

@@ -6,52 +6,54 @@ use std::io;
 use rollcall_release::format_size;
 use rustls::CertificateError;
 
-/// Why a download failed. The same cause always has the same text, because the agent reports each new text.
+/// Why an agent can't download a release. It tries again at least once a minute.
+///
+/// The same cause always has the same text, because the agent reports each new text.
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadProblem {
-    /// Neither the orders nor the depot give a digest.
+    /// Neither the cluster nor the depot gives a digest. Remedy: Stop the rollout, and start it again with `--digest`.
     #[error(
         "a download needs a digest: pass `--digest` to `rollcall rollout start` or `rollcall package promote`. \
          `rollcall-node check ARCHIVE` prints it"
     )]
     NoDigest,
-    /// The depot has no such archive.
+    /// The depot has no such archive, or the release was not uploaded.
     #[error("the server answers 404 Not Found for both .tar.zst and .tar.gz; upload the archive, or correct `source`")]
     NotFound,
-    /// The depot wants other credentials.
+    /// The depot answers 401 or 403. Remedy: Check the credentials in `source`.
     #[error("the server answers {0}; check the user and password in `source`, and that the archive exists")]
     Denied(reqwest::StatusCode),
-    /// The depot redirects to this server, which wants credentials.
+    /// `denied`: The depot redirects to this server, which wants credentials.
     #[error(
         "the server redirects to {0}, which answers 401 Unauthorized; only the host and port in `source` \
          get its password"
     )]
     DeniedElsewhere(String),
-    /// This server sends a web page in place of a file.
+    /// The server sends a web page in place of the file, usually a login page.
     #[error("{0} sends a web page instead of the file, probably a login page; check the user and password in `source`")]
     LoginPage(String),
-    /// The archive is larger than this many bytes.
+    /// The archive is larger than `max_size`.
     #[error("the archive is larger than {}; raise `max_size` under [download]", format_size(*.0))]
     TooLarge(u64),
-    /// The server's certificate can't be verified.
+    /// The server's certificate can't be verified. Remedy: For a private CA, set `ca_file`.
     #[error("{0}; for a private CA or a self-signed certificate, name its PEM file as `ca_file` under [download]")]
     Untrusted(String),
     /// A redirect leaves HTTPS.
     #[error("the server redirects to an address without https://, which the agent does not follow")]
     InsecureRedirect,
-    /// The cluster stores no such release.
+    /// `not_found`: The cluster stores no such release.
     #[error("it is not stored there; run `rollcall package upload`, or name a `source` in the agent's config")]
     NotStored,
-    /// No peer has an intact copy.
+    /// No peer has an intact copy. Remedy: Upload the same files again.
     #[error("it is damaged or missing on every peer; run `rollcall package upload` with the same files")]
     Damaged,
-    /// No peer sends the archive. The text has each peer's cause.
+    /// `peers_unavailable`: No peer sends the archive.
     #[error("{0}")]
     NoPeer(String),
-    /// The connection failed or ended early.
+    /// `depot_unavailable`: The connection to the server or the proxy has failed.
     #[error("the connection failed: {0}")]
     Broken(String),
-    /// The server, the proxy or the network failed.
+    /// `depot_unavailable`: The server, the proxy or the network failed.
     #[error("{0}")]
     Unavailable(String),
 }

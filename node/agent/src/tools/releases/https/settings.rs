@@ -11,20 +11,23 @@ use serde::{Deserialize, Deserializer};
 use super::proxy::ProxyChoice;
 use crate::tools::parsed::parsed;
 
-/// The settings for all downloads of a node.
+/// The table `[download]` of the agent's file applies to all downloads of releases.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct DownloadSettings {
-    /// Bytes per second.
+    /// How fast the node downloads, such as `"5MiB/s"` or `"100Mbit/s"`. All members download at once. Default: `"10MiB/s"`.
     #[serde(deserialize_with = "rate")]
     pub(super) max_rate: u64,
-    /// The largest archive, in bytes.
+    /// The largest archive that the node downloads. Default: `"4GiB"`.
     #[serde(deserialize_with = "size")]
     pub(super) max_size: u64,
+    /// How long an attempt may receive nothing before it fails. Default: `"30s"`.
     #[serde(deserialize_with = "timeout")]
     pub(super) stall_timeout: Duration,
-    /// Certificates to trust beside the system's.
+    /// A PEM file with CAs to trust beside the system's, or with a depot's self-signed certificate.
     pub(super) ca_file: Option<PathBuf>,
+    /// The HTTP proxy for depots, as `"http://HOST:PORT"`, or `"none"`. SOCKS is not supported. Default: from `ALL_PROXY`,
+    /// `HTTPS_PROXY` or `HTTP_PROXY`, except for the hosts in `NO_PROXY`.
     #[serde(deserialize_with = "parsed")]
     pub(super) proxy: ProxyChoice,
 }
