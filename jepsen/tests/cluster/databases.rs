@@ -130,7 +130,7 @@ fn redis_with_a_20_s_snapshot_loses_no_write() {
     assert_eq!(redis(&["DBSIZE"]).trim(), (KEYS + 1).to_string());
 }
 
-/// Uses the settings from `docs/hooks.md`, with one writing client and one idle client.
+/// Uses the settings from `docs/extend/hooks.md`, with one writing client and one idle client.
 #[test]
 #[ignore = "needs root and database servers"]
 fn postgresql_shuts_down_cleanly_with_clients_connected() {

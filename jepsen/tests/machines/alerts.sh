@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016 # The machines expand the quoted text.
-# The situations of docs/alerts.md. Each Alertmanager pages a receiver on its machine's loopback.
+# The situations of docs/extend/alertmanager.md. Each Alertmanager pages a receiver on its machine's loopback.
 MONITORS="m1 m2"
 
 install_monitoring() {

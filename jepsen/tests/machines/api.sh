@@ -14,7 +14,7 @@ set_up_peers_and_client() {
     done
     KEY=$(rollcall key create nightly --role operator,patcher | grep -o 'rollcall-key-[^ ]*' | sed -n 1p)
     mkdir "$CLIENT"
-    sed -n '/^```python/,/^```$/{/^```/!p}' "$REPOSITORY/docs/api.md" >"$CLIENT/client.py"
+    cp "$REPOSITORY/docs/extend/client.py" "$CLIENT"
     (cd "$REPOSITORY/proto" && python-grpc -m grpc_tools.protoc -I . --python_out "$CLIENT" --grpc_python_out "$CLIENT" rollcall/v1/*.proto)
     rollcall cluster ca >"$CLIENT/ca.pem"
 

@@ -26,6 +26,7 @@ for name in rollcall "${daemons[@]}"; do
     expect '*no symbols' nm "$SITE/m1/usr/bin/$name"
 done
 expect '*## rollcall node replace*--with-peer*' on m1 cat /usr/share/doc/rollcall/command-reference.md
+expect '# Patch every night*' on m1 cat /usr/share/doc/rollcall/guides/nightly.md
 expect '*## rollcall-node join*' on m1 cat /usr/share/doc/rollcall-node/command-reference.md
 on m1 test -x /usr/share/rollcall/packs/redis-cluster/hooks/drain
 on m1 ls /usr/share/rollcall-coordinator/monitoring/{alerts.yml,grafana.json}

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Rolls a unit on the cluster of docs/install.md, with a different fault in the install hook of each machine.
+# Rolls a unit on the cluster of docs/start/install.md, with a different fault in the install hook of each machine.
 
 web_version() {
     cat <"/dev/tcp/10.0.0.${1#m}/8080"

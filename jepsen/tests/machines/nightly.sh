@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034 # exclusive.sh reads these variables.
-# The situations and the checks of docs/nightly.md. nginx is adopted on the web servers.
+# The situations and the checks of docs/guides/nightly.md. nginx is adopted on the web servers.
 # shellcheck source=/dev/null
 . exclusive.sh
 MANAGER=apt UPDATED=m6

@@ -109,7 +109,7 @@ undo_redis_in_a_full_run() {
 start_nginx() {
     install_from_debian "$WEB" nginx
     on_each "$WEB" systemctl start nginx
-    installed_version m4 nginx
+    installed_version "${WEB%% *}" nginx
 }
 
 publish_nginx() {

@@ -52,7 +52,7 @@ set_policy() {
     printf '%s\n' '[group]' "name = \"$1\"" '[policy]' "${@:2}" | rollcall group apply -f -
 }
 
-# deploy_first_app "GROUP NODES"…: deploys version 1 of the program of docs/deploy.md.
+# deploy_first_app "GROUP NODES"…: deploys version 1 of the program of docs/guides/deploy.md.
 deploy_first_app() {
     local members
     build_app 1
@@ -62,7 +62,7 @@ deploy_first_app() {
     done
 }
 
-# docs/config-changes.md
+# docs/guides/change.md
 
 prepare_config_changes() {
     local machine
@@ -90,7 +90,19 @@ expect_header() {
     done
 }
 
-# docs/staging.md
+# docs/guides/channels.md
+
+note_boots() {
+    local machine
+    for machine in $WEB; do boot_id "$machine" >"$SITE/$machine.boot"; done
+}
+
+expect_new_boots() {
+    local machine
+    for machine in $WEB; do has_rebooted "$machine" "$(<"$SITE/$machine.boot")"; done
+}
+
+# docs/guides/staging.md
 
 # expect_too_early PACKAGE ARGUMENT…: the command demands a day's age, and production keeps its version of the package.
 expect_too_early() {
@@ -129,7 +141,7 @@ expect_no_substitute_for_a_dropped_version() {
     expect "$before" on_each "m5 m6" dpkg-query -W nginx libssl3t64
 }
 
-# docs/haproxy.md
+# docs/extend/recipes.md
 
 # Each answer names its server. /slow takes 8 s, and Debian's unit gives nginx 5 s to finish its requests.
 prepare_haproxy() {
@@ -169,7 +181,7 @@ expect_no_failed_request() {
     is_false grep -qv '^0 200 ' "$SITE/shared/requests"
 }
 
-# docs/repair.md
+# docs/guides/machines.md
 
 # These keys are in three different shards.
 expect_redis_to_take_writes() {
@@ -195,9 +207,9 @@ expect_replica_in_sync() {
     expect '*role:slave*master_link_status:up*' on "$1" redis-cli info replication
 }
 
-# docs/uninstall.md
+# docs/guides/upgrade-rollcall.md
 
-# Rollcall has upgraded Redis, which m6 holds and m4 has not enabled. It has also deployed both programs of docs/deploy.md.
+# Rollcall has upgraded Redis, which m6 holds and m4 has not enabled. It has also deployed both programs of docs/guides/deploy.md.
 prepare_removal() {
     on m6 apt-mark hold redis-server redis-tools
     on m4 systemctl --quiet disable redis-server

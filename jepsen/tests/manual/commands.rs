@@ -20,34 +20,30 @@ macro_rules! pages {
 }
 
 pages! {
-    access_page_works: "docs/access.md",
-    api_page_works: "docs/api.md",
-    audit_page_works: "docs/audit.md",
-    budgets_page_works: "docs/budgets.md",
-    groups_page_works: "docs/groups.md",
-    locks_page_works: "docs/locks.md",
-    logs_page_works: "docs/logs.md",
-    monitoring_page_works: "docs/monitoring.md",
-    notifications_page_works: "docs/notifications.md",
-    own_packs_page_works: "docs/own-packs.md",
-    packs_page_works: "docs/packs.md",
-    restarts_page_works: "docs/restarts.md",
-    rollouts_page_works: "docs/rollouts.md",
-    run_page_works: "docs/run.md",
-    security_page_works: "docs/security.md",
-    store_page_works: "docs/store.md",
-    teams_page_works: "docs/teams.md",
-    troubleshooting_page_works: "docs/troubleshooting.md",
-    web_page_works: "docs/page.md",
+    access_page_works: "docs/guides/access.md",
+    api_page_works: "docs/extend/api.md",
+    budgets_page_works: "docs/how-it-works/budgets.md",
+    locks_section_works: "docs/guides/change.md#take-a-turn-from-the-machine",
+    monitoring_page_works: "docs/guides/monitoring.md",
+    own_packs_page_works: "docs/extend/own-packs.md",
+    restarts_section_works: "docs/guides/change.md#restart-or-reboot",
+    rollouts_page_works: "docs/how-it-works/rollouts.md",
+    run_section_works: "docs/guides/change.md#run-a-command",
+    security_page_works: "docs/how-it-works/security.md",
+    troubleshooting_page_works: "docs/guides/troubleshooting.md",
     readme_works: "README.md",
     open_cluster_starts_and_is_retired: "jepsen/tests/manual/clusters/open.md",
     secure_cluster_starts_and_can_be_provisioned_again: "jepsen/tests/manual/clusters/secure.md",
     grpcurl_and_curl_reach_every_service: "jepsen/tests/manual/loopback/api.md",
     cluster_is_recovered_and_restored: "jepsen/tests/manual/loopback/backup.md",
-    programs_start_from_config_files: "docs/configuration.md" then "jepsen/tests/manual/loopback/configuration.md",
+    programs_start_from_config_files: "jepsen/tests/manual/loopback/configuration.md",
     agents_download_from_an_https_depot: "jepsen/tests/manual/loopback/downloads.md",
+    group_files_change_policy_windows_and_configuration: "jepsen/tests/manual/loopback/groups.md",
+    rollouts_are_stopped_taken_back_and_held: "jepsen/tests/manual/loopback/rollouts.md",
+    events_logs_and_the_audit_trail_are_read: "jepsen/tests/manual/loopback/history.md",
+    keys_manage_releases_and_stay_within_their_groups: "jepsen/tests/manual/loopback/teams.md",
     node_list_shows_version_and_drift: "jepsen/tests/manual/loopback/facts.md",
-    hand_written_hooks_update_redis: "docs/hooks.md" then "jepsen/tests/manual/loopback/hooks.md",
+    hand_written_hooks_update_redis: "docs/extend/hooks.md" then "jepsen/tests/manual/loopback/hooks.md",
     peers_and_nodes_are_added_replaced_and_removed: "jepsen/tests/manual/loopback/machines.md",
     open_cluster_is_secured_without_a_restart: "jepsen/tests/manual/loopback/securing.md",
     peers_restart_and_a_rollout_replaces_an_agent: "jepsen/tests/manual/loopback/upgrade.md",
@@ -72,15 +68,22 @@ fn scenarios() -> Vec<Page> {
 }
 
 #[test]
-fn every_page_with_examples_has_a_test() {
+fn every_example_has_a_test() {
     let pages: Vec<Page> = Page::manual().into_iter().chain(scenarios()).collect();
-    let mut tested: BTreeSet<&str> = PAGES.iter().copied().chain(crate::machine_pages::PAGES).collect();
+    let mut tested: Vec<&str> = PAGES.iter().chain(crate::machine_pages::PAGES).copied().collect();
     tested.extend(pages.iter().flat_map(|page| &page.actions).filter_map(|(_, action)| match action {
         Action::Continue(path) => Some(path.as_str()),
         _ => None,
     }));
-    let with_examples = pages.iter().filter(|page| !page.actions.is_empty());
-    assert_eq!(with_examples.map(|page| page.path.as_str()).collect::<BTreeSet<_>>(), tested);
+    let places =
+        |page: &Page| page.actions.iter().map(|(line, _)| format!("{}:{line}", page.path)).collect::<BTreeSet<_>>();
+    let mut untested: BTreeSet<String> = pages.iter().flat_map(places).collect();
+    for path in tested {
+        let run = places(&Page::load(path));
+        assert!(!run.is_empty(), "{path} has no example");
+        untested = &untested - &run;
+    }
+    assert!(untested.is_empty(), "no test runs {untested:#?}");
 }
 
 #[test]
@@ -104,17 +107,12 @@ fn every_exemption_is_used() {
 }
 
 #[test]
-fn every_subcommand_is_in_the_manual_and_is_run() {
+fn every_subcommand_is_run() {
     let (manual, scenarios) = (Page::manual(), scenarios());
     let examples = manual.iter().chain(&scenarios).flat_map(Page::commands).collect::<Vec<_>>().join("\n");
     let names: Vec<String> = help_texts("rollcall").into_keys().collect();
     let not_run: Vec<_> = names.iter().filter(|name| !examples.contains(*name)).collect();
     assert!(not_run.is_empty(), "no page runs {not_run:?}");
-
-    let code = manual.iter().flat_map(|page| page.commands().chain(page.inline_code.iter().map(String::as_str)));
-    let code = code.collect::<Vec<_>>().join("\n");
-    let not_named: Vec<_> = names.iter().filter(|name| !code.contains(*name)).collect();
-    assert!(not_named.is_empty(), "the manual does not name {not_named:?}");
 }
 
 /// Commands in sentences and tables have placeholders such as `ID`, so they can't run.
@@ -123,7 +121,8 @@ fn commands_in_the_text_use_existing_subcommands_and_options() {
     let programs = ["rollcall", "rollcall-node", "rollcall-coordinator"];
     let help: BTreeMap<String, String> = programs.into_iter().flat_map(help_texts).collect();
     let mut wrong = Vec::new();
-    for page in Page::manual().into_iter().chain([Page::load("CHANGELOG.md")]) {
+    let others = tree::files("docs/reference").into_iter().chain(["CHANGELOG.md".to_owned()]);
+    for page in Page::manual().into_iter().chain(others.map(|path| Page::load(&path))) {
         for code in &page.inline_code {
             let mut words = code.trim_start_matches("sudo ").split_whitespace().peekable();
             let Some(mut name) = words.next_if(|word| programs.contains(word)).map(str::to_owned) else { continue };

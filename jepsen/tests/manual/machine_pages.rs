@@ -1,29 +1,33 @@
-//! The pages that the suite `machines` runs, because they install packages.
+//! The pages and sections that the suite `machines` runs, because they install packages.
 
-pub const INSTALL_PAGE: &str = "docs/install.md";
-pub const SYSTEMD_PAGE: &str = "docs/systemd.md";
-pub const REDIS_PAGE: &str = "docs/redis.md";
-pub const NGINX_PAGE: &str = "docs/nginx.md";
-pub const DEPLOY_PAGE: &str = "docs/deploy.md";
-pub const POSTGRESQL_PAGE: &str = "docs/postgresql.md";
-pub const PATCHING_PAGE: &str = "docs/patching.md";
-pub const NIGHTLY_PAGE: &str = "docs/nightly.md";
-pub const SCHEDULES_PAGE: &str = "docs/schedules.md";
-pub const ALERTS_PAGE: &str = "docs/alerts.md";
-pub const PROVISIONING_PAGE: &str = "docs/provisioning.md";
-pub const CONFIG_PAGE: &str = "docs/config-changes.md";
-pub const STAGING_PAGE: &str = "docs/staging.md";
-pub const HAPROXY_PAGE: &str = "docs/haproxy.md";
-pub const REPAIR_PAGE: &str = "docs/repair.md";
-pub const UNINSTALL_PAGE: &str = "docs/uninstall.md";
+pub const INSTALL_PAGE: &str = "docs/start/install.md";
+pub const FIRST_NIGHT_PAGE: &str = "docs/start/first-night.md";
+pub const SYSTEMD_PAGE: &str = "docs/extend/systemd.md";
+pub const REDIS_PAGE: &str = "docs/guides/upgrade.md#redis";
+pub const NGINX_PAGE: &str = "docs/guides/upgrade.md#nginx";
+pub const POSTGRESQL_PAGE: &str = "docs/guides/upgrade.md#postgresql";
+pub const DEPLOY_PAGE: &str = "docs/guides/deploy.md";
+pub const CHANNELS_PAGE: &str = "docs/guides/channels.md";
+pub const PATCHING_PAGE: &str = "docs/guides/patch.md";
+pub const NIGHTLY_PAGE: &str = "docs/guides/nightly.md#replace-unattended-upgrades";
+pub const SCHEDULES_PAGE: &str = "docs/guides/nightly.md#change-or-try-a-schedule";
+pub const ALERTS_PAGE: &str = "docs/extend/alertmanager.md";
+pub const PROVISIONING_PAGE: &str = "docs/guides/machines.md#join-by-cloud-init-or-ansible";
+pub const CONFIG_PAGE: &str = "docs/guides/change.md#change-a-configuration";
+pub const STAGING_PAGE: &str = "docs/guides/staging.md";
+pub const HAPROXY_PAGE: &str = "docs/extend/recipes.md";
+pub const REPAIR_PAGE: &str = "docs/guides/machines.md#switch-a-machine-off-for-a-repair";
+pub const UNINSTALL_PAGE: &str = "docs/guides/upgrade-rollcall.md#remove-rollcall";
 
-pub const PAGES: [&str; 16] = [
+pub const PAGES: &[&str] = &[
     INSTALL_PAGE,
+    FIRST_NIGHT_PAGE,
     SYSTEMD_PAGE,
     REDIS_PAGE,
     NGINX_PAGE,
-    DEPLOY_PAGE,
     POSTGRESQL_PAGE,
+    DEPLOY_PAGE,
+    CHANNELS_PAGE,
     PATCHING_PAGE,
     NIGHTLY_PAGE,
     SCHEDULES_PAGE,

@@ -1,4 +1,4 @@
-//! Tests the manual: runs its commands against the real programs, and compares its tables with the code.
+//! Tests the manual: runs its commands against the real programs, keeps it short, and generates its reference.
 //!
 //! `docs/internals/testing.md` describes the markup. The ignored tests need root, and the tools that
 //! `scripts/test --system` installs.
@@ -7,12 +7,14 @@
 
 mod commands;
 mod credentials;
+mod length;
 mod links;
 mod machine_pages;
 mod output;
 mod page;
 mod query;
 mod reference;
+mod rpcs;
 mod runner;
 mod shell;
 mod tree;

@@ -1,8 +1,11 @@
 //! Parses a Markdown page into the parts that the tests check.
 
-use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
+use pulldown_cmark::{CodeBlockKind, Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
 use crate::tree;
+
+/// A page that `reference` generates begins with this.
+pub const GENERATED_MARK: &str = "<!-- Generated.";
 
 #[derive(Default)]
 pub struct Page {
@@ -13,11 +16,13 @@ pub struct Page {
     pub packaged_actions: Vec<(usize, Action)>,
     /// Where in `actions` the part that needs such machines began, while it is being parsed.
     packaged_from: Option<usize>,
+    /// `<!-- test ignores: START, … -->`: the beginnings of the next block's lines that differ from run to run.
+    ignored_lines: Vec<String>,
     pub inline_code: Vec<String>,
     pub links: Vec<String>,
     pub headings: Vec<String>,
-    /// The line number of each heading.
-    heading_lines: Vec<usize>,
+    /// The line number and the level of each heading.
+    heading_lines: Vec<(usize, HeadingLevel)>,
     /// The body rows of all tables, each with the heading above it.
     rows: Vec<(String, Vec<String>)>,
 }
@@ -38,19 +43,21 @@ pub enum Action {
 }
 
 impl Page {
+    /// Loads a file. With a path such as `page.md#anchor`, it keeps only the actions of that section.
     pub fn load(path: &str) -> Self {
-        Self::parse(path, &tree::read(path))
+        Self::parse(path, &tree::read(file_of(path)))
     }
 
-    /// The README and the pages directly in `docs`.
+    /// The written pages for users: the README and `docs`, without the internals and the generated pages.
     pub fn manual() -> Vec<Self> {
         let pages = tree::files("docs").into_iter().filter(|path| path.ends_with(".md"));
-        let pages = pages.filter(|path| path.matches('/').count() == 1);
+        let pages = pages.filter(|path| !path.starts_with("docs/internals/") && !path.starts_with("docs/adr/"));
+        let pages = pages.filter(|path| !tree::read(path).starts_with(GENERATED_MARK));
         pages.chain(["README.md".to_owned()]).map(|path| Self::load(&path)).collect()
     }
 
     pub fn parse(path: &str, source: &str) -> Self {
-        let mut page = Self { path: path.to_owned(), ..Self::default() };
+        let mut page = Self { path: file_of(path).to_owned(), ..Self::default() };
         let (mut text, mut language, mut cells) = (String::new(), String::new(), Vec::new());
         for (event, range) in Parser::new_ext(source, Options::ENABLE_TABLES).into_offset_iter() {
             let before = &source[..range.start];
@@ -69,10 +76,10 @@ impl Page {
                     text.push_str(&code);
                     page.inline_code.push(code.to_string());
                 }
-                Event::End(TagEnd::Heading(_)) => {
+                Event::End(TagEnd::Heading(level)) => {
                     page.end_packaged_part();
                     page.headings.push(text.clone());
-                    page.heading_lines.push(line_after(before));
+                    page.heading_lines.push((line_after(before), level));
                 }
                 Event::End(TagEnd::TableCell) => cells.push(text.clone()),
                 Event::End(TagEnd::TableRow) => {
@@ -84,7 +91,20 @@ impl Page {
             }
         }
         page.end_packaged_part();
+        if let Some((_, section)) = path.split_once('#') {
+            page.keep_section(section);
+        }
         page
+    }
+
+    fn keep_section(&mut self, section: &str) {
+        let index = self.headings.iter().position(|heading| anchor(heading) == section);
+        let index = index.unwrap_or_else(|| panic!("{} has no section {section}", self.path));
+        let (start, level) = self.heading_lines[index];
+        let next = self.heading_lines[index + 1..].iter().find(|(_, other)| *other <= level);
+        let lines = start..next.map_or(usize::MAX, |(line, _)| *line);
+        self.actions.retain(|(line, _)| lines.contains(line));
+        self.packaged_actions.retain(|(line, _)| lines.contains(line));
     }
 
     fn end_packaged_part(&mut self) {
@@ -95,7 +115,7 @@ impl Page {
 
     #[allow(dead_code, reason = "the suite `machines` uses it")]
     pub fn heading_above(&self, line: usize) -> &str {
-        let count = self.heading_lines.partition_point(|heading| *heading < line);
+        let count = self.heading_lines.partition_point(|(heading, _)| *heading < line);
         self.headings[..count].last().map_or("", String::as_str)
     }
 
@@ -118,8 +138,6 @@ impl Page {
         let action = match (language, name) {
             ("console", _) if text.starts_with("$ ") => return self.add_commands(line_after(before) + 1, text),
             ("text", _) if !text.contains("$ ") => return,
-            // `machines/api.sh` runs the client.
-            ("python", _) if self.path == "docs/api.md" => return,
             ("toml" | "sh" | "ini" | "json" | "yaml", Some(path)) => {
                 Action::File { path: path.to_owned(), text: text.to_owned() }
             }
@@ -129,7 +147,9 @@ impl Page {
     }
 
     fn add_commands(&mut self, first_line: usize, block: &str) {
-        for (number, line) in (first_line..).zip(block.lines()) {
+        let ignored = std::mem::take(&mut self.ignored_lines);
+        let is_ignored = |line: &str| ignored.iter().any(|start| line.trim_start().starts_with(start));
+        for (number, line) in (first_line..).zip(block.lines()).filter(|(_, line)| !is_ignored(line)) {
             if let Some(text) = line.strip_prefix("$ ") {
                 self.actions.push((number, Action::Command { text: text.to_owned(), output: String::new() }));
             } else if let Some((_, Action::Command { text, output })) = self.actions.last_mut() {
@@ -147,6 +167,10 @@ impl Page {
             self.packaged_from = Some(self.actions.len());
             return;
         }
+        if let Some(starts) = comment.strip_prefix("ignores: ") {
+            self.ignored_lines = starts.split(", ").map(str::to_owned).collect();
+            return;
+        }
         let action = if let Some(script) = comment.strip_prefix(':') {
             Action::Hidden(script.trim().to_owned())
         } else if let Some(page) = comment.strip_prefix("continues ") {
@@ -158,6 +182,16 @@ impl Page {
         };
         self.actions.push((line_after(before), action));
     }
+}
+
+/// The file of a path such as `page.md#anchor`.
+pub fn file_of(path: &str) -> &str {
+    path.split_once('#').map_or(path, |(file, _)| file)
+}
+
+/// The anchor that GitHub gives a heading.
+pub fn anchor(heading: &str) -> String {
+    heading.to_lowercase().replace(' ', "-").chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
 }
 
 fn line_after(text: &str) -> usize {

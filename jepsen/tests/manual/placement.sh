@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Gives the example nodes the labels that docs/budgets.md uses, and lets them be drained.
+# Gives the example nodes the labels that docs/how-it-works/budgets.md uses, and lets them be drained.
 
 # relabel NUMBER SHARD ZONE: restarts the node's agent with these labels.
 relabel() {

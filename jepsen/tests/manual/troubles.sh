@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2016,SC2046,SC2086 # Hooks expand the quoted text, and ids have no spaces.
-# The situations that docs/troubleshooting.md describes, in its order.
+# The situations that docs/guides/troubleshooting.md describes, in its order.
 
 roll_bad_release() {
     policy 'healthy_deadline = "1s"'

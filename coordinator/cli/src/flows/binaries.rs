@@ -27,7 +27,7 @@ pub fn find(name: &str) -> Result<PathBuf, Failure> {
     let folders = beside.into_iter().chain(std::env::split_paths(&path));
     folders.map(|folder| folder.join(name)).find(|file| is_program(file)).ok_or_else(|| {
         Failure::Failed(format!(
-            "{name} is neither beside this command nor in the PATH\n  install it as docs/install.md describes"
+            "{name} is neither beside this command nor in the PATH\n  install it as docs/start/install.md describes"
         ))
     })
 }

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use rollcall_rollout::{AlertWait, PatchWait, PauseCause, Phase, WaitingOn};
-use strum::{IntoEnumIterator as _, VariantNames as _};
+use rollcall_rollout::Phase;
+use strum::IntoEnumIterator as _;
 
 use crate::support;
 
@@ -22,19 +22,4 @@ fn phase_table() -> String {
         writeln!(table, "| {phase} | {next} | {token} |").expect("writing to a string cannot fail");
     }
     table
-}
-
-/// An operator must be able to look up every reason.
-#[test]
-fn troubleshooting_page_names_every_reason_and_cause() {
-    let page = support::docs::read("troubleshooting.md");
-    for name in WaitingOn::VARIANTS
-        .iter()
-        .filter(|name| !["alerts", "patch"].contains(name))
-        .chain(PatchWait::VARIANTS)
-        .chain(AlertWait::VARIANTS)
-        .chain(PauseCause::VARIANTS)
-    {
-        assert!(page.contains(&format!("\n| `{name}` |")), "docs/troubleshooting.md has no row for {name}");
-    }
 }

@@ -19,8 +19,7 @@ pub fn keep(page: &str, name: &str, text: &str) {
     }
 }
 
-/// Reads a page.
-pub fn read(page: &str) -> String {
+fn read(page: &str) -> String {
     std::fs::read_to_string(path(page)).expect("the page is in the tree")
 }
 

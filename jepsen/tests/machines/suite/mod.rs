@@ -32,7 +32,8 @@ use self::systemd_machines::{SystemdMachines, addresses};
 use crate::machine_pages::{INSTALL_PAGE, SYSTEMD_PAGE};
 use crate::page::Page;
 
-const PAGES_WITH_PACKAGED_PARTS: [&str; 3] = ["docs/packages.md", "docs/machines.md", "docs/backup.md"];
+const PAGES_WITH_PACKAGED_PARTS: [&str; 3] =
+    ["docs/reference/systems.md", "docs/guides/machines.md", "docs/guides/backup.md"];
 
 #[test]
 fn every_packaged_part_has_a_test() {

@@ -13,22 +13,29 @@ use super::observer::Observer;
 use super::systemd_machines::{SystemdMachines, addresses};
 use super::{INSTALL_PAGE, reader};
 use crate::machine_pages::{
-    ALERTS_PAGE, DEPLOY_PAGE, NGINX_PAGE, NIGHTLY_PAGE, PATCHING_PAGE, POSTGRESQL_PAGE, PROVISIONING_PAGE, REDIS_PAGE,
+    ALERTS_PAGE, CHANNELS_PAGE, DEPLOY_PAGE, NGINX_PAGE, NIGHTLY_PAGE, PATCHING_PAGE, POSTGRESQL_PAGE,
+    PROVISIONING_PAGE, REDIS_PAGE,
 };
-use crate::page::{Page, without_comment};
+use crate::page::{Page, file_of, without_comment};
 use crate::tree;
 
 /// BOUND: the commands from six machines without Rollcall to an upgraded Redis, counted once for each machine.
 const MAX_EXECUTIONS: usize = 18;
 
-/// The nightly page's test thus runs the README's first screen, in its order.
+/// The tests of those pages thus run the README's first screen.
 #[test]
 fn readme_opens_with_commands_of_the_task_pages() {
     let readme = Page::load("README.md");
     let opening = readme.commands().skip(readme.commands().count() - readme.packaged_actions.len());
     let nightly = Page::load(NIGHTLY_PAGE);
-    let tested: Vec<_> = nightly.commands().take(3).map(without_comment).collect();
-    assert_eq!(opening.map(without_comment).collect::<Vec<_>>(), tested);
+    let channels = Page::load(CHANNELS_PAGE);
+    let mut opening = opening.map(without_comment);
+    for tested in nightly.commands().take(3) {
+        assert_eq!(opening.next(), Some(without_comment(tested)));
+    }
+    for command in opening {
+        assert!(channels.commands().any(|tested| tested == command), "{CHANNELS_PAGE} does not run `{command}`");
+    }
 }
 
 /// One test, because the pages share the machines.
@@ -79,6 +86,8 @@ fn install_and_follow_redis_page(machines: &SystemdMachines) {
         ("5:8.0.2-3+deb13u3", &format!("{new}+1")),
         ("5:8.0.2-3+deb13u4", &format!("{new}+2")),
     ];
+    // The names of releases have no epoch.
+    let versions = versions.map(|(shown, real)| (&shown[2..], real.split_once(':').unwrap().1));
     let redis = reader::follow(machines, &with_versions(REDIS_PAGE, &versions));
 
     let executions = install.all_executions() + redis.executions_below("Adopt") + redis.executions_below("Upgrade");
@@ -100,7 +109,7 @@ fn follow_nginx_page(machines: &SystemdMachines) {
         ("1.26.3-3+deb13u3", &format!("{old}+2")),
     ];
     let nginx = reader::follow(machines, &with_versions(NGINX_PAGE, &versions));
-    assert_eq!(nginx.executions_below("Adopt and upgrade"), 3);
+    assert_eq!(nginx.executions_below("Adopt and upgrade nginx"), 3);
     assert_eq!(nginx.edited_file_count, 0);
     assert_eq!(servers.most_down_at_once(), 0);
 }
@@ -115,8 +124,19 @@ pub fn with_versions(path: &str, versions: &[(&str, &str)]) -> Page {
     // ORDER: a real version can contain one that the page shows, so all of those become markers first.
     let marker = |index| format!("\0{index}\0");
     let versions = || versions.iter().enumerate();
-    let marked = versions().fold(tree::read(path), |text, (index, (shown, _))| text.replace(shown, &marker(index)));
+    let marked =
+        versions().fold(tree::read(file_of(path)), |text, (index, (shown, _))| text.replace(shown, &marker(index)));
     Page::parse(path, &versions().fold(marked, |text, (index, (_, real))| text.replace(&marker(index), real)))
+}
+
+/// Loads a page that shows the versions of nginx and OpenSSL on `machine`, and OpenSSL's next update.
+pub fn with_debian_versions(machines: &SystemdMachines, machine: &str, path: &str, others: &[(&str, &str)]) -> Page {
+    let answer = |command: String| machines.run(&format!(". week.sh; {command}")).trim().to_owned();
+    let nginx = answer(format!("installed_version {machine} nginx"));
+    let openssl = answer(format!("installed_version {machine} libssl3t64"));
+    let update = answer(format!("offered_version {machine} libssl3t64")) + "+1";
+    let versions = [("1.26.3-3+deb13u1", &*nginx), ("3.5.10-1~deb13u1", &openssl), ("3.5.10-1~deb13u2", &update)];
+    with_versions(path, &[&versions, others].concat())
 }
 
 /// The machines have no network, so these Debian packages and their dependencies go into their apt source.
@@ -235,11 +255,13 @@ fn adoption_finds_the_unit_of_debians_postgresql() {
 #[ignore = "needs root and machines with systemd"]
 fn patching_page_leaves_only_adopted_updates_and_listed_units() {
     let machines = installed_machines(&["nginx", "postgresql-17", "libssl3t64"]);
-    machines.run("adopt_three_services; publish_openssl");
+    machines.run("adopt_three_services");
+    let page = with_debian_versions(&machines, "m4", PATCHING_PAGE, &[]);
+    machines.run("publish_openssl");
     let redis = Observer::start(addresses(6, 6379));
     let nginx = Observer::start(addresses(6, 80).split_off(3));
     let postgresql = Observer::start(addresses(5, 5432).split_off(3));
-    reader::follow(&machines, &Page::load(PATCHING_PAGE));
+    reader::follow(&machines, &page);
     machines.run("expect_run_to_reconfigure_nginx");
     assert_eq!([redis, nginx, postgresql].map(Observer::most_down_at_once), [1; 3]);
 }
@@ -250,7 +272,7 @@ fn nightly_page_updates_and_reboots_one_machine_at_a_time() {
     let machines = installed_machines(&["nginx", "unattended-upgrades"]);
     machines.run("start_nginx");
     let servers = Observer::start(addresses(6, 80).split_off(3));
-    reader::follow(&machines, &Page::load(NIGHTLY_PAGE));
+    reader::follow(&machines, &with_debian_versions(&machines, "m4", NIGHTLY_PAGE, &[]));
     assert_eq!(servers.most_down_at_once(), 1);
 }
 

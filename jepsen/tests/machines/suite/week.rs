@@ -2,9 +2,9 @@
 
 use super::observer::Observer;
 use super::systemd_machines::{SystemdMachines, addresses};
-use super::tasks::{machines_offering, with_versions, without_lost_writes};
+use super::tasks::{machines_offering, with_debian_versions, without_lost_writes};
 use super::{INSTALL_PAGE, reader};
-use crate::machine_pages::{CONFIG_PAGE, HAPROXY_PAGE, REPAIR_PAGE, STAGING_PAGE, UNINSTALL_PAGE};
+use crate::machine_pages::{CHANNELS_PAGE, CONFIG_PAGE, HAPROXY_PAGE, REPAIR_PAGE, STAGING_PAGE, UNINSTALL_PAGE};
 use crate::page::Page;
 
 /// One peer on m1, and nginx with an agent on m4 to m6.
@@ -28,7 +28,14 @@ fn config_page_restarts_once_for_a_change_and_stops_at_a_bad_one() {
 fn staging_page_gives_production_the_versions_of_staging() {
     let machines = web_servers(&["libssl3t64", "jq"]);
     // The test can't wait for a day. The page's hidden steps check that a day's age is demanded.
-    reader::follow(&machines, &with_versions(STAGING_PAGE, &[("--min-age 24h", "--min-age 1s")]));
+    let page = with_debian_versions(&machines, "m4", STAGING_PAGE, &[("--min-age 24h", "--min-age 1s")]);
+    reader::follow(&machines, &page);
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn channels_page_waits_for_health_readiness_and_a_reboot() {
+    reader::follow(&web_servers(&[]), &Page::load(CHANNELS_PAGE));
 }
 
 #[test]
