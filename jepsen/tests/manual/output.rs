@@ -27,11 +27,12 @@ fn varies(line: &str) -> bool {
 }
 
 fn words(text: &str) -> Vec<&str> {
-    let mut words = Vec::new();
+    let mut words: Vec<&str> = Vec::new();
     let split = text.split(|c: char| c.is_whitespace() || "(),;=`\"".contains(c));
     for word in split.map(|word| word.trim_end_matches([':', '.'])).filter(|word| !word.is_empty()) {
         if UNITS.contains(&word)
             && let Some(amount) = words.last_mut()
+            && amount.parse::<f64>().is_ok()
         {
             *amount = "<amount>";
             continue;
@@ -82,6 +83,7 @@ fn ids_times_and_spacing_may_differ() {
     assert!(matches("local/app/1.0/20260101000000", "local/app/1.0/20270203040506"));
     assert!(matches("key b8856cd97180f50a of anna@m1 (834 bytes)", "key 31717462669e97ab of root@m2 (1.2 KiB)"));
     assert!(matches("12:00:00  r7  running, 0 of 1 done\n12:00:01  m1  succeeded (1/1)\nend", "end"));
+    assert!(matches("saved  file", "saved  file\nbytes  13320"));
     assert!(matches("a … d\nf", "a b c d\ne\nf"));
 }
 
