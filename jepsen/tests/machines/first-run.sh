@@ -70,8 +70,7 @@ init_without_the_cli_creates_no_cluster() {
     on m1 mv /usr/bin/rollcall /usr/bin/rollcall.away
     fails "needs the program rollcall;" as_ann sudo rollcall-coordinator init --join-agent
     on m1 mv /usr/bin/rollcall.away /usr/bin/rollcall
-    answers_of_root=$(on m1 rollcall cluster status 2>&1 || true)
-    expect '*uninitialized*' echo "$answers_of_root"
+    expect '*uninitialized*' on m1 rollcall cluster status
 }
 
 four_commands_reach_the_first_night() {
@@ -114,6 +113,12 @@ repeated_init_changes_nothing() {
     expect '\[\]' eval 'rollcall invite list -o json | jq -c .items'
 }
 
+init_does_not_promise_patches_to_an_unmanaged_agent() {
+    sed -i '1i managed = false' "$SITE/m1/etc/rollcall/node.toml"
+    expect '*It accepts no patches*' as_ann sudo rollcall-coordinator init --join-agent
+    sed -i 1d "$SITE/m1/etc/rollcall/node.toml"
+}
+
 machines_and_peers_join_later() {
     local machine kind
     on_each "m2 m3" sh -c 'apt-get install -qy ./*.deb >/dev/null'
@@ -130,7 +135,7 @@ run_first_steps() {
     local step
     for step in prepare_machine survey_says_what_is_unknown_without_lists_or_root survey_finds_all_and_changes_nothing \
         four_commands_reach_the_first_night joined_machine_is_surveyed_with_its_groups repeated_init_changes_nothing \
-        machines_and_peers_join_later; do
+        init_does_not_promise_patches_to_an_unmanaged_agent machines_and_peers_join_later; do
         echo "== $step, after $SECONDS s"
         "$step"
     done

@@ -119,7 +119,7 @@ pub async fn init(data_dir: &Path, args: &InitArgs) -> Result<String, SetupError
     }
     let mut joined = None;
     if let (Some(own_machine), Some(created)) = (&own_machine, &created) {
-        let outcome = own_machine.join(channel.clone(), &cluster_id, created).await;
+        let outcome = own_machine.join(channel.clone(), &cluster_id, &admin, created).await;
         let revocation = created.revoke(channel, &options).await;
         joined = Some(outcome?);
         revocation?;

@@ -35,6 +35,7 @@ pub(super) struct Joined {
     /// It has joined the agent, or logged the caller in.
     pub changed: bool,
     node_name: String,
+    is_managed: bool,
     is_connected: bool,
     admin: String,
     account: String,
@@ -60,26 +61,26 @@ impl OwnMachine {
         &self,
         channel: Channel,
         cluster_id: &str,
+        admin: &UserName,
         invitations: &Invitations,
     ) -> Result<Joined, SetupError> {
         let mut agent = Command::new(&self.agent);
         let node = answer_of(without_settings(&mut agent), "join", Some(&invitations.node)).await?;
         let is_logged_in = |caller: &Value| {
-            let is_admin = caller["roles"].as_array().is_some_and(|roles| roles.contains(&json!("admin")));
-            caller["cluster_id"] == cluster_id && caller["context"].is_string() && is_admin
+            caller["cluster_id"] == cluster_id && caller["context"].is_string() && caller["name"] == admin.as_str()
         };
         let earlier = answer_of(&mut self.cli_of_caller(), "whoami", None).await.ok().filter(is_logged_in);
-        let admin = match &earlier {
-            Some(caller) => caller["name"].clone(),
-            None => answer_of(&mut self.cli_of_caller(), "login", Some(&invitations.user)).await?["user"].take(),
-        };
+        if earlier.is_none() {
+            answer_of(&mut self.cli_of_caller(), "login", Some(&invitations.user)).await?;
+        }
         let text_of = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let own_user = || User::from_uid(geteuid()).ok().flatten();
         Ok(Joined {
             changed: node["changed"] == true || earlier.is_none(),
             node_name: text_of(&node["node_name"]),
+            is_managed: node["managed"] == true,
             is_connected: awaits_session(channel, text_of(&node["node_id"])).await,
-            admin: text_of(&admin),
+            admin: admin.to_string(),
             account: self.caller.clone().or_else(own_user).map_or_else(|| geteuid().to_string(), |user| user.name),
         })
     }
@@ -146,16 +147,18 @@ async fn awaits_session(channel: Channel, node: String) -> bool {
 
 impl Joined {
     pub fn to_json(&self) -> Value {
-        let Self { node_name, is_connected, admin, account, .. } = self;
-        json!({ "node_name": node_name, "connected": is_connected, "admin": admin, "account": account })
+        let Self { node_name, is_managed, is_connected, admin, account, .. } = self;
+        json!({ "node_name": node_name, "managed": is_managed, "connected": is_connected, "admin": admin, "account": account })
     }
 
     pub fn to_text(&self) -> String {
-        let Self { node_name, is_connected, admin, account, .. } = self;
-        let agent = if *is_connected {
-            "Admins can patch it, and run commands on it as root."
-        } else {
-            "Its agent has not connected: start it with `systemctl enable --now rollcall-node`, or read its log."
+        let Self { node_name, is_managed, is_connected, admin, account, .. } = self;
+        let agent = match (is_connected, is_managed) {
+            (true, true) => "Admins can patch it, and run commands on it as root.",
+            (true, false) => "It accepts no patches; `managed = true` in its agent's config allows them.",
+            (false, _) => {
+                "Its agent has not connected: start it with `systemctl enable --now rollcall-node`, or read its log."
+            }
         };
         format!(
             "This machine is the node {node_name}. {agent}\n\
