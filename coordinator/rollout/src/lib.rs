@@ -113,10 +113,10 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, MachineStep, Machines,
-    OfMachines, PatchChange, PatchJob, PatchPlan, PatchRules, PatchTerms, PatchWait, PatchedVersion, PendingUpdates,
-    RebootRule, RunJob, StartTask, StepChange, Suspects, Task, TaskChange, TaskEvent, TaskFailure, TaskProgress,
-    TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
+    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, MachineRepair, MachineStep,
+    Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback, PatchRules, PatchTerms, PatchWait,
+    PatchedVersion, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Suspects, TakenBack, Task, TaskChange,
+    TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};

@@ -124,7 +124,7 @@ fn job_kind(job: Job, at_ms: u64) -> v1::job::Kind {
     match job {
         Job::Patch { versions, reboot, .. } => {
             let reboot = match reboot {
-                RebootRule::IfNeeded => "if-needed",
+                RebootRule::IfNeeded | RebootRule::Again => "if-needed",
                 RebootRule::Never => "never",
                 RebootRule::Always => "always",
             };

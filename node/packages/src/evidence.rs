@@ -47,14 +47,27 @@ impl Baseline {
     /// CRASH: call this before the package manager starts. `entry` is the installation that the run belongs to.
     pub fn note(folders: &Folders, entry: &Entry, before: &Installed) -> Self {
         let file = folders.records.join(BASELINE_FILE);
-        let earlier = load_json(&file, "the record of what an interrupted run has installed");
-        let earlier: Self = or_log(earlier, folders).unwrap_or_default();
+        let earlier = Self::load(folders);
         let version = |name: &String| earlier.versions.get(name).cloned().unwrap_or(before.version_of(name).cloned());
         let baseline = Self {
             versions: entry.changes.iter().map(|change| (change.name.clone(), version(&change.name))).collect(),
         };
         or_log(store_json(&file, &baseline), folders);
         baseline
+    }
+
+    /// Credits the failed installation with the packages that a person has finished since, so that no later one claims them.
+    pub fn record_finished_by_hand(folders: &Folders, entry: &Entry, now: &Installed) {
+        let open = Self::load(folders);
+        if open.versions.keys().any(|name| now.0.get(name).is_none_or(|package| package.is_complete)) {
+            or_log(open.record(folders, entry, now, false), folders);
+        }
+    }
+
+    fn load(folders: &Folders) -> Self {
+        let stored =
+            load_json(&folders.records.join(BASELINE_FILE), "the record of what an interrupted run has installed");
+        or_log(stored, folders).unwrap_or_default()
     }
 
     /// Records the packages that differ now. One that is half installed waits for the run that completes it.

@@ -189,8 +189,14 @@ pub trait Manager {
     /// Puts these packages of a solved request on the shelf. The manager checks their signatures.
     fn download(&self, pins: &[Pin], request: &Request, shelf: &Shelf) -> Result<()>;
 
-    /// Puts an installed package on the shelf.
-    fn keep_installed(&self, pin: &Pin, installed: &Installed, shelf: &Shelf) -> Result<()>;
+    /// Puts installed packages on the shelf. Returns those that it can't get, each with the cause.
+    fn keep_installed(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>>;
+
+    /// Whether it can make a package from its installed files.
+    fn can_rebuild(&self) -> bool;
+
+    /// Those of these installed packages for which it will probably have to ask a source.
+    fn needing_a_source(&self, pins: &[Pin]) -> Result<Vec<Pin>>;
 
     /// Whether a kept file is whole.
     fn is_intact(&self, file: &Path) -> bool;
@@ -221,6 +227,11 @@ pub(crate) fn detect_if_any() -> Result<Option<Box<dyn Manager>>> {
 impl Installed {
     pub fn version_of(&self, name: &str) -> Option<&String> {
         self.0.get(name).map(|package| &package.version)
+    }
+
+    /// The name of its source package, or its own name if it is not installed.
+    pub fn source_of<'a>(&'a self, name: &'a str) -> &'a str {
+        self.0.get(name).map(Package::source_name).filter(|source| !source.is_empty()).unwrap_or(name)
     }
 
     /// Whether the package is completely installed in this version.

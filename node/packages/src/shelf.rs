@@ -98,6 +98,22 @@ impl Shelf {
         packages_in(&self.folder).filter(|file| !is_needed(file)).for_each(|file| drop(fs::remove_file(file)));
     }
 
+    /// Removes the group's own packages with these names.
+    pub fn remove(&self, names: &BTreeSet<String>) {
+        names.iter().for_each(|name| drop(fs::remove_file(self.path_of(name))));
+    }
+
+    /// The bytes of the group's own packages with these names.
+    pub fn size_of(&self, names: &BTreeSet<String>) -> u64 {
+        names.iter().filter_map(|name| self.path_of(name).metadata().ok()).map(|file| file.len()).sum()
+    }
+
+    /// The free bytes of its file system, without those that are reserved for root.
+    pub fn free_bytes(&self) -> u64 {
+        let found = self.folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok());
+        found.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+
     /// Removes the damaged packages of all groups, so that they are downloaded again.
     pub fn remove_damaged(&self, is_intact: impl Fn(&Path) -> bool) {
         let files = self.all_folders().flat_map(|folder| packages_in(&folder));

@@ -135,6 +135,15 @@ impl Transactions {
         self.manager.as_ref()
     }
 
+    /// The packages that are not completely installed in these versions.
+    ///
+    /// # Errors
+    /// The package manager can't be asked.
+    pub fn missing_among(&self, pins: &[Pin]) -> Result<Vec<String>> {
+        let installed = self.manager.installed()?;
+        Ok(pins.iter().filter(|pin| !installed.has(pin)).map(|pin| pin.name.clone()).collect())
+    }
+
     fn with_planner<T>(&self, work: impl FnOnce(&Planner<'_>) -> Result<T>) -> Result<T> {
         let other_histories: Vec<History> =
             self.folders.other_records.iter().map(|it| History::load(it)).collect::<Result<_>>()?;
@@ -271,12 +280,8 @@ impl Transactions {
         self.download_missing(&new, &solved.request)?;
         let replaced: Vec<Pin> =
             plan.changes.iter().filter(|it| it.from != it.to).filter_map(Change::old_pin).collect();
-        for pin in self.without_own_copy(&replaced)? {
-            match self.manager.keep_installed(&pin, installed, &self.shelf) {
-                Err(Error::Failed(cause)) => plan.no_way_back = plan.no_way_back.take().or(Some(cause)),
-                kept => kept?,
-            }
-        }
+        let failures = self.manager.keep_installed(&self.without_own_copy(&replaced)?, installed, &self.shelf)?;
+        plan.no_way_back = failures.into_iter().next().map(|(_, cause)| cause);
         let old: Vec<Pin> = plan.changes.iter().filter_map(Change::old_pin).collect();
         self.note_downloads(plan, &new, &old)?;
         plan.own_files = self.own_files(&plan.pins, installed);
@@ -421,8 +426,8 @@ impl Transactions {
         self.start_stopped_units(&mut history)?;
         let planned = self.folders.prepared_plan()?.unwrap_or_default().changes;
         let needed = history.pins().chain(planned.iter().filter_map(Change::new_pin));
-        // The hooks of version 0.3 keep their way back on the same shelf, without a history.
-        if !changes.is_empty() {
+        // The hooks of version 0.3 keep their way back on the same shelf, without a history. A patch tidies its own.
+        if !changes.is_empty() && !self.folders.is_of_patches() {
             self.shelf.keep_only(&needed.flat_map(|pin| self.manager.file_names(&pin)).collect());
         }
         Ok(())

@@ -66,8 +66,8 @@ pub use service::{OpenRefusal, ServiceState, check_open};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};
 pub use step::{HookMark, StepState, lost_step_events};
 pub use task::{
-    Job, JobKind, KeepGoing, LeftOutPackage, OwedRestart, PatchChange, PatchJob, PatchPlan, PatchRules, Progress,
-    RebootRule, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskKills, TaskLane,
-    TaskNews, TaskOrder, TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, UnitCheck, VersionSet,
-    Warnings,
+    Job, JobKind, KeepGoing, LeftOutPackage, OwedRestart, PatchChange, PatchJob, PatchPlan, PatchRollback, PatchRules,
+    Progress, RebootRule, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskJournal, TaskKills,
+    TaskLane, TaskNews, TaskOrder, TaskOutcome, TaskRecord, TaskReport, TaskSupport, TaskTurn, Tasks, UnitAnswer,
+    UnitCheck, VersionSet, Warnings,
 };

@@ -4,8 +4,8 @@ use rollcall_ident::{Fence, Millis, Revision, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_steps::{
-    Job, KeepGoing, PatchJob, PatchPlan, PatchRules, RebootRule, RunJob, TaskFailure, TaskId, TaskNews, TaskOrder,
-    TaskOutcome, TaskReport, TaskTurn, VersionSet,
+    Job, KeepGoing, PatchJob, PatchPlan, PatchRollback, PatchRules, RebootRule, RunJob, TaskFailure, TaskId, TaskNews,
+    TaskOrder, TaskOutcome, TaskReport, TaskTurn, VersionSet,
 };
 
 use crate::OrderError;
@@ -21,12 +21,26 @@ const RUN_TIMEOUT: Millis = Millis(3_600_000);
 /// # Errors
 /// [`OrderError`] names the invalid value.
 pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
+    let query = || v1::PatchQuery {
+        leaves_out_phased: wire.leaves_out_phased,
+        keep_going: wire.keep_going.clone(),
+        repair: wire.repair.clone(),
+        ..v1::PatchQuery::default()
+    };
     let job = match wire.job.as_ref().and_then(|job| job.kind.as_ref()).ok_or(OrderError::Job)? {
         v1::job::Kind::Patch(patch) => Job::Patch(PatchJob {
-            rules: patch_rules(patch.rules.as_ref(), wire.leaves_out_phased, wire.keep_going.as_ref())?,
+            rules: patch_rules(&v1::PatchQuery { rules: patch.rules.clone(), ..query() })?,
             sets: version_sets(&patch.sets),
             timeout: timeout_or(patch.timeout_ms, PATCH_TIMEOUT),
         }),
+        v1::job::Kind::Rollback(job) => {
+            let rollback = Some(job.rollback.clone().ok_or(OrderError::Job)?);
+            Job::Patch(PatchJob {
+                rules: patch_rules(&v1::PatchQuery { rules: job.rules.clone(), rollback, ..query() })?,
+                sets: Vec::new(),
+                timeout: timeout_or(job.timeout_ms, PATCH_TIMEOUT),
+            })
+        }
         v1::job::Kind::Run(run) => Job::Run(RunJob {
             group: optional(&run.group)?,
             restarts: run.restart,
@@ -43,6 +57,7 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
         turn: (wire.fence != 0).then(|| task_turn(wire)).transpose()?,
         checks_units: wire.checks_units,
         unit_request: (wire.unit_request != 0).then_some(Revision(wire.unit_request)),
+        asked_versions: names_and_versions(&wire.asked_versions),
     })
 }
 
@@ -74,22 +89,23 @@ fn timeout_or(timeout_ms: u64, default: Millis) -> Millis {
     if timeout_ms == 0 { default } else { Millis(timeout_ms) }
 }
 
-/// Converts the rules of a patch.
+fn names_and_versions(wire: &[v1::SuspectVersion]) -> Vec<(String, String)> {
+    wire.iter().map(|suspect| (suspect.name.clone(), suspect.version.clone())).collect()
+}
+
+/// Converts all of a question about a patch, except its versions.
 ///
 /// # Errors
-/// [`OrderError::Reboot`]
-pub fn patch_rules(
-    wire: Option<&v1::PatchRules>,
-    leaves_out_phased: bool,
-    keep_going: Option<&v1::KeepGoing>,
-) -> Result<PatchRules, OrderError> {
-    let keep_going = keep_going.map(|given| KeepGoing {
-        suspects: given.suspects.iter().map(|suspect| (suspect.name.clone(), suspect.version.clone())).collect(),
+/// [`OrderError`] names the invalid value.
+pub fn patch_rules(query: &v1::PatchQuery) -> Result<PatchRules, OrderError> {
+    let wire = query.rules.clone().unwrap_or_default();
+    let keep_going = query.keep_going.as_ref().map(|given| KeepGoing {
+        suspects: names_and_versions(&given.suspects),
         takes_unlisted: given.takes_unlisted,
-        accepted_risks: given.puts_off_risks.then(|| wire.map(|rules| rules.accept.clone()).unwrap_or_default()),
+        accepted_risks: given.puts_off_risks.then_some(wire.accept),
     });
-    let Some(wire) = wire else { return Ok(PatchRules { leaves_out_phased, keep_going, ..PatchRules::default() }) };
     let reboot = match wire.reboot.as_str() {
+        "" | "if-needed" if query.repair.as_ref().is_some_and(|repair| repair.reboots) => RebootRule::Again,
         "" | "if-needed" => RebootRule::IfNeeded,
         "never" => RebootRule::Never,
         "always" => RebootRule::Always,
@@ -97,12 +113,23 @@ pub fn patch_rules(
     };
     Ok(PatchRules {
         is_security_only: wire.security,
-        exclude: wire.exclude.clone(),
+        exclude: wire.exclude,
         reboot,
-        no_restart: wire.no_restart.clone(),
+        no_restart: wire.no_restart,
         removes_old_kernels: wire.remove_old_kernels,
-        leaves_out_phased,
+        leaves_out_phased: query.leaves_out_phased,
         keep_going,
+        rollback: query.rollback.as_ref().map(patch_rollback).transpose()?,
+        repairs: query.repair.as_ref().map(|repair| repair.rollout_id.parse()).transpose()?,
+    })
+}
+
+fn patch_rollback(wire: &v1::PatchRollback) -> Result<PatchRollback, OrderError> {
+    Ok(PatchRollback {
+        patch: wire.rollout_id.parse()?,
+        packages: wire.packages.clone(),
+        is_automatic: wire.automatic,
+        follows_evidence: wire.follows_evidence,
     })
 }
 
@@ -170,6 +197,7 @@ pub(crate) fn task_report(report: TaskReport) -> v1::TaskReport {
         TaskNews::UnitsChecked(request, result) => Event::UnitsChecked(v1::UnitsChecked {
             request: request.0,
             failure: result.as_ref().err().map(task_failure),
+            missing_packages: result.unwrap_or_default(),
         }),
     };
     v1::TaskReport { event: Some(event), ..without_news }
@@ -181,6 +209,7 @@ fn task_failure(failure: &TaskFailure) -> v1::TaskFailure {
         detail: mask_secrets(&failure.detail),
         output: mask_secrets(&failure.output),
         exit_code: failure.exit_code,
+        blamed_packages: failure.blamed_packages.0.clone(),
     }
 }
 

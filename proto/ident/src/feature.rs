@@ -283,6 +283,8 @@ features! {
         MachineGuards,
         /// A group remembers the releases that were demoted from its channel.
         Demotions,
+        /// A rollback takes a patch back, and only a machine that runs a suspect version well frees it.
+        PatchRollbacks,
     }
 }
 

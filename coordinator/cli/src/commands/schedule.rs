@@ -84,6 +84,9 @@ pub struct SetArgs {
     /// Restart and reboot in spite of this risk: no-autostart, broken-config, running-job, unguarded-cluster, running-guests or unguarded-database
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     accept: Vec<Risk>,
+    /// What follows if a package's script fails or a service breaks; rollback takes that machine back, and goes on with the others
+    #[arg(long, value_name = "pause|rollback", default_value = "pause", hide_possible_values = true)]
+    on_failure: OnFailure,
     /// How long a machine may have a security update pending, or be unknown, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
     overdue_after: Length,
@@ -102,6 +105,12 @@ pub struct SetArgs {
     consent: ConsentArgs,
     #[command(flatten)]
     write: WriteArgs,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum OnFailure {
+    Pause,
+    Rollback,
 }
 
 impl NameArgs {
@@ -133,6 +142,9 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     let (nodes, labels) = args.machines.selector.to_wire();
     let mut patch = args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app);
     patch.rules.get_or_insert_default().accept = args.accept.iter().map(ToString::to_string).collect();
+    if args.on_failure == OnFailure::Rollback {
+        "rollback".clone_into(&mut patch.rules.get_or_insert_default().on_failure);
+    }
     let spec = Some(v1::ScheduleSpec {
         window: Some(window.into_wire()),
         nodes,
@@ -162,6 +174,9 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     }
     if !args.accept.is_empty() && view.schedule.accept.is_empty() {
         return Err(Failure::peer_too_old("--accept"));
+    }
+    if args.on_failure == OnFailure::Rollback && view.schedule.on_failure != "rollback" {
+        return Err(Failure::peer_too_old("--on-failure rollback"));
     }
     args.consent.show(&view.to_table(app.output.page()), app)?;
     if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {

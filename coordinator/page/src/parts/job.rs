@@ -13,7 +13,8 @@ pub fn job(rollout: &v1::Rollout, task: &v1::TaskDetails) -> Markup {
     let kind = task.job.as_ref().and_then(|job| job.kind.as_ref());
     html! {
         @match kind {
-            Some(Kind::Patch(_)) => p { "It installs " (plain(&task.summary)) ". It has no way back." },
+            Some(Kind::Patch(_)) => p { "It installs " (plain(&task.summary)) "." },
+            Some(Kind::Rollback(job)) => (rollback(job)),
             Some(Kind::Run(run) | Kind::RunNow(run)) => {
                 p {
                     "It runs as root, once on each machine"
@@ -28,6 +29,18 @@ pub fn job(rollout: &v1::Rollout, task: &v1::TaskDetails) -> Markup {
         }
         @if !notes.is_empty() { (changes(&notes, usize::MAX)) }
         (options(task, kind))
+    }
+}
+
+fn rollback(job: &v1::RollbackJob) -> Markup {
+    let v1::PatchRollback { rollout_id, packages, automatic, .. } = job.rollback.clone().unwrap_or_default();
+    html! {
+        p {
+            @if automatic { "A schedule takes back the patch " } @else { "It takes back the patch " }
+            (rollout_link(&rollout_id))
+            @if !packages.is_empty() { ", and only " (plain(&packages.join(" "))) }
+            ". A downgrade restores no data."
+        }
     }
 }
 
@@ -59,6 +72,7 @@ fn options(task: &v1::TaskDetails, kind: Option<&Kind>) -> Markup {
     const MAX_GROUPS: usize = 20;
     let (timeout_ms, only) = match kind {
         Some(Kind::Patch(patch)) => (patch.timeout_ms, ""),
+        Some(Kind::Rollback(job)) => (job.timeout_ms, ""),
         Some(Kind::Run(run)) => (run.timeout_ms, run.group.as_str()),
         Some(Kind::RunNow(run)) => (run.timeout_ms, ""),
         Some(Kind::Drain(_)) | None => (0, ""),

@@ -14,8 +14,8 @@ use super::words::{brief, in_utc, spaced, tone_of};
 use crate::route::Route;
 
 /// The statuses that stand out. The others have a pale cell.
-const SOLID: [&str; 9] =
-    ["changed", "complete", "left", "lacking", "incomplete", "paused", "stopped", "failed", "running"];
+const SOLID: [&str; 10] =
+    ["changed", "complete", "left", "lacking", "taken_back", "incomplete", "paused", "stopped", "failed", "running"];
 
 /// The tones in the order of the legend.
 const TONES: [&str; 5] = ["good", "warn", "bad", "busy", "idle"];

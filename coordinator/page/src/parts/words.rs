@@ -108,6 +108,7 @@ pub fn tone_of(word: &str) -> (&'static str, &'static str) {
         | "not_drained" => ("bad", "✕"),
         "paused" | "held" | "warning" | "away" | "outdated" | "rolled_back" | "stopped" => ("warn", "!"),
         "left" | "left_for_later" | "incomplete" | "lacking" => ("warn", "!"),
+        "taken_back" => ("warn", "↩"),
         "awaiting_approval" | "awaiting_promotion" | "decision" | "unknown" => ("warn", "?"),
         "missed" | "halted" => ("bad", "⊘"),
         "frozen" => ("idle", "∗"),

@@ -6,7 +6,7 @@ use rollcall_ident::{Feature, GroupName, Millis, NodeName, StableSort as _, Wall
 
 use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
 use crate::model::answer::NameList;
-use crate::model::policy::Mode;
+use crate::model::policy::{FailureAction, Mode};
 use crate::model::schedule::Schedule;
 use crate::model::state::{Group, Node, SkipCause, State, member_count};
 use crate::model::task::{Job, RebootRule};
@@ -69,6 +69,9 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
             remarks
                 .add(node, "its agent is older than 0.7, so it puts nothing off, and checks no container and no port");
         }
+        if schedule.spec.patch.rules.rolls_back_on_failure && !node.knows(Feature::PatchRollbacks) {
+            remarks.add(node, "its agent is older than 0.7, so a failure there pauses the patch");
+        }
         if with_peer.contains(&node.id) {
             remarks
                 .add(node, "the peer is upgraded too, if Rollcall comes from a repository and the options allow that");
@@ -94,10 +97,18 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
     let only_guards =
         |group: &Group| group.assignment.iter().flat_map(|it| it.adopted.values()).any(|it| it.release.is_unpackaged());
-    let upgraded = upgraded.filter(|group| !only_guards(group));
-    let upgraded: Vec<&str> = upgraded.map(|group| group.name.as_str()).collect();
+    let upgraded: Vec<&Group> = upgraded.filter(|group| !only_guards(group)).collect();
+    let pausing = upgraded.iter().filter(|group| group.policy.failure_action == FailureAction::Pause);
+    let pausing: Vec<&str> = pausing.map(|group| group.name.as_str()).collect();
+    let upgraded: Vec<&str> = upgraded.iter().map(|group| group.name.as_str()).collect();
     if !upgraded.is_empty() {
         sentences.push(format!("it upgrades {}", upgraded.join(", ")));
+    }
+    if schedule.spec.patch.rules.rolls_back_on_failure && !pausing.is_empty() {
+        sentences.push(format!(
+            "a failed upgrade of {} still pauses, because the policy key `failure_action` says so",
+            pausing.join(", ")
+        ));
     }
     adopted.retain(|group| upgraded.binary_search(group).is_err());
     if !adopted.is_empty() {

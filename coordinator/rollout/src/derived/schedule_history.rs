@@ -73,8 +73,9 @@ fn remainders_in_words(
         listed.map(|shared| &shared.remainder).collect()
     };
     let troubles = remainders.iter().filter(|remainder| remainder.kind.is_trouble()).map(ToString::to_string);
-    Some(Vec::from_iter(troubles).join("; "))
-        .filter(|words| !words.is_empty() && mark.outcome != MachineOutcome::Failed)
+    Some(Vec::from_iter(troubles).join("; ")).filter(|words| {
+        !words.is_empty() && !matches!(mark.outcome, MachineOutcome::Failed | MachineOutcome::TakenBack)
+    })
 }
 
 fn detail_of(state: &State, result: &OccurrenceResult, node: &Node, mark: MachineMark) -> String {
@@ -96,6 +97,10 @@ fn detail_of(state: &State, result: &OccurrenceResult, node: &Node, mark: Machin
             None => "it was not updated, and the result does not have the reason",
         },
         MachineOutcome::Failed => "its step has failed, or it was not well afterwards",
+        MachineOutcome::TakenBack => match result.taken_back.iter().find(|machine| machine.node == node.name) {
+            Some(machine) => return machine.to_string(),
+            None => "the patch was taken back there",
+        },
         MachineOutcome::Unknown => "some of its updates are unknown",
         MachineOutcome::Lacking => "it lacks security updates",
         MachineOutcome::Out => "it was out",

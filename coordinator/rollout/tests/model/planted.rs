@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 41] = [
+const NOT_OF_THE_MODEL: [Planted; 44] = [
     Planted::PeersOnlyInWelcome,
     Planted::RequestsForgotten,
     Planted::EpochReused,
@@ -58,6 +58,9 @@ const NOT_OF_THE_MODEL: [Planted; 41] = [
     Planted::SwapsUngated,
     Planted::FinalizeUngated,
     Planted::OccurrenceRepeated,
+    Planted::RollbackLoop,
+    Planted::RollbackFreesAll,
+    Planted::RetryFreesAll,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

@@ -24,8 +24,7 @@ impl Agent {
     pub(super) fn answer(&self, query: &v1::InventoryQuery) -> v1::Inventory {
         let offered = self.judge.offered_versions();
         let patch = query.patch.as_ref().map(|patch| {
-            let rules =
-                rollcall_wire::patch_rules(patch.rules.as_ref(), patch.leaves_out_phased, patch.keep_going.as_ref());
+            let rules = rollcall_wire::patch_rules(patch);
             let versions = Package::ALL.map(|package| (package.to_string(), offered[package].to_string())).into();
             let sets = vec![VersionSet { platform: PLATFORM.to_owned(), versions }];
             let job = PatchJob { rules: rules.expect("the coordinator sends valid rules"), sets, timeout: Millis(0) };
@@ -235,7 +234,7 @@ impl Agent {
                 self.judge.count("units found broken");
                 self.judge.unit_fails(&self.name, None);
             }
-            let result = if has_failed { Err(failure(TaskFault::UnitFailed)) } else { Ok(()) };
+            let result = if has_failed { Err(failure(TaskFault::UnitFailed)) } else { Ok(Vec::new()) };
             self.change(|sequence| sequence.tasks.note_unit_check(check, result));
         }
     }

@@ -79,7 +79,7 @@ impl Patching {
                 ..Default::default()
             }),
             _ if order.unit_request != 0 => {
-                Event::UnitsChecked(v1::UnitsChecked { request: order.unit_request, failure: None })
+                Event::UnitsChecked(v1::UnitsChecked { request: order.unit_request, ..Default::default() })
             }
             _ if order.wants_plan => Event::Planned(plan),
             _ if order.fence != 0 && !order.accepted => Event::Accepted(v1::TaskAccepted { plan: Some(plan) }),

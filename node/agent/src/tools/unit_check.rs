@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_packages::{CheckTime, Folders, UnitVerdict};
+use rollcall_packages::{Breakage, CheckTime, Folders, UnitVerdict};
 
 use crate::host::systemd::{is_running, last_output, until_booted};
 use crate::host::task::spawn_blocking;
@@ -21,11 +21,13 @@ pub struct UnitsFailure {
     pub detail: String,
     /// The end of the first one's log.
     pub output: String,
+    /// What is broken, as far as that is known.
+    pub breakage: Breakage,
 }
 
 impl UnitsFailure {
     fn unknown(why: impl std::fmt::Display) -> Self {
-        Self { detail: format!("can't check the units: {why}"), output: String::new() }
+        Self { detail: format!("can't check the units: {why}"), output: String::new(), breakage: Breakage::default() }
     }
 }
 
@@ -58,5 +60,6 @@ pub async fn check_units(folders: Folders, time: CheckTime, of_groups: Vec<Strin
     let problems: Vec<String> = broken.iter().take(MAX_NAMED).map(|(unit, what)| format!("{unit} {what}")).collect();
     let first = broken.keys().next().map_or("", String::as_str);
     let detail = format!("{}; see `journalctl -u {first}`", problems.join(", "));
-    Err(UnitsFailure { detail, output: last_output(first, LOG_LINES).await })
+    let breakage = Breakage { units: broken.keys().cloned().collect(), has_container: false };
+    Err(UnitsFailure { detail, output: last_output(first, LOG_LINES).await, breakage })
 }

@@ -3,6 +3,7 @@
 mod archives;
 mod cache;
 mod contents;
+mod copies;
 mod dead_sources;
 mod kernels;
 mod lists;
@@ -133,7 +134,9 @@ impl Apt {
         let scratch = shelf.scratch()?;
         let ended =
             run(tool("apt-get", ["-q", "download"]).args(pins.iter().map(Pin::to_string)).current_dir(&scratch))?;
-        for file in entries_of(&scratch)?.iter().filter(|_| ended.is_ok()) {
+        // apt renames a file with a wrong checksum, and gets the others although one is not offered.
+        let is_whole = |file: &&PathBuf| file.extension().is_some_and(|it| it == "deb") && self.is_intact(file);
+        for file in entries_of(&scratch)?.iter().filter(|file| ended.is_ok() || is_whole(file)) {
             shelf.keep(file, &name_on_shelf(file)?)?;
         }
         shelf.scratch()?;
@@ -393,21 +396,16 @@ impl Manager for Apt {
         }
     }
 
-    fn keep_installed(&self, pin: &Pin, installed: &Installed, shelf: &Shelf) -> Result<()> {
-        let names = self.file_names(pin);
-        let stem = format!("{}_", file_stem(pin));
-        let has_stem = |file: &&PathBuf| file.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&stem));
-        for file in entries_of(&self.archives)?.iter().filter(has_stem).filter(|file| self.is_intact(file)) {
-            if let Some(name) = Some(name_on_shelf(file)?).filter(|name| names.contains(name)) {
-                return shelf.keep(file, &name).map(drop);
-            }
-        }
-        self.fetch(std::slice::from_ref(pin), shelf)?;
-        if shelf.find(&names).is_some() {
-            return Ok(());
-        }
-        rebuild::rebuild(pin, &installed.0[&pin.name], shelf)
-            .map_err(|cause| Error::Failed(format!("apt can't download {pin}, and it can't be rebuilt: {cause}")))
+    fn keep_installed(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>> {
+        self.keep_copies(pins, installed, shelf)
+    }
+
+    fn can_rebuild(&self) -> bool {
+        true
+    }
+
+    fn needing_a_source(&self, pins: &[Pin]) -> Result<Vec<Pin>> {
+        self.with_changed_files(pins)
     }
 
     fn is_intact(&self, file: &Path) -> bool {
@@ -458,6 +456,8 @@ impl Apt {
             return restored;
         }
         let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:"]);
+        // It says nothing beside dpkg's own error.
+        let cause = cause.split(" E: Sub-process /usr/bin/dpkg returned").next().unwrap_or_default();
         let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };
         Err(Error::Failed(format!("apt can't install {}: {what}{cause}", listed(&request.install))))
     }

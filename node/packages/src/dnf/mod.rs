@@ -2,6 +2,7 @@
 
 mod architecture;
 mod contents;
+mod copies;
 mod dead_sources;
 mod generation;
 mod lists;
@@ -404,23 +405,16 @@ impl Manager for Dnf {
         if ended.is_ok() { Ok(()) } else { Err(refusal(request, &ended)) }
     }
 
-    fn keep_installed(&self, pin: &Pin, _: &Installed, shelf: &Shelf) -> Result<()> {
-        let header =
-            |query: &str, of: &OsStr| read(tool("rpm", [query, "--nosignature", "--qf", "%{SHA256HEADER}"]).arg(of));
-        let own_header = header("-q", specification(pin).as_ref())?;
-        let repositories = entries_of(Generation::installed().cache())?;
-        for folder in repositories.iter().map(|folder| folder.join("packages")) {
-            for name in self.file_names(pin) {
-                let file = folder.join(&name);
-                if self.is_intact(&file) && header("-qp", file.as_ref())? == own_header {
-                    return shelf.keep(&file, &name).map(drop);
-                }
-            }
-        }
-        self.fetch(dnf(["reinstall", "--setopt=obsoletes=False", &specification(pin)]), shelf)?;
-        let lost =
-            || Error::Failed(format!("no repository and no cache of dnf has the installed {}", specification(pin)));
-        shelf.find(&self.file_names(pin)).map(drop).ok_or_else(lost)
+    fn keep_installed(&self, pins: &[Pin], _: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>> {
+        self.keep_copies(pins, shelf)
+    }
+
+    fn can_rebuild(&self) -> bool {
+        false
+    }
+
+    fn needing_a_source(&self, pins: &[Pin]) -> Result<Vec<Pin>> {
+        Ok(pins.to_vec())
     }
 
     fn is_intact(&self, file: &Path) -> bool {

@@ -1,10 +1,11 @@
 //! Installs a prepared patch. Every running unit keeps running, unless a script stops it.
 
-use std::collections::BTreeSet;
-
+use super::blame::blamed_in;
+use super::kept::KeptPatches;
 use super::outcome::PatchPlan;
 use super::owed::Owed;
 use crate::error::Result;
+use crate::evidence::or_log;
 use crate::history::History;
 use crate::manager::Lock;
 use crate::plan::{Change, Plan};
@@ -22,7 +23,7 @@ impl Transactions {
     pub fn install_patch(&self, patch: &PatchPlan, units: &GuardedUnits, lock: &Lock) -> Result<()> {
         let records = &self.folders.records;
         let history = History::load(records)?;
-        self.folders.note_running_units(&patch.plan.occasion.rollout)?;
+        self.folders.note_running_units(patch.repairs.as_ref().unwrap_or(&patch.plan.occasion.rollout))?;
         self.folders.note_config_files(&patch.plan.occasion.rollout)?;
         self.folders.note_installation(patch)?;
         let installed = self.manager.installed()?;
@@ -35,16 +36,41 @@ impl Transactions {
         };
         let changes = patch.plan.changes.iter().filter(|change| !has_begun || !is_overtaken(change)).cloned().collect();
         let plan = Plan { changes, ..patch.plan.clone() };
+        let mut owed = Owed::load(records)?;
+        owed.revive(&patch.revived_units, &plan.occasion.rollout);
+        owed.store(records)?;
         if history.unfinished().is_some() || !plan.changes.iter().all(|change| installed.is_done(change)) {
             self.owe_restarts_to(&[&plan.shipped_units[..], &patch.restarted_units].concat())?;
+            if patch.withdrawn.is_none() {
+                let mut kept = KeptPatches::load_or_empty(&self.folders);
+                kept.note(patch, &history, &installed)?;
+                // CRASH: a half-installed patch can be taken back too.
+                kept.store(&self.folders)?;
+            }
             let outcome = self.install(&plan, &self.guard_for_patch(units)?, lock);
+            if outcome.is_err() {
+                or_log(self.note_blame(&plan), &self.folders);
+            }
             self.forget_doubts()?;
             outcome.and(self.folders.note_installation(patch))?;
         }
         self.start_owed_units()?;
         Owed::close_notes(records)?;
-        self.shelf.keep_only(&BTreeSet::new());
+        self.tidy_shelf(&[])?;
         self.folders.expect_no_ignored_stop(StopsAtRisk::OfAnyUnit)
+    }
+
+    /// Records whose script has failed. One that has failed because it was denied a stop is not at fault.
+    fn note_blame(&self, plan: &Plan) -> Result<()> {
+        let mut kept = KeptPatches::load(&self.folders)?;
+        let Some(patch) = kept.patches.iter_mut().find(|patch| patch.rollout == plan.occasion.rollout) else {
+            return Ok(());
+        };
+        if Notes::in_records(&self.folders.records).needed()?.is_empty() {
+            let log = std::fs::read(self.folders.log()).unwrap_or_default();
+            patch.blamed = blamed_in(&String::from_utf8_lossy(&log), &patch.changes, &self.manager.installed()?);
+        }
+        kept.store(&self.folders)
     }
 
     /// Of the units that no script may start, only those remain that were down before the patch.

@@ -8,33 +8,40 @@
 //! | `plan_patch(&PatchWish)` | A [`PatchPlan`], without a download |
 //! | `prepare_patch(&PatchWish)` | The same, downloaded. `Folders::prepared_patch()` reads it again. |
 //! | `lock(held)`, `is_current(&patch.plan)` | As for a service. Prepare again if the plan is not current. |
-//! | `install_patch(&PatchPlan, &GuardedUnits, &Lock)` | `()`. The running services are journalled, and no script restarts one. The downloads are removed. |
+//! | `install_patch(&PatchPlan, &GuardedUnits, &Lock)` | `()`. The running services are journalled, and no script restarts one. Only the way back stays on the shelf. |
 //! | `restart_after_patch(&RestartRules)` | The restarted units. Call it while the drained units are stopped. |
 //! | `check_patch(&RestartRules)` | A [`PatchCheck`]. It changes nothing. |
 //! | `Folders::begin_unit_soak`, `check_running_units` | A [`UnitVerdict`] on the services that ran before. |
 //! | `discard_patch()` | `()`. Removes the downloads of a patch that will not be installed. |
 //!
-//! A patch upgrades and adds packages, and keeps no way back. It removes only obsolete packages and old kernels.
+//! A patch upgrades and adds packages. It removes only obsolete packages and old kernels. A wish with a [`RollbackWish`] takes
+//! one of the last two patches back, through the same calls.
 
 mod basis;
+mod blame;
 mod boot_loader;
 mod config_files;
+mod copies;
 mod coverage;
 mod installation;
+mod kept;
 mod kernels;
 mod notes;
 mod old_kernels;
+mod one_way;
 mod outcome;
 mod owed;
 mod pending;
 mod planning;
 mod restarts;
+mod rollback;
 mod running;
 mod scan_basis;
 mod selection;
 mod snaps;
 mod updater_block;
 mod updaters;
+mod usage;
 mod warnings;
 mod wish;
 
@@ -48,5 +55,6 @@ pub(crate) use running::{RunningServices, SOAK, STABLE_AFTER};
 pub use scan_basis::{Obstacle, ScanBasis, ScanContext, scan_context};
 pub use updater_block::UpdaterBlock;
 pub use updaters::Updater;
+pub use usage::Breakage;
 pub use warnings::{Matter, Warning};
-pub use wish::{Adopted, PatchWish, RestartRules};
+pub use wish::{Adopted, PatchWish, RestartRules, RollbackWish};

@@ -1,10 +1,11 @@
 //! What a patch tells its caller.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::usage::Usage;
 use super::warnings::Warning;
 use crate::plan::Plan;
 
@@ -40,6 +41,14 @@ pub struct PatchPlan {
     pub has_fresh_lists: bool,
     /// The message of each source that this refresh could not read.
     pub dead_sources: Vec<String>,
+    /// Present in a rollback: the packages that it takes back for their own sake. Others only follow those.
+    pub withdrawn: Option<BTreeSet<String>>,
+    /// As in [`PatchWish`](super::PatchWish).
+    pub repairs: Option<String>,
+    /// The units that this earlier patch has left dead.
+    pub(crate) revived_units: Vec<String>,
+    /// Known after the download.
+    pub(crate) usage: Usage,
 }
 
 /// Whether an update fixes a vulnerability.
@@ -97,6 +106,18 @@ pub enum Omission {
     DeadSource,
     /// It belongs to a service that must not restart now.
     PutOff,
+    /// No rollback takes it back, because it is a part of this, such as `libc`.
+    NeverGoesBack(String),
+    /// Somebody has changed it since the patch, to this state.
+    ChangedSince(String),
+    /// It has its earlier version.
+    AlreadyBack,
+    /// The machine has no copy of an earlier version of its source, and no source offers that.
+    NoCopy,
+    /// Its earlier version is of another series.
+    OtherSeries,
+    /// It has the unit or a program of a database.
+    OfDatabase,
 }
 
 /// Why a machine needs a reboot.
@@ -148,6 +169,12 @@ impl PatchPlan {
         self.left_out.iter().any(|update| update.reason == Omission::NotOffered)
     }
 
+    /// Whether it is a rollback that takes the package back for its own sake.
+    #[must_use]
+    pub fn withdraws(&self, name: &str) -> bool {
+        self.withdrawn.as_ref().is_some_and(|names| names.contains(name))
+    }
+
     /// Whether there is nothing to install or restart. A reboot may be due all the same.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -169,6 +196,12 @@ impl fmt::Display for Omission {
             Self::Suspect => f.write_str("suspect"),
             Self::DeadSource => f.write_str("affected by a dead source"),
             Self::PutOff => f.write_str("its service must not restart now"),
+            Self::NeverGoesBack(what) => write!(f, "part of {what}"),
+            Self::ChangedSince(state) => write!(f, "changed since: {state}"),
+            Self::AlreadyBack => f.write_str("back already"),
+            Self::NoCopy => f.write_str("without a copy"),
+            Self::OtherSeries => f.write_str("of another series"),
+            Self::OfDatabase => f.write_str("part of a database"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

@@ -87,6 +87,13 @@ impl Owed {
         }
     }
 
+    /// Owes these dead units a start, as if `rollout` had tried it already.
+    pub(super) fn revive(&mut self, units: &[String], rollout: &str) {
+        for unit in units {
+            self.units.insert(unit.clone(), Debt { tried_by: Some(rollout.to_owned()), ..Debt::default() });
+        }
+    }
+
     /// Notes the present invocations as those that must end.
     pub(super) fn fix_invocations(&mut self, units: &Units) {
         for (unit, debt) in &mut self.units {

@@ -14,6 +14,7 @@ use super::selection::{Selection, Selector};
 use super::warnings::{Matter, Warning, warnings_for};
 use super::wish::{PatchWish, RestartRules};
 use crate::error::{Error, Result, retry_while_busy};
+use crate::evidence::Baseline;
 use crate::history::History;
 use crate::known_sources::note_dead_source;
 use crate::manager::Installed;
@@ -45,27 +46,39 @@ impl Transactions {
     /// [`Error::Busy`] if another program has used the package manager for 45 seconds.
     pub fn plan_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
         Patterns::new(&wish.exclude).and(Patterns::new(&wish.no_restart))?;
+        if wish.rollback.is_some() {
+            return retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, None));
+        }
+        self.make_room()?;
         let dead_sources = if wish.keeps_lists { None } else { Some(self.refresh_for(wish)?) };
-        let patch = retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))?;
+        let mut patch = retry_while_busy(PLAN_PATIENCE, || self.make_patch(wish, dead_sources.as_deref()))?;
         note_obstacles(&self.folders, &patch.left_out);
+        // Only a person reads a plan before its download.
+        if wish.occasion.rollout.is_empty() && !wish.skips_dead_sources {
+            patch.warnings.extend(self.foresee_missing_copies(&patch.plan.changes).unwrap_or_default());
+        }
         Ok(patch)
     }
 
-    /// Plans, downloads the new packages, and stores the plan for [`Self::install_patch`].
+    /// Plans, downloads the new packages, keeps those that they replace, and stores the plan for [`Self::install_patch`].
     ///
     /// # Errors
     /// As for [`Self::plan_patch`], or a download has failed.
     pub fn prepare_patch(&self, wish: &PatchWish) -> Result<PatchPlan> {
         let mut patch = self.plan_patch(wish)?;
         let new: Vec<Pin> = patch.plan.changes.iter().filter_map(Change::new_pin).collect();
-        self.shelf.keep_only(&new.iter().flat_map(|pin| self.manager.file_names(pin)).collect());
+        self.tidy_shelf(&patch.plan.changes)?;
         let request = Request { install: new.clone(), remove: Vec::new() };
-        retry_while_busy(PLAN_PATIENCE, || self.download_missing(&new, &request))?;
+        let download = || retry_while_busy(PLAN_PATIENCE, || self.download_missing(&new, &request));
+        self.with_room(&patch.plan.changes, download)?;
         self.note_downloads(&mut patch.plan, &new, &[])?;
         let protected = Protected { spared: wish.no_restart.clone(), of_groups: wish.units_of_groups.clone() };
         self.read_scripts(&mut patch.plan, &protected)?;
         if patch.plan.unguarded_units.is_some() {
             self.foresee_restarts(&mut patch, wish, &self.manager.installed()?)?;
+        }
+        if wish.rollback.is_none() {
+            self.keep_copies(&mut patch, self.earlier_plan_for(wish).as_ref())?;
         }
         store_json(&self.folders.records.join(PLAN_FILE), &patch.plan)?;
         store_json(&self.folders.records.join(PATCH_FILE), &patch)?;
@@ -80,8 +93,13 @@ impl Transactions {
         if History::load(&self.folders.records)?.unfinished().is_some() {
             return Ok(());
         }
-        self.shelf.keep_only(&BTreeSet::new());
+        self.tidy_shelf(&[])?;
         [PATCH_FILE, PLAN_FILE].into_iter().try_for_each(|file| remove_file(&self.folders.records.join(file)))
+    }
+
+    /// The new plan replaces one that is damaged.
+    fn earlier_plan_for(&self, wish: &PatchWish) -> Option<PatchPlan> {
+        self.folders.prepared_patch().unwrap_or_default().filter(|earlier| earlier.plan.occasion == wish.occasion)
     }
 
     /// Refreshes the lists, and returns the message of each source that the patch does without.
@@ -110,14 +128,17 @@ impl Transactions {
             let lock = self.manager.lock(None)?;
             let own: Vec<String> = begun.iter().map(|change| change.name.clone()).collect();
             self.manager.check_whole(&self.manager.installed()?, &own, &lock)?;
-            self.manager.installed()?
+            let installed = self.manager.installed()?;
+            if let Some(entry) = history.unfinished() {
+                Baseline::record_finished_by_hand(&self.folders, entry, &installed);
+            }
+            installed
         };
         let kernels = Kernels::load(&self.folders.records)?;
         let kept_kernels = kernels.note_running(&self.folders.records)?;
         // ORDER: before the choice, so that a change during it counts for the next plan.
         let basis = basis_of(wish, self.manager.state_paths()?)?;
-        // The new plan replaces one that is damaged.
-        let earlier = self.folders.prepared_patch().unwrap_or_default().filter(|it| it.plan.occasion == wish.occasion);
+        let earlier = self.earlier_plan_for(wish);
         let has_fresh_lists = !wish.keeps_lists || earlier.as_ref().is_some_and(|earlier| earlier.has_fresh_lists);
         let earlier_dead = earlier.as_ref().map(|earlier| earlier.dead_sources.as_slice()).unwrap_or_default();
         let has_same_sources = dead_sources.is_none_or(|dead| dead == earlier_dead);
@@ -126,18 +147,34 @@ impl Transactions {
         // Which kernels are old also depends on the boot loader and on apt's marks.
         let is_settled =
             begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels && has_same_sources;
-        let (Selection { changes, left_out, kept_kernels }, urgencies) = match earlier {
-            Some(earlier) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => (
+        let mut withdrawn = earlier.as_ref().and_then(|earlier| earlier.withdrawn.clone());
+        let (Selection { changes, left_out, kept_kernels }, urgencies) = match (earlier, &wish.rollback) {
+            (Some(earlier), _) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => (
                 Selection { changes: earlier.plan.changes, left_out: earlier.left_out, ..Selection::default() },
                 earlier.urgencies,
             ),
-            earlier => {
+            (_, Some(rollback)) => {
+                let way_back = self.choose_way_back(wish, rollback, installed, &history, withdrawn.as_ref())?;
+                withdrawn = Some(way_back.withdrawn);
+                (way_back.selection, BTreeMap::new())
+            }
+            (earlier, None) => {
                 self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels, &dead_sources)?
             }
         };
         let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
-        let mut patch =
-            PatchPlan { plan, urgencies, left_out, basis, has_fresh_lists, dead_sources, ..PatchPlan::default() };
+        let mut patch = PatchPlan {
+            plan,
+            urgencies,
+            left_out,
+            basis,
+            has_fresh_lists,
+            dead_sources,
+            withdrawn,
+            repairs: wish.repairs.clone(),
+            revived_units: wish.repairs.as_ref().map_or(Ok(Vec::new()), |it| self.folders.units_broken_by(it))?,
+            ..PatchPlan::default()
+        };
         self.foresee_reboot(&mut patch, kernels, &advice_on_full_boot(wish, &kept_kernels))?;
         patch.warnings =
             kept_kernels.into_iter().map(|subject| Warning { subject, matter: Matter::KeptKernel }).collect();
@@ -293,7 +330,8 @@ impl Transactions {
         let stale = processes.stale(Some(self.manager()))?;
         let users = users.with(&stale);
         let rules = RestartRules { no_restart: wish.no_restart.clone(), ..RestartRules::default() };
-        let owed = Owed::load(&self.folders.records)?;
+        let mut owed = Owed::load(&self.folders.records)?;
+        owed.revive(&patch.revived_units, &wish.occasion.rollout);
         let needs = Needs::find(owed, Some(&wish.occasion.rollout), &users.by_unit, &plan.shipped_units, &rules)?;
         let reach: BTreeSet<&str> = needs.restarted.iter().flat_map(|unit| needs.units.reach_of(unit)).collect();
         let stale_units: BTreeSet<&String> = stale.by_unit.keys().chain(needs.owed.units.keys()).collect();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
+use super::owed::Owed;
 use crate::error::Result;
 use crate::processes::own_unit;
 use crate::store::{load_json, store_json, text_of};
@@ -100,7 +101,7 @@ fn monotonic_now() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-fn boot_id() -> Result<String> {
+pub(super) fn boot_id() -> Result<String> {
     Ok(text_of("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
 
@@ -151,6 +152,25 @@ impl Folders {
     #[must_use]
     pub fn has_running_units_of(&self, rollout: &str) -> bool {
         self.running_journal().map_or(true, |journal| journal.is_some_and(|journal| journal.rollout == rollout))
+    }
+
+    /// The boot in which the last patch has begun, if the machine has rebooted since.
+    pub(super) fn boot_ended_by_patch(&self) -> Result<Option<String>> {
+        let present = boot_id()?;
+        Ok(self.running_journal()?.map(|journal| journal.boot).filter(|boot| *boot != present))
+    }
+
+    /// The units that ran before `rollout`, and that have crashed since or have not come back from their restart.
+    pub(super) fn units_broken_by(&self, rollout: &str) -> Result<Vec<String>> {
+        let mut names: Vec<String> = self.journal_of(rollout)?.units.into_keys().collect();
+        let units = Units::load_alone(&names)?;
+        let owed = Owed::load(&self.records)?;
+        names.retain(|unit| match units.get(unit, "SubState") {
+            "failed" | "auto-restart" => true,
+            "dead" => owed.units.get(unit).is_some_and(|debt| debt.tried_by.is_some() && !debt.has_come_back),
+            _ => false,
+        });
+        Ok(names)
     }
 
     fn journal_of(&self, rollout: &str) -> Result<Journal> {

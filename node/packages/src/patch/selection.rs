@@ -354,7 +354,7 @@ impl Selector<'_> {
 }
 
 /// apt calls a foreign package `NAME:ARCHITECTURE`, and dnf `NAME.ARCHITECTURE`.
-fn without_architecture(name: &str) -> &str {
+pub(super) fn without_architecture(name: &str) -> &str {
     name.split_once(':').map_or_else(|| crate::dnf::split_name(name).0, |(short, _)| short)
 }
 

@@ -8,13 +8,14 @@ use super::outcome::PatchPlan;
 use super::running::RunningServices;
 use crate::error::Result;
 use crate::needrestart;
+use crate::plan::Pin;
 use crate::units::Units;
 use crate::updates::NewerRelease;
 
 /// A warning about one unit, a kernel, or the machine's release.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Warning {
-    /// The unit's real name, the newer release, or what keeps the kernel.
+    /// The unit's real name, the newer release, what keeps the kernel, or the version without a copy.
     pub subject: String,
     /// What is the matter with it.
     pub matter: Matter,
@@ -36,6 +37,8 @@ pub enum Matter {
     UnknownRelease,
     /// An old kernel can't be removed.
     KeptKernel,
+    /// The machine has no copy of a version that the patch replaces.
+    NoCopy,
 }
 
 /// `units` knows those that the changed packages ship.
@@ -48,6 +51,12 @@ pub(super) fn warnings_for(patch: &PatchPlan, units: &Units) -> Result<Vec<Warni
         .chain(overridden.into_iter().map(about(Matter::SparedByNeedrestart)))
         .chain(RunningServices::find()?.not_enabled.iter().map(about(Matter::NotEnabled)))
         .collect())
+}
+
+impl Warning {
+    pub(super) fn of_missing_copy(pin: &Pin, cause: &str) -> Self {
+        Self { subject: format!("{} {}: {cause}", pin.name, pin.version), matter: Matter::NoCopy }
+    }
 }
 
 impl From<NewerRelease> for Warning {
@@ -72,6 +81,7 @@ impl fmt::Display for Warning {
                 "needrestart's config spares {unit}, but the patch restarts it; to spare it, add it to no_restart in \
                  the agent's config"
             ),
+            Matter::NoCopy => write!(f, "a rollback has no copy of {}", self.subject),
             Matter::KeptKernel => write!(f, "an old kernel stays, because {}", self.subject),
             Matter::NewerRelease => write!(
                 f,

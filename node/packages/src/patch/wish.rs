@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::usage::Breakage;
 use crate::history::Occasion;
 use crate::plan::Pin;
 
@@ -37,8 +38,27 @@ pub struct PatchWish {
     pub takes_unlisted: bool,
     /// The versions that are never installed.
     pub suspects: Vec<Pin>,
+    /// Take a patch back, and install no update.
+    pub rollback: Option<RollbackWish>,
+    /// The patch that has broken the machine. What ran before that must run again.
+    pub repairs: Option<String>,
     /// The rollout that asks. Its `release` may be empty.
     pub occasion: Occasion,
+}
+
+/// What a rollback takes back.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollbackWish {
+    /// The patch.
+    pub patch: String,
+    /// Shell patterns of its packages or their sources. None stands for all.
+    pub packages: Vec<String>,
+    /// A schedule asks. It keeps databases and other series.
+    pub is_automatic: bool,
+    /// Only what a failed script or the `breakage` names, if they name anything.
+    pub follows_evidence: bool,
+    /// What is broken now.
+    pub breakage: Breakage,
 }
 
 /// A package that a group pins.

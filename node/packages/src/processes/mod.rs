@@ -222,6 +222,22 @@ impl Processes {
         Ok(self.users(|it| it.mapped.iter().any(is_among_them) || files.iter().any(|file| it.may_have_loaded(file))))
     }
 
+    /// The units with a process that has loaded one of these files, or that runs it as a script.
+    pub fn units_using(&self, files: &[String]) -> Vec<String> {
+        let paths: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
+        let runs_one = |process: &Process| {
+            let line = fs::read(format!("/proc/{}/cmdline", process.pid)).unwrap_or_default();
+            let line = String::from_utf8_lossy(&line);
+            line.split('\0').any(|word| paths.contains(without_usr(word)) && std::path::Path::new(word).is_file())
+        };
+        let is_user = |process: &Process| {
+            process.mapped.iter().any(|file| paths.contains(without_usr(&file.path)))
+                || files.iter().any(|file| process.may_have_loaded(file))
+                || runs_one(process)
+        };
+        self.users(|process| process.unit.is_some() && is_user(process)).by_unit.into_keys().collect()
+    }
+
     /// Those that use a file which a package has replaced. Without a manager, only the system's folders count.
     pub fn stale(&self, manager: Option<&dyn Manager>) -> Result<Users> {
         Ok(self.users_among(&self.replaced_files(manager)?))

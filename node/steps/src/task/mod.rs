@@ -36,13 +36,13 @@ pub use action::TaskAction;
 pub use journal::{OwedRestart, Progress, TaskEvent, TaskJournal, TaskRecord};
 pub use kills::TaskKills;
 pub use order::{
-    Job, JobKind, KeepGoing, PatchJob, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder, TaskTurn,
-    VersionSet,
+    Job, JobKind, KeepGoing, PatchJob, PatchRollback, PatchRules, RebootRule, RunJob, TaskId, TaskLane, TaskOrder,
+    TaskTurn, VersionSet,
 };
 pub use plan::{LeftOutPackage, PatchChange, PatchPlan, Warnings};
 pub use report::{TaskFailure, TaskFault, TaskNews, TaskOutcome, TaskReport, TaskSupport};
 use rollcall_ident::{BootId, Fence, Revision};
-pub use units::UnitCheck;
+pub use units::{UnitAnswer, UnitCheck};
 
 /// Everything that decides what the node does for its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -63,7 +63,7 @@ pub struct Tasks {
     /// The results of `Plan` that the cluster still wants.
     plans: Vec<(TaskId, Result<PatchPlan, TaskFailure>)>,
     /// The same for the checks of units.
-    unit_answers: Vec<(UnitCheck, Result<(), TaskFailure>)>,
+    unit_answers: Vec<(UnitCheck, UnitAnswer)>,
 }
 
 impl Tasks {

@@ -23,6 +23,8 @@ pub struct TaskOrder {
     pub checks_units: bool,
     /// The open request for such a check, in the turn or after it.
     pub unit_request: Option<Revision>,
+    /// The answer says which of these names and versions are not installed.
+    pub asked_versions: Vec<(String, String)>,
 }
 
 /// One try of a node's step in a task.
@@ -112,6 +114,23 @@ pub struct PatchRules {
     pub leaves_out_phased: bool,
     /// Present with `--keep-going`.
     pub keep_going: Option<KeepGoing>,
+    /// Take a patch back, and install no update.
+    pub rollback: Option<PatchRollback>,
+    /// The earlier patch that has broken the machine. What it served before that must be back.
+    pub repairs: Option<RolloutId>,
+}
+
+/// What a rollback of a patch takes back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PatchRollback {
+    /// The patch.
+    pub patch: RolloutId,
+    /// Shell patterns of its packages. None stands for all.
+    pub packages: Vec<String>,
+    /// A schedule asks.
+    pub is_automatic: bool,
+    /// Only what a failed script or a broken service names, if they name anything.
+    pub follows_evidence: bool,
 }
 
 /// The patch goes on without a source that it can't refresh, and without a reboot that is blocked.
@@ -135,6 +154,8 @@ pub enum RebootRule {
     Never,
     /// In each patch.
     Always,
+    /// The machine has broken after a reboot, and only another one shows that it starts well.
+    Again,
 }
 
 /// The versions that a patch installs on one platform.
@@ -166,8 +187,22 @@ pub struct RunJob {
 }
 
 impl TaskOrder {
+    /// The patch under which the node notes what it serves.
+    #[must_use]
+    pub fn noted_patch(&self) -> RolloutId {
+        if let Job::Patch(job) = &self.job { job.rules.repairs.unwrap_or(self.id.rollout) } else { self.id.rollout }
+    }
+
     pub(super) fn lacks_plan(&self) -> bool {
         self.wants_plan && self.turn.is_none() && self.job.kind() == JobKind::Patch
+    }
+}
+
+impl RebootRule {
+    /// Whether the machine reboots although none is due.
+    #[must_use]
+    pub fn is_forced(self) -> bool {
+        matches!(self, Self::Always | Self::Again)
     }
 }
 

@@ -71,7 +71,7 @@ pub struct PatchChange {
     pub from: String,
     /// The new version, or empty for a removal.
     pub to: String,
-    /// `security`, `other` or `unclassified`.
+    /// `security`, `other` or `unclassified`. In a rollback, `suspect` or `dependent`.
     pub class: String,
 }
 
@@ -107,6 +107,7 @@ impl PatchPlan {
             RebootRule::IfNeeded => (cause.unwrap_or_default(), String::new()),
             RebootRule::Never => (String::new(), cause.unwrap_or_default()),
             RebootRule::Always => (cause.unwrap_or_else(|| "--reboot always".to_owned()), String::new()),
+            RebootRule::Again => (cause.unwrap_or_else(|| "it has broken after a reboot".to_owned()), String::new()),
         };
         Self { reboot, reboot_left_out, ..self }
     }

@@ -3,7 +3,7 @@
 use bincode::{Decode, Encode};
 use rollcall_ident::{BootId, Fence, GroupName, Revision};
 
-use super::{PatchPlan, Progress, TaskId, TaskLane, TaskOrder, Tasks};
+use super::{PatchPlan, Progress, TaskId, TaskLane, TaskOrder, Tasks, UnitAnswer, Warnings};
 use crate::Stage;
 
 /// Whether and how the node takes part in tasks.
@@ -48,7 +48,7 @@ pub enum TaskNews {
     /// The job is over, or a patch can't be prepared.
     Ended(TaskOutcome),
     /// The answer to this request to check the units.
-    UnitsChecked(Revision, Result<(), TaskFailure>),
+    UnitsChecked(Revision, UnitAnswer),
     /// What the job waits for on the machine. It is empty when that wait has ended.
     Waits(String),
 }
@@ -75,6 +75,8 @@ pub struct TaskFailure {
     pub output: String,
     /// That of a run's command.
     pub exit_code: Option<i32>,
+    /// The changed packages from the sources whose scripts have failed. The journal does not store them.
+    pub blamed_packages: Warnings,
 }
 
 /// Why a step of a patch or a run has failed. Apply the remedy, and then retry or skip the machine.
@@ -115,7 +117,13 @@ impl TaskFailure {
     /// A failure without output and exit code.
     #[must_use]
     pub fn new(fault: TaskFault, detail: impl Into<String>) -> Self {
-        Self { fault, detail: detail.into(), output: String::new(), exit_code: None }
+        Self {
+            fault,
+            detail: detail.into(),
+            output: String::new(),
+            exit_code: None,
+            blamed_packages: Warnings::default(),
+        }
     }
 
     /// The failure of a command whose exit code was never stored.

@@ -16,6 +16,9 @@ pub struct UnitCheck {
     pub is_in_turn: bool,
 }
 
+/// If the units pass: the packages that are not installed in the versions that the order asks about.
+pub type UnitAnswer = Result<Vec<String>, TaskFailure>;
+
 impl TaskOrder {
     pub(super) fn unit_check(&self) -> Option<UnitCheck> {
         self.unit_request.map(|request| UnitCheck { id: self.id, request, is_in_turn: self.turn.is_some() })
@@ -30,7 +33,7 @@ impl Tasks {
     }
 
     /// Keeps the answer until the orders withdraw its request.
-    pub fn note_unit_check(&mut self, check: UnitCheck, result: Result<(), TaskFailure>) {
+    pub fn note_unit_check(&mut self, check: UnitCheck, result: UnitAnswer) {
         if self.due_unit_check() == Some(check) {
             self.unit_answers.push((check, result));
         }

@@ -71,6 +71,7 @@ impl Node {
             turn,
             checks_units: false,
             unit_request: None,
+            asked_versions: Vec::new(),
         };
         self.sequence.tasks.receive(vec![order], Revision(100));
     }
@@ -301,6 +302,7 @@ fn commands_without_a_turn_neither_overtake_a_turn_or_each_other_nor_are_overtak
         turn: Some(turn(fence, Stage::Act)),
         checks_units: false,
         unit_request: None,
+        asked_versions: Vec::new(),
     };
     let orders = vec![order(earlier, run_now(), 5), order(later, run_now(), 9), order(ID, run(), 7)];
     node.sequence.tasks.receive(orders, Revision(100));

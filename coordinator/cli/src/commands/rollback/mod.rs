@@ -1,38 +1,57 @@
-//! `rollcall rollback`: takes back a group's latest update.
+//! `rollcall rollback`: takes back a group's latest update. `task::rollback` takes back a patch.
 
 mod before_level_8;
 mod view;
 
 use std::io::IsTerminal as _;
 
+use rollcall_ident::RolloutId;
 use rollcall_proto::v1;
 
 use self::view::RollbackView;
 use crate::commands::rollout::start::{UndoArgs, show_way_back, undo};
 use crate::commands::rollout::verb::Verb;
+use crate::commands::task;
+use crate::commands::task::rollback::PatchRollbackArgs;
 use crate::display::output::View as _;
 use crate::display::view::{At, RolloutView};
-use crate::flows::guided::confirm;
+use crate::flows::guided::{ConsentArgs, Roll, confirm};
 use crate::input::args::Format;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::client::rollouts;
+use crate::remote::client::{groups, rollouts};
 
 /// The arguments of `rollback`.
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("group", |arg| arg.value_name("GROUP|ID").help("A group, or the id of a patch; a group with that name wins")))]
 pub struct RollbackArgs {
     #[command(flatten)]
     undo: UndoArgs,
     /// Show what would happen, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask; without a terminal it never asks
+    /// Do not ask; without a terminal, a patch needs this and a group does not
     #[arg(long, short)]
     yes: bool,
+    #[command(flatten)]
+    of_patch: PatchRollbackArgs,
 }
 
 /// Runs the command.
 pub async fn run(args: RollbackArgs, app: &App) -> Outcome {
+    if let Some(patch) = named_patch(&args.undo, app).await? {
+        if args.undo.to_revision.is_some() {
+            return Err(Failure::Usage(format!("--to-revision is for a group, and {patch} is none")));
+        }
+        let roll = Roll::new(ConsentArgs::new(args.dry_run, args.yes), args.of_patch.no_watch, args.undo.write);
+        return task::rollback::run(patch, args.of_patch, &roll, app).await;
+    }
+    if args.of_patch.are_given() {
+        let group = &args.undo.group;
+        return Err(Failure::Usage(format!(
+            "--nodes, --label, --package and --parallel are for a patch, and {group} names a group"
+        )));
+    }
     let request = v1::PlanRollbackRequest {
         group: args.undo.group.to_string(),
         to_rollout_id: args.undo.to_revision.map(|to| to.0.to_string()).unwrap_or_default(),
@@ -44,11 +63,10 @@ pub async fn run(args: RollbackArgs, app: &App) -> Outcome {
         Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) || failure.is_refusal("level_too_low") => {
             return before_level_8::run(args, app).await;
         }
-        // A repeated request gets its first answer, and `undo` explains a rollout's id in the place of a group.
+        // A repeated request gets its first answer.
         Err(Failure::Refused { .. }) if args.undo.write.request_id.is_some() && !args.dry_run => {
             return start(args.undo, String::new(), app).await;
         }
-        Err(failure) if failure.is_refusal("unknown_group") && !args.dry_run => return undo(args.undo, app).await,
         Err(failure) => return Err(failure),
     };
     if !args.is_agreed(&plan, app)? {
@@ -57,6 +75,20 @@ pub async fn run(args: RollbackArgs, app: &App) -> Outcome {
     // A request with an id must be the same when it is repeated.
     let update = plan.rollout_id.filter(|_| args.undo.write.request_id.is_none());
     start(args.undo, update.unwrap_or_default(), app).await
+}
+
+/// The id that the command line has in the place of a group, unless a group has that name.
+async fn named_patch(args: &UndoArgs, app: &App) -> Result<Option<RolloutId>, Failure> {
+    let name = args.group.as_str().strip_suffix(".default");
+    let Some(id) = name.filter(|name| name.starts_with('r')).and_then(|name| name.parse().ok()) else {
+        return Ok(None);
+    };
+    let request = v1::GetGroupRequest { name: args.group.to_string(), ..Default::default() };
+    match app.client.call(request, async |channel, request| groups(channel).get(request).await).await {
+        Ok(_) => Ok(None),
+        Err(failure) if failure.is_refusal("unknown_group") => Ok(Some(id)),
+        Err(failure) => Err(failure),
+    }
 }
 
 impl RollbackArgs {

@@ -127,7 +127,7 @@ pub async fn undo(args: UndoArgs, app: &App) -> Outcome {
     let response = call.await.map_err(|failure| match id {
         Some(id) if failure.is_refusal("unknown_group") => Failure::Failed(format!(
             "`rollout undo` takes a group, and {id} is a rollout; `rollcall rollout status {id}` names its group. \
-             A patch or a run has no way back"
+             `rollcall rollback {id}` takes a patch back"
         )),
         _ => failure,
     })?;

@@ -1,7 +1,8 @@
-//! `rollcall patch`, `run` and `node drain`. Each plans a task, shows the plan, asks, starts it and watches it.
+//! `rollcall patch`, `run`, `node drain` and the `rollback` of a patch. Each plans a task, shows the plan, asks, starts it and watches it.
 
 pub mod drain;
 pub mod patch;
+pub mod rollback;
 mod rules;
 pub mod run;
 mod script;

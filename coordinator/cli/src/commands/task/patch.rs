@@ -29,8 +29,8 @@ Examples:
   rollcall patch --like r412 --min-age 24h --label env=prod
 
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`.
-A patch has no way back. The exit code is 0 if it succeeds or nothing is pending, and 1 if it
-pauses, or if a machine is not updated, is offline or has an older agent. Ctrl-C ends only the
+`rollcall rollback ID` takes it back. The exit code is 0 if it succeeds or nothing is pending, and 1
+if it pauses, or if a machine is not updated, is offline or has an older agent. Ctrl-C ends only the
 watching.
 
 A machine is in one patch at a time, so a plain patch does not start beside a paused one. A patch
@@ -182,7 +182,9 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
         .map(|(machine, why)| (machine.node_name.as_str(), format!("not updated, unless this ends in time: {why}")));
     blocks.push(machine_lines(page, reasons).join("\n"));
     if has_work {
-        let warning = "A patch has no way back: Rollcall does not downgrade these packages.".to_owned();
+        let warning =
+            "`rollcall rollback` can take this back, except kernels, libc and other parts of the base system."
+                .to_owned();
         let subject = if task.survey.keeps_going { "The turn of a member" } else { "It" };
         let sentences: Vec<_> = approval_line(page, &task.machines, subject).into_iter().chain([warning]).collect();
         blocks.push(wrap(&sentences.join("\n"), page.width).join("\n"));

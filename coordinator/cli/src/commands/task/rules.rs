@@ -59,6 +59,7 @@ impl RuleArgs {
             no_restart: self.no_restart.clone(),
             remove_old_kernels,
             accept: Vec::new(),
+            on_failure: String::new(),
             ungrouped_parallel: self.ungrouped_parallel.unwrap_or(0),
         };
         v1::PatchJob {

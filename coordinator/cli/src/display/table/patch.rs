@@ -37,9 +37,9 @@ fn plan_rows(page: &Page, plan: &PatchPlanView, services: &[String]) -> [(&'stat
     };
     let warnings = plan.warnings.iter().map(|text| escape_controls(text));
     [
-        ("installs", change_lines(page, plan)),
+        (if is_rollback(plan) { "takes back" } else { "installs" }, change_lines(page, plan)),
         ("removes", list(&Vec::from_iter(plan.removed.iter().map(|package| package.name.clone())))),
-        ("not updated", left_out_lines(page, plan)),
+        (if is_rollback(plan) { "leaves" } else { "not updated" }, left_out_lines(page, plan)),
         ("unknown", Vec::from_iter(plan.dead_sources.iter().map(|source| escape_controls(source))).join("\n")),
         ("services", Vec::from_iter(services.iter().map(|line| escape_controls(line))).join("\n")),
         ("restarts", list(&plan.restarted_units)),
@@ -49,6 +49,18 @@ fn plan_rows(page: &Page, plan: &PatchPlanView, services: &[String]) -> [(&'stat
     ]
 }
 
+fn left_out_text(plan: &PatchPlanView) -> Option<String> {
+    let count = plan.left_out_count() - plan.left_out.iter().filter(|it| it.reason == "already_back").count();
+    let (noun, verdict) = if is_rollback(plan) { ("package", "not taken back") } else { ("update", "not installed") };
+    (count > 0).then(|| format!("{} {verdict}", counted(count, noun)))
+}
+
+fn is_rollback(plan: &PatchPlanView) -> bool {
+    let reasons = ["one_way", "changed_since", "already_back", "no_copy", "other_series", "database"];
+    plan.changes.iter().any(|change| matches!(change.class.as_str(), "suspect" | "dependent"))
+        || plan.left_out.iter().any(|package| reasons.contains(&package.reason.as_str()))
+}
+
 /// The count, and then the packages with the security updates first.
 fn change_lines(page: &Page, plan: &PatchPlanView) -> String {
     if plan.change_count() == 0 {
@@ -56,6 +68,7 @@ fn change_lines(page: &Page, plan: &PatchPlanView) -> String {
     }
     let of_class = |class: &str| plan.changes.iter().filter(|change| change.class == class).count();
     let mut lines = vec![match plan.more_changes {
+        _ if is_rollback(plan) => counted(plan.change_count(), "package"),
         0 => updates_text(plan.change_count(), of_class("security"), of_class("unclassified")),
         _ => counted(plan.change_count(), "update"),
     }];
@@ -72,7 +85,14 @@ fn change_lines(page: &Page, plan: &PatchPlanView) -> String {
 }
 
 fn change_text(PatchChangeView { name, from, to, class }: &PatchChangeView) -> String {
-    let class = if class == "other" { String::new() } else { format!(" ({class})") };
+    let class = match class.as_str() {
+        "other" | "suspect" => String::new(),
+        "dependent" if from.as_ref() == Some(to) => {
+            return format!("{name} {to} stays, and its installation is finished");
+        }
+        "dependent" => " (needs one of the others)".to_owned(),
+        class => format!(" ({class})"),
+    };
     match from {
         Some(from) => format!("{name} {from} → {to}{class}"),
         None => format!("{name} {to}, new{class}"),
@@ -94,6 +114,14 @@ fn left_out_reason(package: &LeftOutView) -> String {
             return format!("adopted; `rollcall upgrade {group}` moves adopted packages");
         }
         "not_security" if package.is_unclassified() => return "not known to be a security update".to_owned(),
+        "one_way" => {
+            return format!("part of {}, which never goes back", package.detail.as_deref().unwrap_or_default());
+        }
+        "changed_since" => "somebody has changed it since",
+        "already_back" => "has its earlier version already",
+        "no_copy" => "the machine has no copy of the earlier version, and no source offers it",
+        "other_series" => "a schedule goes back only within a series",
+        "database" => "a schedule never takes a database back",
         "held" => "held on the machine",
         "excluded" => "excluded",
         "phased" => "phased, and not yet offered to the machine",
@@ -114,11 +142,17 @@ fn left_out_reason(package: &LeftOutView) -> String {
 pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
     let restarts = [&plan.groups[..], &plan.restarted_units[..]].concat();
     let parts = [
-        (plan.change_count() > 0).then(|| counted(plan.change_count(), "update")),
+        (plan.change_count() > 0).then(|| match is_rollback(plan) {
+            true => format!(
+                "{} taken back",
+                counted(plan.changes.iter().filter(|it| it.from.as_ref() != Some(&it.to)).count(), "package")
+            ),
+            false => counted(plan.change_count(), "update"),
+        }),
         (!plan.removed.is_empty()).then(|| format!("{} removed", counted(plan.removed.len(), "package"))),
         (!restarts.is_empty()).then(|| format!("restart of {}", some_of(page, &restarts, ", "))),
         plan.reboot.as_ref().map(|_| "reboot".to_owned()),
-        (plan.left_out_count() > 0).then(|| format!("{} not installed", counted(plan.left_out_count(), "update"))),
+        left_out_text(plan),
         (!plan.listed_units.is_empty())
             .then(|| format!("still on replaced files: {}", some_of(page, &plan.listed_units, ", "))),
         plan.reboot_left_out.as_ref().map(|why| format!("a reboot is due: {why}")),

@@ -119,6 +119,7 @@ fn options_of(schedule: &ScheduleView) -> Vec<String> {
     }
     options.extend(schedule.labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));
     options.extend((schedule.reboot != "if-needed").then(|| ("reboot", schedule.reboot.clone())));
+    options.extend((schedule.on_failure != "pause").then(|| ("on-failure", schedule.on_failure.clone())));
     let ungrouped = schedule.ungrouped_parallel;
     options.extend((schedule.parallel > 1 || ungrouped > 1).then(|| ("parallel", schedule.parallel.to_string())));
     options.extend((ungrouped > 1).then(|| ("ungrouped-parallel", ungrouped.to_string())));

@@ -133,13 +133,16 @@ pub fn pace_text(machine_count: usize, parallel: u32) -> String {
 
 /// What a task has done on each machine.
 pub fn task_summary(page: &Page, rollout: &RolloutView) -> String {
-    let results = rollout.steps.iter().map(|step| (step.node_name.as_str(), result_text(page, &rollout.kind, step)));
+    let is_rollback = rollout.task.as_ref().is_some_and(|task| task.rollback.is_some());
+    let kind = if is_rollback { "rollback" } else { &rollout.kind };
+    let results = rollout.steps.iter().map(|step| (step.node_name.as_str(), result_text(page, kind, step)));
     machine_lines(page, results).join("\n")
 }
 
 fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
     let (done, undone) = match kind {
         "patch" => ("patched", "not updated"),
+        "rollback" => ("done", "not taken back"),
         "drain" => ("drained", "not drained"),
         _ => ("done", "not run"),
     };
@@ -149,6 +152,7 @@ fn result_text(page: &Page, kind: &str, step: &StepView) -> String {
     let exit = step.exit_code().map(|code| format!("exit code {code}"));
     let unit_problem = step.machine.as_ref().and_then(|machine| machine.unit_problem.clone());
     let (result, detail) = match step.phase.as_str() {
+        "succeeded" if unit_problem.is_some() && kind == "rollback" => ("done, but not well", unit_problem),
         "succeeded" if unit_problem.is_some() => ("patched, but not well", unit_problem),
         "succeeded" if step.is_unchanged() => ("nothing to do", step.plan().map(|plan| plan_text(page, plan))),
         "succeeded" => (done, step.plan().map(|plan| plan_text(page, plan)).or(exit)),

@@ -22,6 +22,7 @@ pub struct ScheduleView {
     pub remove_old_kernels: bool,
     pub ungrouped_parallel: u32,
     pub accept: Vec<String>,
+    pub on_failure: String,
     pub timeout_ms: Option<u64>,
     pub parallel: u32,
     pub overdue_after_ms: u64,
@@ -63,6 +64,16 @@ pub struct OccurrenceView {
     pub remainders: Vec<RemainderView>,
     /// The first few.
     pub rebooted: Vec<String>,
+    pub taken_back: Vec<TakenBackView>,
+}
+
+/// A machine that is well after the rollback of a patch.
+#[derive(Debug, Serialize)]
+pub struct TakenBackView {
+    pub node: String,
+    pub rollout_id: String,
+    pub cause: Option<String>,
+    pub versions: String,
 }
 
 /// What remains on some machines for one reason.
@@ -160,6 +171,7 @@ impl From<v1::Schedule> for ScheduleView {
             reboot: rules.reboot,
             remove_old_kernels: rules.remove_old_kernels,
             accept: rules.accept,
+            on_failure: empty_as_none(rules.on_failure).unwrap_or_else(|| "pause".to_owned()),
             ungrouped_parallel: rules.ungrouped_parallel.max(1),
             timeout_ms: Some(patch.timeout_ms).filter(|limit| *limit > 0),
             parallel: spec.parallel,
@@ -179,6 +191,12 @@ impl From<v1::Occurrence> for OccurrenceView {
     fn from(occurrence: v1::Occurrence) -> Self {
         let unfinished =
             |v1::UnfinishedMachine { node, reason, detail }| UnfinishedMachineView { node, reason, detail };
+        let taken_back = |v1::TakenBackMachine { node, rollout_id, cause, versions }| TakenBackView {
+            node,
+            rollout_id,
+            cause: empty_as_none(cause),
+            versions,
+        };
         let group = |v1::ScheduledGroup { group, status, rollout_id, detail }| ScheduledGroupView {
             group,
             status,
@@ -205,6 +223,7 @@ impl From<v1::Occurrence> for OccurrenceView {
             unknown_count: occurrence.unknown_count,
             remainders: occurrence.remainders.into_iter().map(RemainderView::from).collect(),
             rebooted: occurrence.rebooted,
+            taken_back: occurrence.taken_back.into_iter().map(taken_back).collect(),
         }
     }
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::common::{empty_as_none, zero_as_none};
 use super::patch::PatchPlanView;
 
-/// The part of a rollout that only a task has. One of `patch`, `run` and `drain` is set.
+/// The part of a rollout that only a task has. One of `patch`, `rollback`, `run` and `drain` is set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TaskView {
     /// The job in a few words.
@@ -25,6 +25,7 @@ pub struct TaskView {
     /// The machines that a patch has left for later.
     pub left_count: u32,
     pub patch: Option<PatchJobView>,
+    pub rollback: Option<PatchRollbackView>,
     pub run: Option<RunJobView>,
     pub drain: Option<DrainJobView>,
 }
@@ -41,6 +42,16 @@ pub struct PatchJobView {
     pub keep_going: bool,
     pub until_at: Option<String>,
     pub timeout_ms: Option<u64>,
+}
+
+/// What the rollback of a patch takes back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PatchRollbackView {
+    /// The patch.
+    pub rollout_id: String,
+    pub packages: Vec<String>,
+    /// A schedule has started it.
+    pub automatic: bool,
 }
 
 /// The command of a run.
@@ -126,11 +137,16 @@ impl From<v1::TaskDetails> for TaskView {
             like: empty_as_none(like),
             left_count,
             patch: None,
+            rollback: None,
             run: None,
             drain: None,
         };
         match job.and_then(|job| job.kind) {
             Some(Kind::Patch(job)) => Self { patch: Some(PatchJobView::of(job, terms.unwrap_or_default())), ..view },
+            Some(Kind::Rollback(job)) => {
+                let v1::PatchRollback { rollout_id, packages, automatic, .. } = job.rollback.unwrap_or_default();
+                Self { rollback: Some(PatchRollbackView { rollout_id, packages, automatic }), ..view }
+            }
             Some(Kind::Run(job)) => Self { run: Some(job.into()), ..view },
             Some(Kind::RunNow(job)) => Self { run: Some(RunJobView { now: true, ..job.into() }), ..view },
             Some(Kind::Drain(job)) => Self { drain: Some(job.into()), ..view },
@@ -141,7 +157,7 @@ impl From<v1::TaskDetails> for TaskView {
 
 impl PatchJobView {
     fn of(job: v1::PatchJob, terms: v1::PatchTerms) -> Self {
-        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, accept: _ } =
+        let v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, .. } =
             job.rules.unwrap_or_default();
         let reboot = empty_as_none(reboot).unwrap_or_else(|| "if-needed".to_owned());
         Self {

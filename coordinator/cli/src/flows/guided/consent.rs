@@ -18,6 +18,11 @@ pub struct ConsentArgs {
 }
 
 impl ConsentArgs {
+    /// For a command that declares these options itself.
+    pub fn new(dry_run: bool, yes: bool) -> Self {
+        Self { dry_run, yes }
+    }
+
     /// Shows text that the answer depends on. Beside JSON, it goes to stderr, and only if a question follows.
     pub fn show(&self, text: &str, app: &App) -> Result<(), Failure> {
         if app.output.format() == Format::Table {

@@ -40,6 +40,11 @@ pub struct RollView {
 }
 
 impl Roll {
+    /// For a command that declares these options itself.
+    pub fn new(consent: ConsentArgs, no_watch: bool, write: WriteArgs) -> Self {
+        Self { consent, no_watch, write }
+    }
+
     /// The result of a command that has not done anything yet.
     pub fn view(&self, group: &GroupName, revision: u64) -> RollView {
         let (group, dry_run) = (group.to_string(), self.consent.dry_run);

@@ -53,17 +53,21 @@ pub enum Command {
     /// Restart a group's members in turn, with the release that they run
     #[command(after_help = "Example:\n  rollcall restart redis --watch --reason 'new libssl'")]
     Restart(rollout::start::ReloadableRestartArgs),
-    /// Take back a group's latest update, whether it still runs or has ended
+    /// Take back a patch, or a group's latest update
     #[command(after_help = "\
 Examples:
   rollcall rollback redis --dry-run
   rollcall rollback redis --watch --reason 'slower than before'
   rollcall rollback redis --to-revision r42
+  rollcall rollback r57 --nodes web-1 --package 'libssl*'
 
 An active update goes back in reverse order. After an update has ended, a new rollout takes the
 group to the release that all members ran before. It goes back only once; to go further, pass
 --to-revision with an id from `rollcall rollout history`. It continues a rollback that was stopped,
-and ignores restarts and reboots.")]
+and ignores restarts and reboots.
+
+A patch must be paused or have ended. A paused one stops once none of its machines is broken. Each
+machine keeps its last two patches that have installed anything.")]
     Rollback(rollback::RollbackArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]

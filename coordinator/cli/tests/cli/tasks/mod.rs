@@ -50,6 +50,7 @@ fn skipped_step(name: &str, why: &str) -> Step {
 fn task(job: job::Kind, status: RolloutStatus, steps: Vec<Step>) -> Rollout {
     let (kind, summary) = match &job {
         job::Kind::Patch(_) => ("patch", "all updates"),
+        job::Kind::Rollback(_) => ("patch", "rollback of r41"),
         job::Kind::Run(_) | job::Kind::RunNow(_) => ("run", "fstrim -a"),
         job::Kind::Drain(_) => ("drain", "drain"),
     };

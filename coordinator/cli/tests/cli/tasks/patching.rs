@@ -145,7 +145,7 @@ fn nothing_starts_without_work_consent_or_a_plan_of_every_machine() {
         (vec![idle(), skipped("m2", "out")], "patch", 0, "nothing to patch"),
         (vec![idle(), skipped("m2", "offline")], "patch --yes", 1, "has missed m2"),
         (vec![idle(), skipped("m2", "offline")], "patch --dry-run", 0, "m2: not updated: offline"),
-        (fleet(), "patch --dry-run", 0, "no way back"),
+        (fleet(), "patch --dry-run", 0, "can take this back"),
         (fleet(), "patch", 2, "pass --yes"),
         ([fleet(), vec![broken]].concat(), "patch --yes", 1, "m5: deb.test refuses the connection"),
     ] {

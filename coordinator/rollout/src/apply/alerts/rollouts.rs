@@ -64,6 +64,7 @@ impl Transition<'_> {
             // A first installation has stopped nothing.
             Some(_) if self.step(id, node).from.is_none() => Vec::new(),
             Some(rollout) => vec![rollout.group.clone()],
+            None if self.state.tasks[&id].target.rollback().is_some() => Vec::new(),
             None => self.state.group_names_of(node),
         };
         groups.retain(|group| gated.contains_key(group));

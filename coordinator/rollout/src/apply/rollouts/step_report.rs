@@ -52,7 +52,11 @@ impl Transition<'_> {
             Report::Task(task) => self.apply_task_report(report.node, task, &[]),
             Report::TaskAfterKill(task, killed) => self.apply_task_report(report.node, task, killed),
             Report::Units(units) => {
-                self.apply_unit_report(report.node, units);
+                self.apply_unit_report(report.node, units, &[]);
+                Ok(())
+            }
+            Report::UnitsWithout(units, missing) => {
+                self.apply_unit_report(report.node, units, missing);
                 Ok(())
             }
             Report::Pending(pending) => self.note_pending(report.node, pending),

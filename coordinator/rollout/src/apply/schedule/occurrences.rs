@@ -116,7 +116,8 @@ impl Transition<'_> {
         let is_over = running.is_over_at(now);
         // A pause outlasts the window, and must not keep the next occurrence from the other machines.
         let is_patching = running.patch.map(|id| &self.state.tasks[&id]).is_some_and(|patch| {
-            patch.is_active() && !(patch.status == RolloutStatus::Paused && patch.is_out_of_time(self.state))
+            let is_paused = patch.status == RolloutStatus::Paused && !patch.awaits_own_rollback();
+            patch.is_active() && !(is_paused && patch.is_out_of_time(self.state))
         });
         let is_at_work = is_patching || running.groups.values().any(|part| part.outcome.is_open());
         if is_at_work && running.scans_until.is_some() {

@@ -29,6 +29,9 @@ impl Transition<'_> {
             return Err(TaskRejection::NotForTasks { rollout: id, kind: task.kind, verb: verb.to_owned() }.into());
         }
         self.check_steering::<OfMachines>(id, verb)?;
+        if !matches!(verb, RolloutVerb::Stop | RolloutVerb::Abort | RolloutVerb::Pause { until: None }) {
+            self.expect_no_rollback_of(task)?;
+        }
         let mut starters = [&task.started_by].into_iter().chain(&task.machines.requested_by);
         let is_starter = starters.any(|by| by == self.actor || (self.has_ca() && is_same_person(&by.0, &self.actor.0)));
         if *verb == RolloutVerb::Approve && is_starter {
@@ -100,6 +103,7 @@ impl Transition<'_> {
         if self.task_mut(id).remove_pause_causes(gone, now, revision) {
             self.state.alarms.clear(&AlarmKey::ResumeRollout(id));
             self.renew_unit_checks(id);
+            self.forget_later_damage(id);
             self.emit_task(id, TaskChange::Resumed);
         }
     }
@@ -183,6 +187,7 @@ impl Transition<'_> {
                 let machine = step.machine_mut();
                 machine.retries += 1;
                 machine.killed.clear();
+                machine.blamed.clear();
                 (machine.is_planned, machine.unfinished_turns, machine.exit_code) = (false, 0, None);
                 self.enter_task_phase(id, node, Phase::Queued);
             }

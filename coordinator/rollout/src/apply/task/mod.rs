@@ -1,9 +1,11 @@
 //! Starts and ends tasks, and keeps them up to date with their machines. `model/task` has the diagram of a step.
 
 mod commands;
+mod damage;
 mod drained;
 mod now;
 mod report;
+mod rollback;
 mod starter;
 mod step;
 mod suspects;
@@ -22,8 +24,8 @@ use crate::model::map::Map;
 use crate::model::notify::{NoticeKind, TaskFacts};
 use crate::model::state::{AlarmKey, DeadlineKey, EndedBy, Group, Node, Phase, RolloutStatus, SkipCause, State, Step};
 use crate::model::task::{
-    Job, JobKind, Machines, OfMachines, PatchTerms, Precedence, Readiness, StartTask, Task, TaskChange, TaskEvent,
-    TaskRejection,
+    Job, JobKind, Machines, OfMachines, PatchJob, PatchTerms, Precedence, Readiness, StartTask, Task, TaskChange,
+    TaskEvent, TaskRejection,
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::concerns::notices::{task_facts, task_notice};
@@ -79,7 +81,7 @@ impl Surroundings {
 impl Transition<'_> {
     pub(super) fn start_task(&mut self, request: &StartTask) -> Result<Reply, Rejection> {
         self.check_machines(request)?;
-        let (id, kind) = (self.free_id(), request.job.kind());
+        let kind = request.job.kind();
         let drained = request.nodes.first().filter(|_| kind == JobKind::Drain && self.state.has(Feature::DrainFacts));
         if let Some(waiting) = drained.and_then(|node| self.join_drain(*node, &request.job)) {
             return Ok(Reply::RolloutStarted(waiting));
@@ -93,29 +95,47 @@ impl Transition<'_> {
                 return Err(TaskRejection::TooManyTasks { max }.into());
             }
         }
+        let mut task = self.new_task(request);
+        self.make_caller_starter(&mut task)?;
+        task.reason = self.reason.map(str::to_owned);
+        let id = task.id;
+        self.open_task(task);
+        Ok(Reply::RolloutStarted(id))
+    }
+
+    /// The task of a request, without its starter's rights.
+    fn new_task(&self, request: &StartTask) -> Task {
+        let kind = request.job.kind();
         let (parallel, like) = (request.parallel.max(1), request.like);
         let terms = if kind == JobKind::Patch { request.terms } else { PatchTerms::default() };
         // Without turns, no machine goes first alone.
         let machines = Machines { parallel, like, terms, is_proven: !kind.takes_turns(), ..Machines::default() };
-        let mut task = Task::new(id, ((), request.job.clone(), kind), self.actor.clone(), (self.now, self.revision));
+        let subject = ((), request.job.clone(), kind);
+        let mut task = Task::new(self.free_id(), subject, self.actor.clone(), (self.now, self.revision));
         (task.machines, task.has_own_consent) = (machines, true);
-        self.make_caller_starter(&mut task)?;
-        task.reason = self.reason.map(str::to_owned);
         request.nodes.iter().for_each(|node| task.put_step(Step::queued(*node, None, self.now)));
         for node in request.unplanned_nodes.intersection(&request.nodes).filter(|_| terms.keeps_going && like.is_none())
         {
             task.change_step(*node, |step| step.machine_mut().was_unplanned = true);
         }
-        self.state.tasks.insert(id, task);
+        task
+    }
+
+    fn open_task(&mut self, task: Task) {
+        let id = task.id;
+        self.state.tasks.insert(id, task.clone());
         self.state.open_tasks.insert(id, ());
-        let (job, machine_count) = (request.job.description(), request.nodes.len() as u64);
+        let (job, machine_count) = (task.target.description(), task.steps.len() as u64);
         self.emit_task(id, TaskChange::Started { job, machine_count });
-        request.nodes.iter().for_each(|node| self.follow_machine(id, *node));
-        if terms.keeps_going {
+        match task.target.rollback() {
+            Some(rollback) => self.tie_to_patch(id, rollback.patch),
+            None => self.begin_repairs_by_fixes(id),
+        }
+        task.steps.keys().for_each(|node| self.follow_machine(id, *node));
+        if task.machines.terms.keeps_going {
             let due = self.clock() + self.state.tasks[&id].patience_after(self.state, 0);
             self.state.deadlines.set(DeadlineKey::Downloads(id), due);
         }
-        Ok(Reply::RolloutStarted(id))
     }
 
     fn check_machines(&self, request: &StartTask) -> Result<(), Rejection> {
@@ -125,8 +145,9 @@ impl Transition<'_> {
         let first = &self.state.nodes[request.nodes.first().ok_or(TaskRejection::NoMachine)?];
         self.expect_future("until", request.terms.until)?;
         match &*request.job {
+            Job::Patch(PatchJob { rollback: Some(rollback), .. }) => self.check_rollback(rollback, &request.nodes),
             Job::Patch(_) if request.terms.keeps_going && !is_planted(Planted::OtherPatchRefuses) => Ok(()),
-            Job::Patch(_) => self.expect_no_other_patch(&request.nodes),
+            Job::Patch(_) => self.expect_no_other_patch(&request.nodes, |_| true),
             Job::Run(run) | Job::RunNow(run) => run.group.iter().try_for_each(|name| {
                 let group = self.state.groups.get(name).ok_or_else(|| Rejection::UnknownGroup(name.clone()))?;
                 let stranger = request.nodes.iter().find(|id| !group.members.contains_key(id));
@@ -144,8 +165,10 @@ impl Transition<'_> {
     }
 
     /// A second patch would spread an update that has paused the first one, and would replace its downloads.
-    fn expect_no_other_patch(&self, nodes: &BTreeSet<NodeId>) -> Result<(), Rejection> {
-        for other in self.state.open_tasks().filter(|task| task.is_active() && task.kind == JobKind::Patch) {
+    fn expect_no_other_patch(&self, nodes: &BTreeSet<NodeId>, counts: impl Fn(&Task) -> bool) -> Result<(), Rejection> {
+        for other in
+            self.state.open_tasks().filter(|task| task.is_active() && task.kind == JobKind::Patch && counts(task))
+        {
             let is_open = |node: &&NodeId| other.steps.get(node).is_some_and(|step| !step.phase.is_settled());
             if let Some(node) = nodes.iter().find(is_open) {
                 return Err(TaskRejection::PatchUnderWay { rollout: other.id, node: self.state.name_of(*node) }.into());
@@ -189,8 +212,11 @@ impl Transition<'_> {
             self.skip_absent_machines(*id);
             self.follow_alert_watches::<OfMachines>(*id);
             self.follow_suspects(*id);
+            self.follow_automatic_rollback(*id);
             self.end_task_if_complete(*id);
         }
+        self.start_due_rollbacks();
+        let ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
         // A turn that was given back has freed the budgets of its groups.
         self.reconcile();
         ids.iter().for_each(|id| self.note_task_waiting(*id));
@@ -306,7 +332,8 @@ impl Transition<'_> {
         self.end_terms(id);
         self.settle_suspects(id);
         self.emit_task(id, TaskChange::Ended(status));
-        if self.state.is_patch_of_running_occurrence(id) {
+        self.conclude_rollback(id);
+        if self.state.is_patch_of_running_occurrence(id) || self.state.tasks[&id].target.is_automatic_rollback() {
             return;
         }
         let task = &self.state.tasks[&id];
@@ -328,7 +355,11 @@ impl Transition<'_> {
         let next_edge = openness.filter_map(|openness| openness.next_edge).chain(task.open_until()).min();
         let key = DeadlineKey::ProgressDeadline(id);
         let is_timed = task.is_moving() && task.in_flight.is_empty() && (!task.ends_by_itself() || task.is_complete());
-        let due = (is_timed && needs_repair(state, &on))
+        // Its patch's pause is hidden meanwhile, so every wait counts.
+        let hides_pause = task.target.is_automatic_rollback()
+            && task.is_moving()
+            && !task.steps_in_flight().any(|step| step.phase.is_past_b());
+        let due = (hides_pause || (is_timed && needs_repair(state, &on)))
             .then(|| state.deadline(&key).unwrap_or(now.cluster_time + task.progress_deadline(state)));
         let since = task.waiting.as_ref().filter(|it| it.on.name() == on.name()).map_or(now, |it| it.since);
         let waiting = Some(Waiting { on, since });
@@ -347,6 +378,7 @@ impl Transition<'_> {
             let mut ended: Vec<&Task> = self.state.tasks.values().filter(is_ended).collect();
             ended.retain(|task| self.state.suspects.is_empty() || !self.state.suspects.contains_key(&task.id));
             ended.retain(|task| !self.state.is_patch_of_running_occurrence(task.id));
+            ended.retain(|task| self.state.rollbacks_of(task.id).next().is_none());
             ended.stable_sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
             for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
                 self.state.tasks.remove(&old);

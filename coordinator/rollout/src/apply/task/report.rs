@@ -53,6 +53,10 @@ impl Transition<'_> {
             (TaskProgress::Failed(failure), Some(Stage::Ready | Stage::Drain | Stage::Act)) => {
                 self.note_job_failure(id, node, failure);
             }
+            (TaskProgress::ScriptFailed(failure, blamed), Some(Stage::Ready | Stage::Drain | Stage::Act)) => {
+                self.step_mut(id, node).machine_mut().blamed.clone_from(blamed);
+                self.note_job_failure(id, node, failure);
+            }
             (TaskProgress::Accepted(plan), Some(Stage::Ready)) if !is_accepted => {
                 self.note_acceptance(id, node, plan.as_ref().filter(|_| kind == JobKind::Patch));
             }

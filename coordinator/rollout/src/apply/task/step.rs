@@ -4,13 +4,16 @@ use rollcall_ident::{NodeId, RolloutId};
 
 use super::terms::NOT_PREPARED;
 use crate::apply::Transition;
-use crate::model::answer::{Reason, Rejection, Reply};
+use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::disruption::{Stage, Work};
 use crate::model::notify::NoticeKind;
-use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
-use crate::model::task::{Job, StepChange, TaskChange, TaskPlace};
+use crate::model::state::{DeadlineKey, NEIGHBOUR_UNHEALTHY, PauseCause, Phase, RolloutStatus, SkipCause, StepFailure};
+use crate::model::task::{Harm, Job, JobKind, Remedy, StepChange, TaskChange, TaskPlace};
 use crate::rules::concerns::notices::{coded, task_failure_facts, task_notice};
 use crate::rules::gates::task_step::TaskStep;
+
+/// The failures that mean a broken service.
+const OF_SERVICES: [&str; 4] = ["restart_failed", "unit_failed", "healthy_deadline", NEIGHBOUR_UNHEALTHY];
 
 impl Transition<'_> {
     pub(in crate::apply) fn grant_task_turn(&mut self, id: RolloutId, node: NodeId) -> Result<Reply, Rejection> {
@@ -66,6 +69,7 @@ impl Transition<'_> {
         machines.is_proven |= !is_idle || !machines.queue.first_of_each_kind().any(takes_down);
         self.note_success_to_watch(id, node);
         self.end_task_turn(id, node, Phase::Succeeded);
+        self.note_machine_well(id, node);
     }
 
     /// Fails a step, with or without a turn, and pauses its task. `run --now` goes on with the other machines.
@@ -91,6 +95,9 @@ impl Transition<'_> {
             self.note_planned_versions(id, node);
         }
         let damage = coded(reason, &detail, &output);
+        let is_of_service = OF_SERVICES.contains(&reason) && detail != Cause::UnitsUnknown.into();
+        let is_of_packages = is_of_service || !self.step(id, node).machine().blamed.is_empty();
+        let harm = if is_of_packages { Harm::OfPackages } else { Harm::Other };
         // A step without a turn fails while it is planned.
         let phase = self.step(id, node).phase.max(Phase::Preparing);
         let failure = StepFailure { phase, reason: reason.to_owned(), detail, output };
@@ -101,16 +108,26 @@ impl Transition<'_> {
             return self.enter_task_phase(id, node, Phase::Failed);
         }
         self.end_silences_of_node(node);
+        if self.leave_if_not_repaired(id, node, &damage, harm) {
+            return;
+        }
+        let was_hidden = self.state.tasks[&id].awaits_own_rollback();
         self.end_task_turn(id, node, Phase::Failed);
-        self.suspect_versions_of(id, node, &damage);
+        self.suspect_versions_of(id, node, &damage, harm);
         let task = &self.state.tasks[&id];
-        if !task.pause_causes.contains(&PauseCause::StepFailed) {
-            // The message about a new pause names the failure too.
-            let same_news = (task.is_active() && task.status != RolloutStatus::Paused).then_some(NoticeKind::Paused);
-            let notice = task_notice(NoticeKind::Failed, task, task_failure_facts(self.state, task, node));
-            self.queue_notice_unless(same_news, notice);
+        let is_taken_care_of = task.target.is_automatic_rollback()
+            || task.machines.broken.get(&node).is_some_and(|damage| damage.remedy != Remedy::Person);
+        if !is_taken_care_of && (was_hidden || !task.pause_causes.contains(&PauseCause::StepFailed)) {
+            self.tell_of_failure(id, node, was_hidden || (task.is_active() && task.status != RolloutStatus::Paused));
         }
         self.add_pause_cause(id, PauseCause::StepFailed);
+    }
+
+    /// The message about a new pause names the failure too, so its receivers get no second one.
+    pub(super) fn tell_of_failure(&mut self, id: RolloutId, node: NodeId, is_pause_new: bool) {
+        let task = &self.state.tasks[&id];
+        let notice = task_notice(NoticeKind::Failed, task, task_failure_facts(self.state, task, node));
+        self.queue_notice_unless(is_pause_new.then_some(NoticeKind::Paused), notice);
     }
 
     pub(in crate::apply) fn skip_task_step(&mut self, id: RolloutId, node: NodeId, cause: SkipCause) {
@@ -148,7 +165,7 @@ impl Transition<'_> {
             step.enter(phase, now);
             step.hook_says.clear();
         });
-        if phase == Phase::Succeeded && task.kind == crate::model::task::JobKind::Patch {
+        if phase == Phase::Succeeded && task.kind == JobKind::Patch && task.target.rollback().is_none() {
             self.note_patched(id, node);
         }
         // These two have events of their own.

@@ -1,8 +1,8 @@
 //! Records which versions each machine of a patch has got, makes those of a broken machine suspect, and frees them.
 //!
 //! ```text
-//! damage → undecided ─the broken machines are well, and the patch goes on→ freed
-//!              └─`skip`, `stop`, `node out`→ kept ─a newer version, or a person's command→ freed
+//! damage → undecided ─the broken machines run them well, and the patch goes on→ freed
+//!              └─`skip`, `stop`, `node out`, a downgrade→ kept ─a newer version, or a person's command→ freed
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,11 +14,11 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{Phase, RolloutStatus, Step};
 use crate::model::task::{
-    Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskEvent, TaskRejection, summary_of,
+    Harm, Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskEvent, TaskRejection, summary_of,
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::releases::package_order::is_surely_newer;
-use crate::rules::work::suspects::{has_ended_turn_well, versions_received};
+use crate::rules::work::suspects::{has_ended_turn_well, lacks_version, versions_received, versions_under_suspicion};
 
 /// BOUND: the patches with suspect versions. A further one frees those of the oldest.
 const MAX_RECORDS: usize = 32;
@@ -29,11 +29,15 @@ impl Transition<'_> {
     /// The task, if it is a patch that records versions.
     fn recording_patch(&self, id: RolloutId) -> Option<&Task> {
         let is_recorded = self.state.has(Feature::KeepGoing);
-        is_recorded.then(|| self.state.tasks.get(&id)).flatten().filter(|task| task.kind == JobKind::Patch)
+        let task = is_recorded.then(|| self.state.tasks.get(&id)).flatten();
+        task.filter(|task| task.kind == JobKind::Patch && task.target.rollback().is_none())
     }
 
     /// Records that the step's job has worked on its plan.
     pub(in crate::apply) fn note_planned_versions(&mut self, id: RolloutId, node: NodeId) {
+        if let Some(rollback) = self.state.tasks.get(&id).and_then(|task| task.target.rollback()) {
+            return self.note_withdrawn_versions(id, node, rollback.patch);
+        }
         let Some(plan) = self.recording_patch(id).and_then(|task| task.steps[&node].machine().plan.clone()) else {
             return;
         };
@@ -84,10 +88,11 @@ impl Transition<'_> {
     }
 
     /// Makes the versions suspect that a patch has put on a machine which is now broken. Other work has none.
-    pub(in crate::apply) fn suspect_versions_of(&mut self, id: RolloutId, node: NodeId, why: &Reason) {
+    pub(in crate::apply) fn suspect_versions_of(&mut self, id: RolloutId, node: NodeId, why: &Reason, harm: Harm) {
         let Some((task, member)) = self.recording_patch(id).zip(self.state.nodes.get(&node)) else { return };
-        let received = versions_received(task, member);
+        let received = versions_under_suspicion(task, member);
         if task.steps[&node].is_changed_by_patch() {
+            self.note_damage(id, node, why, harm);
             self.add_suspects(id, node, received, why);
         }
     }
@@ -112,12 +117,14 @@ impl Transition<'_> {
             modified_revision: self.revision,
             broken_nodes: BTreeSet::new(),
             is_undecided: self.state.status_of(id).is_some_and(RolloutStatus::is_active),
+            is_taken_back: false,
         };
         let mut suspects = self.state.suspects.remove(&id).unwrap_or(first);
         let room = MAX_VERSIONS.saturating_sub(suspects.versions.len());
         let added: BTreeSet<_> =
             received.into_iter().filter(|got| !suspects.versions.contains(got)).take(room).collect();
-        let is_news = suspects.broken_nodes.insert(node) || !added.is_empty();
+        let is_news = suspects.broken_nodes.insert(node) || !added.is_empty() || suspects.is_taken_back;
+        suspects.is_taken_back = false;
         if !added.is_empty() {
             self.emit_suspects(id, TaskChange::Suspected { versions: summary_of(&added) });
         }
@@ -142,7 +149,7 @@ impl Transition<'_> {
             if self.step(id, node).phase.is_past_b() {
                 self.note_planned_versions(id, node);
             }
-            self.suspect_versions_of(id, node, why);
+            self.suspect_versions_of(id, node, why, Harm::Other);
         }
     }
 
@@ -182,8 +189,19 @@ impl Transition<'_> {
         }
     }
 
+    /// Notes that the patch's suspect versions need nobody.
+    pub(super) fn mark_taken_back(&mut self, id: RolloutId) {
+        self.keep_suspects(id);
+        if let Some(suspects) = self.state.suspects.get_mut(&id) {
+            suspects.is_taken_back = true;
+            self.mark_suspects_modified(id);
+        }
+    }
+
     /// Runs after each entry.
-    pub(super) fn follow_suspects(&mut self, id: RolloutId) {
+    ///
+    /// INVARIANT I-83: a broken machine frees only the versions that it has when it passes its check.
+    pub(in crate::apply) fn follow_suspects(&mut self, id: RolloutId) {
         let Some(suspects) = self.undecided_suspects(id) else { return };
         let task = &self.state.tasks[&id];
         if !task.is_moving() {
@@ -202,7 +220,13 @@ impl Transition<'_> {
         if suspects.broken_nodes.iter().any(is_given_up) {
             self.keep_suspects(id);
         } else if suspects.broken_nodes.iter().all(is_well) {
-            self.free_suspects(id, |_| true, Cause::MachinesRecovered.into());
+            let is_checked = self.state.has(Feature::PatchRollbacks) && !is_planted(Planted::RetryFreesAll);
+            let steps = suspects.broken_nodes.iter().filter(|_| is_checked).map(|node| &task.steps[node]);
+            let lacked_on =
+                |step| task.versions_possibly_received_by(step).into_iter().filter(|it| lacks_version(step, it));
+            let lacked: BTreeSet<PatchedVersion> = steps.flat_map(lacked_on).collect();
+            self.free_suspects(id, |version| !lacked.contains(version), Cause::MachinesRecovered.into());
+            self.keep_suspects(id);
         }
     }
 

@@ -4,7 +4,7 @@ use rollcall_ident::{NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::apply::rollouts::step::REVOKED;
-use crate::model::answer::{Cause, Reason, WaitingOn};
+use crate::model::answer::{Cause, NameList, Reason, WaitingOn};
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus};
 use crate::model::task::{PatchTime, PatchWait};
 use crate::model::testing::planted::{Planted, is_planted};
@@ -32,7 +32,7 @@ impl Transition<'_> {
     /// Sets a step back after a failure. An agent repeats a failure until the try changes.
     pub(super) fn set_back_for_failure(&mut self, id: RolloutId, node: NodeId, detail: &Reason) {
         let step = self.step_mut(id, node);
-        step.is_disturbed = step.is_changed_by_patch();
+        step.is_disturbed = step.is_changed_by_patch() || step.machine().repair.is_some();
         if !step.is_disturbed {
             step.neighbours.clear();
         }
@@ -123,7 +123,9 @@ impl Transition<'_> {
         if self.state.open_tasks.len() < 2 {
             return;
         }
-        let later = self.state.open_tasks().filter(|task| task.id > id && task.ends_by_itself());
+        // A rollback goes before earlier patches too.
+        let is_rollback = self.state.tasks[&id].target.rollback().is_some();
+        let later = self.state.open_tasks().filter(|task| (task.id > id || is_rollback) && task.ends_by_itself());
         let waiting: Vec<RolloutId> = later.filter(|task| task.steps.contains_key(&node)).map(|task| task.id).collect();
         waiting.into_iter().for_each(|other| self.place_task_step(other, node));
     }
@@ -142,6 +144,10 @@ impl Transition<'_> {
     /// Why a task ends that has no open step.
     pub(super) fn cause_of_success(&self, id: RolloutId) -> Cause {
         let task = &self.state.tasks[&id];
+        if task.machines.left_count == 0 && !task.machines.taken_back.is_empty() {
+            let names = task.machines.taken_back.values().map(|machine| &machine.node);
+            return Cause::MachinesTakenBack { nodes: NameList::of(names, task.machines.taken_back.len()) };
+        }
         if task.machines.left_count == 0 {
             return Cause::AllMachinesDone { skipped: task.tally.of(Phase::Skipped) as u64 };
         }

@@ -12,7 +12,7 @@ use crate::model::answer::{Cause, Reason};
 use crate::model::history::Event;
 use crate::model::policy::FailureAction;
 use crate::model::state::{PauseCause, Phase, RolloutStatus};
-use crate::model::task::StepChange;
+use crate::model::task::{Harm, StepChange};
 use crate::rules::concerns::notices::{health_detail, service_detail};
 use crate::rules::work::aftermath::{Aftermath, machine_gone_bad, worst_service};
 use crate::rules::work::turn_rules::TurnRule;
@@ -55,7 +55,7 @@ impl Transition<'_> {
             let worst =
                 self.state.nodes.get(&node).and_then(|it| worst_service(self.state, &self.state.tasks[&id], it));
             if let Some((_, group)) = worst.filter(|(aftermath, _)| aftermath.needs_repair()) {
-                self.suspect_versions_of(id, node, &service_detail(self.state, group, node));
+                self.suspect_versions_of(id, node, &service_detail(self.state, group, node), Harm::OfPackages);
             }
         }
     }
@@ -68,7 +68,7 @@ impl Transition<'_> {
             self.emit_task_step(id, node, StepChange::WentBad(detail.clone()));
             self.pause_task(id, PauseCause::MemberUnhealthy);
         }
-        self.suspect_versions_of(id, node, &detail);
+        self.suspect_versions_of(id, node, &detail, Harm::OfPackages);
     }
 
     /// Notes whether an updated member is down because of other work. That lasts until it is well again.

@@ -8,7 +8,7 @@ use crate::model::answer::Cause;
 use crate::model::history::Event;
 use crate::model::policy::KillAction;
 use crate::model::state::{PauseCause, Phase};
-use crate::model::task::StepChange;
+use crate::model::task::{Harm, StepChange};
 use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 
 impl Transition<'_> {
@@ -62,7 +62,7 @@ impl Transition<'_> {
         };
         if owes_pause && goes_on {
             self.add_pause_cause(id, PauseCause::ServiceKilled);
-            self.suspect_versions_of(id, node, &Cause::KilledInPatch.into());
+            self.suspect_versions_of(id, node, &Cause::KilledInPatch.into(), Harm::Other);
         }
     }
 

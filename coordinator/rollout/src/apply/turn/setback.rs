@@ -14,7 +14,7 @@ use super::Owner;
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::state::{DeadlineKey, PauseCause, Phase, StepFailure};
-use crate::model::task::{Setback, StepChange};
+use crate::model::task::{Harm, Setback, StepChange};
 use crate::rules::concerns::notices::coded;
 use crate::rules::work::patch_terms::delay_after;
 use crate::rules::work::turn_rules::TurnRule;
@@ -98,7 +98,7 @@ impl Transition<'_> {
         }
         if owner == Owner::Task(id) && self.step(id, node).phase.is_past_b() {
             self.note_planned_versions(id, node);
-            self.suspect_versions_of(id, node, &Cause::NodeAway.into());
+            self.suspect_versions_of(id, node, &Cause::NodeAway.into(), Harm::Other);
         }
         self.add_pause_cause(id, PauseCause::NodeAway);
     }

@@ -9,7 +9,7 @@ use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason};
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, last_line_of};
-use crate::model::task::{StepChange, UnitCheck, UnitReport};
+use crate::model::task::{Harm, StepChange, UnitCheck, UnitReport};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::work::turn_rules::TurnRule;
 use crate::rules::work::units::{can_check_units, machines_to_check};
@@ -38,6 +38,17 @@ impl Transition<'_> {
         let checks = &mut self.task_mut(id).machines.unit_checks;
         checks.by_age.insert((Revision(0), node), ());
         checks.due_from = revision;
+    }
+
+    /// No check from before a machine's damage says what it runs after a repair.
+    pub(in crate::apply) fn ask_first_in_next_round(&mut self, id: RolloutId, node: NodeId) {
+        let checks = &self.state.tasks[&id].machines.unit_checks;
+        let entry = checks.by_age.keys().find(|(_, other)| *other == node).copied();
+        if let Some(entry) = entry.filter(|_| !checks.awaited.contains_key(&node)) {
+            let by_age = &mut self.task_mut(id).machines.unit_checks.by_age;
+            by_age.remove(&entry);
+            by_age.insert((Revision(0), node), ());
+        }
     }
 
     fn put_unit_check(&mut self, id: RolloutId, node: NodeId, check: Option<UnitCheck>) {
@@ -111,14 +122,17 @@ impl Transition<'_> {
         true
     }
 
-    /// An answer to a request that is not open has no effect.
-    pub(in crate::apply) fn apply_unit_report(&mut self, node: NodeId, report: &UnitReport) {
+    /// An answer to a request that is not open has no effect. `missing` are the suspect packages that the machine lacks.
+    pub(in crate::apply) fn apply_unit_report(&mut self, node: NodeId, report: &UnitReport, missing: &[String]) {
         let id = report.rollout;
         let step = self.state.tasks.get(&id).and_then(|task| task.steps.get(&node));
         let open = step.and_then(|step| step.machine().unit_check).filter(|it| !it.has_passed);
         let Some(check) = open.filter(|check| check.request == report.request) else { return };
         let is_in_turn = self.state.task_of(node) == Some(id);
         let problem = Reason::from(report.problem.as_str());
+        if self.step(id, node).machine().missing != missing {
+            self.step_mut(id, node).machine_mut().missing = missing.to_vec();
+        }
         match (is_in_turn, report.problem.is_empty()) {
             (true, true) => {
                 self.put_unit_check(id, node, Some(UnitCheck { has_passed: true, ..check }));
@@ -131,6 +145,10 @@ impl Transition<'_> {
             }
             (false, true) => {
                 self.stop_awaiting_units(id, node, Some(check.request));
+                // ORDER: the turns that wait for this round must not install a version that stays suspect.
+                if self.state.has(Feature::PatchRollbacks) {
+                    self.follow_suspects(id);
+                }
                 self.follow_unit_checks(id);
             }
             (false, false) => {
@@ -156,7 +174,8 @@ impl Transition<'_> {
         self.task_mut(id).machines.unit_checks.broken = Some((node, problem.clone()));
         self.emit_task_step(id, node, StepChange::WentBad(problem.clone()));
         self.pause_task(id, PauseCause::MemberUnhealthy);
-        self.suspect_versions_of(id, node, &problem);
+        let harm = if problem == Cause::UnitsUnknown.into() { Harm::Other } else { Harm::OfPackages };
+        self.suspect_versions_of(id, node, &problem, harm);
     }
 
     pub(in crate::apply) fn time_out_unit_checks(&mut self, id: RolloutId) {

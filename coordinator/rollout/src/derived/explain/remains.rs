@@ -43,6 +43,20 @@ fn dead_sources_in_words(state: &State, task: &Task) -> Vec<String> {
         .collect()
 }
 
+/// What rollbacks have done to the patch's first machines.
+fn rollbacks_in_words(state: &State, task: &Task) -> Vec<String> {
+    let in_vain = task.machines.broken.iter().filter_map(|(node, damage)| {
+        let rollback = state.tasks.get(&damage.rollback?)?;
+        Some(format!(
+            "{} has tried to take {} back, and {}",
+            rollback.id,
+            state.name_of(*node),
+            rollback.ended.as_ref()?.why
+        ))
+    });
+    in_vain.chain(task.machines.taken_back.values().map(ToString::to_string)).take(MAX_DESCRIBED).collect()
+}
+
 /// The clauses that a message about the patch ends with. Each begins with a semicolon.
 pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
     let mut clauses = Vec::new();
@@ -52,6 +66,7 @@ pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
         clauses.extend(task.steps.values().filter_map(reason_of).take(MAX_DESCRIBED));
         clauses.extend(dead_sources_in_words(state, task));
     }
+    clauses.extend(rollbacks_in_words(state, task));
     clauses.extend(state.suspects.get(&task.id).map(|suspects| format!("suspect versions: {}", suspects.summary())));
     clauses.iter().map(|clause| format!("; {clause}")).collect()
 }
@@ -60,6 +75,9 @@ impl Chain<'_> {
     /// Adds the patch's suspect versions, and the first machines that it has left.
     pub(super) fn remains_of(&mut self, task: &Task, depth: u32) {
         self.suspects_of(task.id, depth);
+        for text in rollbacks_in_words(self.state, task) {
+            self.link(depth, format!("rollout {}", task.id), "rollback", text, task.progress_at, Advice::none());
+        }
         for text in dead_sources_in_words(self.state, task) {
             let advice = Advice::manual("repair that source, or remove it");
             self.link(depth, format!("rollout {}", task.id), "dead_source", text, task.progress_at, advice);

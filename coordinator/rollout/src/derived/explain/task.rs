@@ -1,6 +1,6 @@
 //! Explains a task and its steps, and says what gets them moving.
 
-use rollcall_ident::{NodeId, NodeName, StableSort as _};
+use rollcall_ident::{Feature, NodeId, NodeName, StableSort as _};
 
 use super::advice::{
     AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
@@ -41,6 +41,9 @@ pub fn task_steps_in_order(task: &Task) -> Vec<&Step> {
 
 /// Every way to end the task's wait for `on`. It has only commands that the state accepts.
 pub(crate) fn task_advice(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
+    if let Some(rollback) = state.rollbacks_of(task.id).next() {
+        return Advice::shown_by(format!("rollcall explain {}", rollback.id), "the rollback that takes it back").into();
+    }
     // A patch that keeps going may wait on something else too.
     let is_beside_approval = task.status == RolloutStatus::AwaitingApproval
         && task.is_moving()
@@ -174,7 +177,20 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
             Advice::manual(format!("repair that unit on {}, or stop and reset it, and then resume", node.name)).into()
         }
     });
-    repair_first.unwrap_or_default().or(for_units.unwrap_or_default()).or(remedies_for_steps(state, task, resume))
+    let remedies = repair_first.unwrap_or_default().or(for_units.unwrap_or_default());
+    remedies.or(remedies_for_steps(state, task, resume)).or(rollback_advice(state, task))
+}
+
+/// The command that takes the patch back on its first broken machine.
+fn rollback_advice(state: &State, task: &Task) -> Option<Advice> {
+    let can_go_back = |node: &&Node| node.session().is_some() && node.knows(Feature::PatchRollbacks);
+    let broken = task.machines_to_repair().filter(|node| task.has_broken(*node) && task.target.rollback().is_none());
+    let node = broken
+        .filter_map(|id| state.nodes.get(&id))
+        .find(can_go_back)
+        .filter(|_| state.has(Feature::PatchRollbacks))?;
+    let line = format!("rollcall rollback {} --nodes {}", task.id, node.name);
+    Some(Advice::run_line(line).when("to take the updates back,"))
 }
 
 /// What removes the causes of a pause that its open steps have.

@@ -6,9 +6,9 @@ use rollcall_ident::{Feature, Fence, Revision, RolloutId};
 
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
-use crate::model::task::Job;
+use crate::model::task::{Job, MachineRepair, Task};
 use crate::rules::gates::task_step::TaskStep;
-use crate::rules::work::suspects::{BarredVersions, barred_versions};
+use crate::rules::work::suspects::{BarredVersions, barred_versions, versions_to_confirm};
 use crate::rules::work::turn_rules::TurnRule;
 use crate::rules::work::units::open_unit_request;
 
@@ -35,6 +35,10 @@ pub struct TaskOrder {
     pub unit_request: Option<Revision>,
     /// Present in a patch that keeps going.
     pub keep_going: Option<KeepGoingOrder>,
+    /// Present if an earlier patch has broken the machine.
+    pub repair: Option<MachineRepair>,
+    /// The answer to the request says which of these are not installed.
+    pub asked_versions: BarredVersions,
 }
 
 /// What `--keep-going` adds to an agent's order, or to the question for its plan.
@@ -67,7 +71,11 @@ pub struct TaskTurn {
 
 pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
     // An older agent would not understand the job.
-    let known = state.open_tasks().filter(|task| task.kind.takes_turns() || node.runs_commands_now());
+    let is_known = |task: &&Task| {
+        (task.kind.takes_turns() || node.runs_commands_now())
+            && (task.target.rollback().is_none() || node.knows(Feature::PatchRollbacks))
+    };
+    let known = state.open_tasks().filter(is_known);
     let steps = known.filter_map(|task| TaskStep::new(state, task, node.id));
     let is_open = |it: &TaskStep<'_>| {
         it.step.phase.holds_token()
@@ -91,6 +99,10 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
                 && !state.groups_of(node).any(|(group, _)| group.policy.approval_required),
         }),
         unit_request: open_unit_request(it.step),
+        repair: it.step.machine().repair,
+        asked_versions: open_unit_request(it.step)
+            .map(|_| versions_to_confirm(state, it.task, node))
+            .unwrap_or_default(),
         turn: it.stage().map(|stage| TaskTurn {
             fence: it.step.fence.unwrap_or_default(),
             stage,

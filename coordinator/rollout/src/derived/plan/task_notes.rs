@@ -40,6 +40,11 @@ pub fn task_notes(state: &State, task: &Task) -> Vec<PlanNote> {
             });
         }
     };
+    if patch.rollback.is_some() {
+        add("packages", |plan| {
+            Vec::from_iter(plan.changes.iter().map(|it| format!("{} {}", it.name, it.to))).join(", ")
+        });
+    }
     add("reboot", |plan| plan.reboot.clone());
     add("removed_packages", |plan| plan.removed.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", "));
     add("restarted_groups", |plan| plan.groups.iter().map(|group| group.as_str()).collect::<Vec<_>>().join(", "));

@@ -111,6 +111,8 @@ pub enum Report {
     HeardAfter(Revision),
     /// From the host peer: the agent knew this revision before the log had reached it. Since feature level 9.
     AheadOfLog(Revision),
+    /// Replaces `Units` if the machine lacks the suspect versions of these packages. Since feature level 10.
+    UnitsWithout(Box<UnitReport>, Vec<String>),
 }
 
 /// The outcome of fetching a release for a rollout.

@@ -130,6 +130,7 @@ impl fmt::Display for LeftReason {
             Self::Skipped(SkipCause::Unmanaged) => "its agent accepts no patches",
             Self::Skipped(SkipCause::Offline) => "it was not connected",
             Self::Skipped(SkipCause::Out) => "it was out",
+            Self::Skipped(SkipCause::TakenBack) => "the patch was taken back there",
             Self::Skipped(_) => "it was skipped",
             Self::Failed => "its step has failed",
             Self::Unfinished => "the patch has not finished with it",

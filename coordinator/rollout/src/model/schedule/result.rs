@@ -7,6 +7,7 @@ use super::{GroupOutcome, GroupPart, LeftReason, Occurrence, Remainders, SharedR
 use crate::model::answer::{NameList, Reason};
 use crate::model::log::Actor;
 use crate::model::policy::in_words;
+use crate::model::task::TakenBack;
 
 /// BOUND: the machines, and the groups, whose reasons a message has.
 const MAX_DESCRIBED: usize = 5;
@@ -83,6 +84,8 @@ pub struct OccurrenceResult {
     pub rebooted: NameList,
     /// A person must act, for a remainder or for the occurrence as a whole.
     pub needs_person: bool,
+    /// The first machines on which its patch was taken back.
+    pub taken_back: Vec<TakenBack>,
 }
 
 /// What an occurrence has done to a machine. The names are part of the API.
@@ -103,6 +106,8 @@ pub enum MachineOutcome {
     Unchanged,
     /// The occurrence has finished it, and it still lacks security updates. Since feature level 10.
     Lacking,
+    /// The patch was taken back there, and it is well. Since feature level 10.
+    TakenBack,
 }
 
 impl MachineOutcome {
@@ -110,12 +115,13 @@ impl MachineOutcome {
     pub(crate) fn rank(self) -> u8 {
         match self {
             Self::Failed => 0,
-            Self::Left => 1,
-            Self::Lacking => 2,
-            Self::Unknown => 3,
-            Self::Out => 4,
-            Self::Changed => 5,
-            Self::Unchanged => 6,
+            Self::TakenBack => 1,
+            Self::Left => 2,
+            Self::Lacking => 3,
+            Self::Unknown => 4,
+            Self::Out => 5,
+            Self::Changed => 6,
+            Self::Unchanged => 7,
         }
     }
 }
@@ -144,7 +150,7 @@ record! { OccurrenceResult {
         1 machine_count, 2 patched_count, 3 packages, 4 has_more_packages, 5 left, 6 left_count, 7 with_dead_source,
         8 with_security_updates, 9 groups_to_upgrade, 10 stopped_because, 11 groups, 12 upgraded_group_count,
         13 left_group_count, 14 suspect_versions, 15 without_scan, 16 halted_by, 17 remainders, 18 rebooted, 19 needs_person,
-        20 announces_guards,
+        20 announces_guards, 21 taken_back,
     ],
 }}
 
@@ -183,6 +189,7 @@ impl OccurrenceResult {
             rebooted: NameList::default(),
             needs_person: false,
             announces_guards: false,
+            taken_back: Vec::new(),
         }
     }
 
@@ -190,6 +197,10 @@ impl OccurrenceResult {
     #[must_use]
     pub fn summary(&self) -> String {
         let work = self.summary_of_work();
+        if !self.taken_back.is_empty() {
+            let nodes = NameList::of(self.taken_back.iter().map(|machine| &machine.node), self.taken_back.len());
+            return format!("has taken an update back on {nodes}; it {work}");
+        }
         self.remainders.lead().map_or_else(|| work.clone(), |lead| format!("{lead}; it {work}"))
     }
 
@@ -295,6 +306,7 @@ impl OccurrenceResult {
                 problem => format!("its patch could not start: {problem}"),
             });
         }
+        clauses.extend(self.taken_back.iter().take(MAX_DESCRIBED).map(ToString::to_string));
         clauses.extend(troubles.iter().map(ToString::to_string));
         if self.remainders.more_count > 0 {
             clauses.push(format!("{} more notes are not listed", self.remainders.more_count));
@@ -314,7 +326,7 @@ impl OccurrenceResult {
         }
         clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
         // A result of feature level 9 has no remainders.
-        if self.remainders.listed.is_empty() {
+        if self.remainders.listed.is_empty() && self.taken_back.is_empty() {
             clauses.extend(
                 self.left.iter().take(MAX_DESCRIBED).map(|left| format!("{}: {}", left.node, left.reason.as_verdict())),
             );

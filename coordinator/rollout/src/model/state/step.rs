@@ -224,6 +224,10 @@ pub enum SkipCause {
     Held,
     /// The time of its patch or its schedule was over before the machine could take its turn. Since feature level 9.
     LeftForLater,
+    /// A rollback has taken the patch back on its machine. Since feature level 10, as is the cause below.
+    TakenBack,
+    /// A later patch has repaired its machine.
+    Repaired,
 }
 
 /// The phase that a step enters after it has turned back.

@@ -3,7 +3,7 @@
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, Millis, WallTime};
 
-use super::{PatchRules, VersionSets};
+use super::{PatchRollback, PatchRules, VersionSets};
 
 /// BOUND: the characters of a job's summary.
 const MAX_SUMMARY: usize = 80;
@@ -42,6 +42,8 @@ pub struct PatchJob {
     pub sets: VersionSets,
     /// The limit for one installation. `None` leaves it to the agent.
     pub timeout: Option<Millis>,
+    /// It takes a patch back, and has no versions. Since feature level 10.
+    pub rollback: Option<PatchRollback>,
 }
 
 /// Runs a command.
@@ -74,7 +76,7 @@ pub struct DrainJob {
 
 record! { PatchJob {
     required: [rules],
-    optional: [1 sets, 2 timeout],
+    optional: [1 sets, 2 timeout, 3 rollback],
 }}
 
 record! { RunJob {
@@ -114,6 +116,12 @@ impl Job {
         if let Self::Patch(patch) = self { patch.rules.ungrouped_parallel.max(1) } else { 1 }
     }
 
+    /// Whether it is a patch with `--on-failure rollback`.
+    #[must_use]
+    pub fn rolls_back_on_failure(&self) -> bool {
+        matches!(self, Self::Patch(patch) if patch.rules.rolls_back_on_failure)
+    }
+
     /// Whether it is a run that reloads a unit.
     #[must_use]
     pub fn reloads(&self) -> bool {
@@ -137,7 +145,9 @@ impl Job {
     #[must_use]
     pub fn description(&self) -> String {
         match self {
-            Self::Patch(job) => job.rules.description(),
+            Self::Patch(job) => {
+                job.rollback.as_ref().map_or_else(|| job.rules.description(), PatchRollback::description)
+            }
             Self::Run(job) => job.command_line(),
             Self::Drain(_) => "take the node out".to_owned(),
             Self::RunNow(job) => format!("without a turn: {}", job.command_line()),

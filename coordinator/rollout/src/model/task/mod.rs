@@ -14,6 +14,7 @@ mod patch;
 mod queue;
 mod rejection;
 mod report;
+mod rollback;
 mod suspects;
 mod terms;
 mod units;
@@ -33,6 +34,8 @@ pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdat
 pub(crate) use queue::{Duty, MachineKind, Precedence, Readiness, TaskPlace, TaskQueue};
 pub use rejection::TaskRejection;
 pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
+pub(crate) use rollback::{Damage, Harm, Remedy};
+pub use rollback::{MachineRepair, PatchRollback, TakenBack};
 pub use suspects::{PatchedVersion, Suspects};
 pub(crate) use suspects::{ReceivedVersions, summary_of};
 pub use terms::{LeftByPatch, LeftStep, PatchTerms, PatchWait};
@@ -144,8 +147,13 @@ pub struct Machines {
     pub(crate) slow_nodes: BTreeSet<NodeId>,
     /// Who has run `schedule start`. Like its starter, they can't approve it.
     pub(crate) requested_by: Option<Actor>,
-    /// The groups with a primary that has needed more than its plan said. Since feature level 10.
+    /// The groups with a primary that has needed more than its plan said. Since feature level 10, as are the fields
+    /// below.
     pub(crate) late_groups: BTreeSet<GroupName>,
+    /// The machines that the patch has broken.
+    pub(crate) broken: Map<NodeId, Damage>,
+    /// The machines on which a rollback of the patch has succeeded.
+    pub taken_back: Map<NodeId, TakenBack>,
 }
 
 /// The part of a step that only a task has.
@@ -190,6 +198,16 @@ pub struct MachineStep {
     pub(crate) was_unplanned: bool,
     /// Why the other members of a schedule's upgrade go before it.
     pub(crate) passed_over_for: Option<WaitingOn>,
+    /// Since feature level 10, as are the fields below.
+    pub(crate) repair: Option<MachineRepair>,
+    /// The packages from the sources whose scripts have failed its last installation.
+    pub(crate) blamed: Vec<String>,
+    /// The suspect packages that the machine lacked in that version at its last check.
+    pub(crate) missing: Vec<String>,
+    /// The versions that rollbacks of the patch have taken back there, or have begun to.
+    pub(crate) withdrawn: BTreeSet<PatchedVersion>,
+    /// The cluster has tried to take it back by itself.
+    pub(crate) has_had_rollback: bool,
 }
 
 record! { StartTask {
@@ -201,7 +219,8 @@ record! { Machines {
     required: [],
     optional: [
         1 parallel, 2 like, 3 groups, 4 may_take_any, 5 is_proven, 6 queue, 7 unwell, 8 starter_key, 9 unit_checks,
-        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes, 15 requested_by, 16 late_groups,
+        10 terms, 11 time, 12 left_count, 13 has_precedence, 14 slow_nodes, 15 requested_by, 16 late_groups, 17 broken,
+        18 taken_back,
     ],
 }}
 
@@ -210,7 +229,8 @@ record! { MachineStep {
     optional: [
         1 retries, 2 plan, 3 is_planned, 4 is_accepted, 5 unfinished_turns, 6 needs_turn, 7 is_unchanged, 8 exit_code,
         9 place, 10 verified, 11 killed, 12 owes_pause, 13 unit_check, 14 left_for, 15 setback, 16 progress_mark,
-        17 received, 18 was_unplanned, 19 is_changed, 20 progress_at, 21 is_slow, 22 passed_over_for,
+        17 received, 18 was_unplanned, 19 is_changed, 20 progress_at, 21 is_slow, 22 passed_over_for, 23 repair,
+        24 blamed, 25 missing, 26 withdrawn, 27 has_had_rollback,
     ],
 }}
 
@@ -241,6 +261,11 @@ impl Step {
             was_unplanned: false,
             passed_over_for: None,
             is_changed: false,
+            repair: None,
+            blamed: Vec::new(),
+            missing: Vec::new(),
+            withdrawn: BTreeSet::new(),
+            has_had_rollback: false,
         };
         self.machine.as_deref().unwrap_or(&OF_GROUP)
     }

@@ -28,6 +28,8 @@ pub struct PatchRules {
     pub ungrouped_parallel: u32,
     /// The names of the risks for which a schedule puts nothing off. Since feature level 10.
     pub accepted_risks: Vec<String>,
+    /// A schedule takes a broken machine back by itself. Since feature level 10.
+    pub rolls_back_on_failure: bool,
 }
 
 /// When a patch reboots a machine.
@@ -87,7 +89,7 @@ pub struct PatchChange {
     pub from: String,
     /// The new version.
     pub to: String,
-    /// `security`, `other` or `unclassified`.
+    /// `security`, `other` or `unclassified`. In a rollback, `suspect` or `dependent`.
     pub class: String,
 }
 
@@ -151,7 +153,10 @@ pub struct PendingUpdates {
 
 record! { PatchRules {
     required: [],
-    optional: [1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel, 7 accepted_risks],
+    optional: [
+        1 is_security_only, 2 excluded, 3 reboot, 4 not_restarted, 5 removes_old_kernels, 6 ungrouped_parallel,
+        7 accepted_risks, 8 rolls_back_on_failure,
+    ],
 }}
 
 record! { PatchPlan {
@@ -230,6 +235,9 @@ impl PatchRules {
         }
         if !self.accepted_risks.is_empty() {
             text += &format!(", accepting {}", self.accepted_risks.join(" "));
+        }
+        if self.rolls_back_on_failure {
+            text += ", rollback on failure";
         }
         if self.reboot != RebootRule::IfNeeded {
             text += &format!(", reboot {}", self.reboot);

@@ -45,4 +45,19 @@ pub enum TaskRejection {
         .package.as_ref().map(|name| format!(" of {name}")).unwrap_or_default()
     )]
     NotSuspect { rollout: RolloutId, package: Option<String> },
+    /// Only a patch can be taken back by its id. Since feature level 10, as are the rejections below.
+    #[error("{rollout} is {what}; `rollcall rollback` takes a group, or the id of a patch")]
+    NotAPatch { rollout: RolloutId, what: String },
+    /// The patch may still change further machines.
+    #[error("the patch {0} still runs; run `rollcall rollout pause {0}` first")]
+    PatchStillRuns(RolloutId),
+    /// There is nothing to take back.
+    #[error("the patch {rollout} has not changed {}", .node.as_ref().map_or("any selected machine", NodeName::as_str))]
+    NotChangedByPatch { rollout: RolloutId, node: Option<NodeName> },
+    /// The patch must not go on beside its rollback.
+    #[error("{rollback} is taking {rollout} back; let it end, or run `rollcall rollout stop {rollback}`")]
+    RollbackUnderWay { rollout: RolloutId, rollback: RolloutId },
+    /// A patch's rights take back only its broken machines.
+    #[error("{node} hosts a peer or has no group, and the patch has not broken it, so only an admin may take it back")]
+    RollbackNeedsAdmin { node: NodeName },
 }

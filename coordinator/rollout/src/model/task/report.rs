@@ -51,6 +51,8 @@ pub enum TaskProgress {
     NeedsTurn(Arc<PatchPlan>),
     /// What the job waits for on its machine. It is empty when that wait has ended. Since feature level 9.
     Waits(String),
+    /// The installation has failed in the scripts of these packages' sources. Since feature level 10.
+    ScriptFailed(TaskFailure, Vec<String>),
 }
 
 /// Why a job has failed.

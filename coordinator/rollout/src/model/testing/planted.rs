@@ -140,6 +140,12 @@ pub enum Planted {
     FinalizeUngated,
     /// A schedule begins again while its window is still open.
     OccurrenceRepeated,
+    /// An automatic rollback that has not helped is followed by another, without end.
+    RollbackLoop,
+    /// A rollback that has succeeded frees the versions that it has taken back.
+    RollbackFreesAll,
+    /// A machine that is well again frees the versions that it no longer has.
+    RetryFreesAll,
 }
 
 #[cfg(debug_assertions)]

@@ -128,7 +128,11 @@ impl Rules<'_> {
             Command::StartUpgrade(upgrade) => self.may_upgrade(upgrade),
             Command::StartRestart { group, reboots } => self.may_restart(group, *reboots),
             Command::StartReload { group } | Command::StartFinalize { group, .. } => self.may_restart(group, false),
-            Command::StartTask(request) => self.may_start_task(request.job.kind(), &request.nodes),
+            Command::StartTask(request) => {
+                self.may_start_task(request.job.kind(), &request.nodes)?;
+                let patch = request.job.rollback().and_then(|rollback| state.tasks.get(&rollback.patch));
+                self.may_downgrade(request.nodes.iter().filter(|node| patch.is_some_and(|it| !it.has_broken(**node))))
+            }
             Command::Steer { rollout, verb } => self.may_steer(*rollout, verb),
             Command::AddWindow { group, .. } | Command::RemoveWindow { group, .. } => self.may_operate([group]),
             Command::CreateFreeze { groups, .. } => self.may_operate_or_all(groups),

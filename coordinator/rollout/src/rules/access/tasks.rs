@@ -99,7 +99,22 @@ impl Rules<'_> {
         if halts && (self.covers(None).is_ok() || task.machines.groups.iter().any(is_covered)) {
             return Ok(());
         }
-        self.may_start_task(task.kind, task.steps.keys())
+        self.may_start_task(task.kind, task.steps.keys())?;
+        self.may_downgrade(
+            task.steps
+                .values()
+                .filter(|it| task.target.rollback().is_some() && it.machine().repair.is_none())
+                .map(|it| &it.node),
+        )
+    }
+
+    /// What a rollback needs beside a patch's rights, on the machines that its patch has not broken.
+    pub(super) fn may_downgrade<'n>(&self, nodes: impl Iterator<Item = &'n NodeId>) -> Verdict {
+        let mut nodes = nodes.filter_map(|id| self.state.nodes.get(id));
+        match nodes.find(|node| !self.is_admin() && self.state.needs_admin(node)) {
+            Some(node) => Err(TaskRejection::RollbackNeedsAdmin { node: node.name.clone() }.into()),
+            None => Ok(()),
+        }
     }
 
     /// The caller must be able to patch the broken machines, and to change every group that the record protects.

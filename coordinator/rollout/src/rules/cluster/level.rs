@@ -85,6 +85,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartFinalize { .. } | Command::StartRollout { kind: RolloutKind::Finalize, .. } => {
             Feature::Finalization
         }
+        Command::StartTask(request) if request.job.rollback().is_some() => Feature::PatchRollbacks,
         Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
         Command::StartUpgrade(upgrade) if upgrade.copy.is_some() || upgrade.request.is_some() => {
             Feature::PlannedUpgrades
@@ -102,6 +103,7 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::Schedule(command) => match &command.verb {
             ScheduleVerb::Set(spec) if spec.window.is_monthly() => Feature::MonthlyCalendars,
             ScheduleVerb::Set(spec) if spec.patch.rules.ungrouped_parallel > 0 => Feature::UngroupedParallel,
+            ScheduleVerb::Set(spec) if spec.patch.rules.rolls_back_on_failure => Feature::PatchRollbacks,
             ScheduleVerb::Set(spec) if !spec.patch.rules.accepted_risks.is_empty() => Feature::MachineGuards,
             ScheduleVerb::NoteScans { .. } => Feature::Remainders,
             ScheduleVerb::SetWithPing(..) | ScheduleVerb::NotePing { .. } => Feature::MailAndPings,
@@ -143,6 +145,12 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::Sequence(_) => Some(Feature::Disruptions),
         Report::Described(..) | Report::Fetched(_) | Report::Downloading(_) => Some(Feature::Facts),
         Report::Task(report) if matches!(report.progress, TaskProgress::Waits(_)) => Some(Feature::PatchRemarks),
+        Report::Task(report) | Report::TaskAfterKill(report, _)
+            if matches!(report.progress, TaskProgress::ScriptFailed(..)) =>
+        {
+            Some(Feature::PatchRollbacks)
+        }
+        Report::UnitsWithout(..) => Some(Feature::PatchRollbacks),
         Report::TaskSupport(_) | Report::Task(_) => Some(Feature::Tasks),
         Report::TaskAfterKill(..) => Some(Feature::OneTurn),
         Report::Units(_) => Some(Feature::UnitChecks),

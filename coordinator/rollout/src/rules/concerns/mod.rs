@@ -180,7 +180,11 @@ impl<'a> Assessment<'a> {
             Subject::Group(name) => state.groups.get(name).map(|group| self.of_group(group)).unwrap_or_default(),
             Subject::Rollout(id) => {
                 let of_group = state.rollouts.get(id).and_then(|rollout| self.of_rollout(rollout));
-                let has_suspects = !state.suspects.is_empty() && state.suspects.contains_key(id);
+                if state.tasks.get(id).is_some_and(Task::awaits_own_rollback) {
+                    return Vec::new();
+                }
+                let has_suspects = !state.suspects.is_empty()
+                    && state.suspects.get(id).is_some_and(|suspects| !suspects.is_taken_back);
                 [
                     of_group.or(state.tasks.get(id).and_then(|task| self.of_rollout(task))),
                     has_suspects.then_some((ConcernKind::SuspectVersions, ConcernSeverity::Decision)),

@@ -57,8 +57,11 @@ fn is_known_and_quiet(waiter: &Waiter<'_>, group: &Group) -> Result<(), WaitingO
 fn gating_groups<'a>(waiter: &'a Waiter<'a>) -> impl Iterator<Item = &'a Group> {
     let (state, node) = (waiter.state(), waiter.node());
     let gated = &state.alerting.gated_groups;
-    let is_rollback =
-        matches!(waiter, Waiter::Step(it) if it.step.way == Way::Back || it.rollout.kind == RolloutKind::Rollback);
+    let is_rollback = match waiter {
+        Waiter::Step(it) => it.step.way == Way::Back || it.rollout.kind == RolloutKind::Rollback,
+        Waiter::Task(it) => it.task.target.rollback().is_some(),
+        Waiter::Lock(..) => false,
+    };
     let is_concerned = move |(group, service): &(&Group, &Service)| {
         gated.contains_key(&group.name)
             && (!matches!(waiter, Waiter::Step(_)) || waiter.takes_down(&group.name))

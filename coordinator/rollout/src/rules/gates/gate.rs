@@ -175,7 +175,7 @@ fn groups_can_spare_machine(waiter: &Waiter<'_>, point: Point) -> Result<(), Wai
 }
 
 fn group_can_spare_machine(waiter: &Waiter<'_>, group: &Group, point: Point) -> Result<(), WaitingOn> {
-    let open = || is_open(waiter.state().openness_of(group).closed);
+    let open = || is_open(waiter.state().openness_of(group).closed.filter(|closed| !passes(waiter, closed)));
     let room = || has_room(waiter, group, point);
     match waiter {
         Waiter::Step(step) if step.group.name == group.name => Ok(()),
@@ -188,6 +188,11 @@ fn group_can_spare_machine(waiter: &Waiter<'_>, group: &Group, point: Point) -> 
         }
         Waiter::Task(_) | Waiter::Lock(..) => open().and_then(|()| room()),
     }
+}
+
+/// An automatic rollback finishes what a turn within the window has begun. A freeze stops it like any other work.
+fn passes(waiter: &Waiter<'_>, closed: &Closed) -> bool {
+    matches!((waiter, closed), (Waiter::Task(step), Closed::OutsideWindow { .. }) if step.task.target.is_automatic_rollback())
 }
 
 fn has_room(waiter: &Waiter<'_>, group: &Group, point: Point) -> Result<(), WaitingOn> {

@@ -106,6 +106,9 @@ impl<'a> TaskStep<'a> {
 
     /// Why the task skips the step at once.
     pub fn inability(&self) -> Option<SkipCause> {
+        if self.task.target.rollback().is_some() && !self.node.knows(Feature::PatchRollbacks) {
+            return Some(SkipCause::AgentTooOld);
+        }
         let (Job::Run(RunJob { group: Some(group), .. }) | Job::RunNow(RunJob { group: Some(group), .. })) =
             &*self.task.target
         else {
@@ -182,6 +185,9 @@ impl<'a> TaskStep<'a> {
         if let Some(setback) = &self.step.machine().setback {
             return Some(Precedence::Last.prefix(setback.at.0));
         }
+        if self.step.machine().repair.is_some() {
+            return Some(Precedence::First.prefix(0));
+        }
         let left = self.node.left_by_patch.as_ref().filter(|_| self.task.kind == JobKind::Patch)?;
         Some(Precedence::First.prefix(left.out_of_time_in?.0))
     }
@@ -217,8 +223,13 @@ impl<'a> TaskStep<'a> {
 
     /// Whether a fault that its machine has now keeps it from the turn. A retry may be the repair, and a drain may itself fail a check.
     pub fn looks_for_earlier_fault(&self) -> bool {
-        let may_ask = self.step.failures == 0 && self.step.phase != Phase::Draining;
+        let may_ask = !self.may_be_repair() && self.step.phase != Phase::Draining;
         self.keeps_going() && may_ask && self.node.session().is_some() && !is_planted(Planted::OldFaultIsDamage)
+    }
+
+    /// Whether this or an earlier patch has broken its machine.
+    fn may_be_repair(&self) -> bool {
+        self.step.failures > 0 || self.step.machine().repair.is_some()
     }
 
     /// A service that the turn would verify, and that is not healthy before it begins.
@@ -277,7 +288,7 @@ impl<'a> TaskStep<'a> {
                 queue.put(&other.place_if_queued(), Some(()));
             }
         }
-        let may_repair = !self.keeps_going() || self.step.failures > 0;
+        let may_repair = !self.keeps_going() || self.may_be_repair();
         let primaries = self.ordered().filter(|(group, service)| group.policy.primary_last && service.primary);
         let mut before = BTreeSet::new();
         for (group, _) in primaries.filter(|_| !(may_repair && self.is_repair())) {

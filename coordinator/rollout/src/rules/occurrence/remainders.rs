@@ -52,7 +52,9 @@ impl MachineFacts<'_> {
             found.extend(self.why_unknown(scan).map(|reason| self.remainder(RemainderKind::Unknown, reason)));
         }
         let upgrades = self.left_by_upgrades.iter().map(|(_, reason)| reason);
-        for reason in self.left_by_patch.iter().chain(upgrades) {
+        // The result tells of a rollback itself.
+        let of_patch = self.left_by_patch.iter().filter(|reason| **reason != LeftReason::Skipped(SkipCause::TakenBack));
+        for reason in of_patch.chain(upgrades) {
             if !found.iter().any(|other| other.kind.is_trouble() && other.reason == *reason) {
                 found.push(self.remainder(RemainderKind::Unfinished, reason.clone()));
             }
@@ -209,8 +211,8 @@ impl MachineFacts<'_> {
         remainder.since = first_found_at.map_or(remainder.since, |at| at.min(remainder.since));
         let is_overdue = remainder.kind.can_be_overdue()
             && self.state.now.wall_time.0.saturating_sub(remainder.since.0) >= self.schedule.spec.overdue_after.0;
-        remainder.needs_person = is_overdue
-            || (remainder.kind.is_trouble() && self.needs_person(&remainder.reason, first_found_at.is_some()));
+        remainder.needs_person =
+            is_overdue || (remainder.kind.is_trouble() && self.needs_person(remainder, first_found_at.is_some()));
         remainder.is_new = !self.earlier.iter().any(|earlier| {
             earlier.kind == remainder.kind
                 && has_same_cause(&earlier.reason, &remainder.reason)
@@ -225,8 +227,12 @@ impl MachineFacts<'_> {
     }
 
     /// Trouble that may pass needs a person once a second occurrence has had it.
-    fn needs_person(&self, reason: &LeftReason, is_repeated: bool) -> bool {
-        match reason {
+    fn needs_person(&self, remainder: &Remainder, is_repeated: bool) -> bool {
+        match &remainder.reason {
+            LeftReason::Suspect => self.state.suspects_for(self.node).any(|(_, suspects)| {
+                !suspects.is_taken_back && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
+            }),
+            LeftReason::Skipped(SkipCause::TakenBack) => false,
             LeftReason::Skipped(SkipCause::Out) => self.node.out.as_ref().is_some_and(|out| out.until.is_none()),
             LeftReason::Skipped(SkipCause::Offline) => !self.is_finished_elsewhere(),
             LeftReason::Skipped(SkipCause::AgentTooOld | SkipCause::Unmanaged)
@@ -234,7 +240,6 @@ impl MachineFacts<'_> {
             | LeftReason::Failed
             | LeftReason::Held
             | LeftReason::Blocked(_)
-            | LeftReason::Suspect
             | LeftReason::NoSecuritySource
             | LeftReason::NoSystemSource(_) => true,
             LeftReason::PutOff(put_off) => !put_off.ends_by_itself,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, NodeId, NodeName, StableSort as _};
+use rollcall_ident::{Feature, NodeId, NodeName, RolloutId, StableSort as _};
 
 use crate::legacy;
 use crate::model::answer::NameList;
@@ -11,7 +11,7 @@ use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftMachine, LeftReason, MAX_RESULTS, MachineMark, MachineOutcome, Occurrence,
     OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule,
 };
-use crate::model::state::{Node, Phase, RolloutStatus, State, Step};
+use crate::model::state::{Node, Phase, RolloutStatus, SkipCause, State, Step};
 use crate::model::task::{JobKind, Task, summary_of};
 use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
 use crate::rules::occurrence::groups::{halted_by, mark_of_member};
@@ -49,7 +49,9 @@ impl<'a> Stock<'a> {
     }
 
     pub fn to_result(&self) -> OccurrenceResult {
-        let steps = || self.machines.iter().filter_map(|node| self.step_on(node));
+        let taken_back = || self.patch.into_iter().flat_map(|patch| patch.machines.taken_back.values());
+        let steps =
+            || self.machines.iter().filter(|node| !self.is_taken_back(node)).filter_map(|node| self.step_on(node));
         let patched = steps().filter(|step| step.phase == Phase::Succeeded && !step.machine().is_unchanged);
         let installed = steps()
             .filter(|step| has_ended_turn_well(step))
@@ -85,7 +87,10 @@ impl<'a> Stock<'a> {
         let mut groups: BTreeSet<_> = reports.flat_map(|pending| &pending.groups_with_updates).collect();
         groups.retain(|group| !self.occurrence.groups.contains_key(group));
         let suspects: BTreeMap<_, _> = self.machines.iter().flat_map(|node| self.state.suspects_for(node)).collect();
-        let suspect_versions = suspects.into_values().flat_map(|suspects| suspects.versions.iter().cloned()).collect();
+        let waiting = suspects.into_iter().flat_map(|(origin, suspects)| {
+            suspects.versions.iter().filter(move |version| self.may_wait_for(*origin, &version.name))
+        });
+        let suspect_versions = waiting.cloned().collect();
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         OccurrenceResult {
             machine_count: count(self.machines.len()),
@@ -98,6 +103,7 @@ impl<'a> Stock<'a> {
             remainders,
             announces_guards: self.state.has(Feature::MachineGuards) && !self.schedule.knows_guards,
             rebooted: self.names_where(|node| self.has_rebooted(node)),
+            taken_back: taken_back().take(MAX_LEFT).cloned().collect(),
             suspect_versions: summary_of(&suspect_versions),
             with_security_updates: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Pending),
             without_scan: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Unknown),
@@ -108,6 +114,16 @@ impl<'a> Stock<'a> {
         }
     }
 
+    /// False if each machine's plan shows that it has not left out this suspect package of an earlier patch.
+    fn may_wait_for(&self, origin: RolloutId, package: &str) -> bool {
+        let patch = self.patch.filter(|patch| patch.id != origin && self.state.has(Feature::PatchRollbacks));
+        let may_have_left_out = |step: &Step| {
+            let plan = step.machine().plan.as_ref();
+            plan.is_none_or(|plan| plan.more_left_out_count > 0 || plan.left_out.iter().any(|it| it.name == package))
+        };
+        patch.is_none_or(|patch| patch.steps.values().any(may_have_left_out))
+    }
+
     /// The schedule's new `left_counts`. A hold, a freeze or a closed window neither adds to a count nor ends it.
     pub fn to_left_counts(&self) -> Map<NodeId, u32> {
         let mut open = self.open_machines();
@@ -115,7 +131,10 @@ impl<'a> Stock<'a> {
         for node in &self.machines {
             let is_out = node.out.is_some() && is_scanned(self.state, node);
             let Some(reason) = self.why_left(node).filter(|_| !is_out) else { continue };
-            let is_excused = reason == LeftReason::SelectedLater || node.hold.is_some() || !open.include(node);
+            let is_excused = reason == LeftReason::SelectedLater
+                || self.is_taken_back(node)
+                || node.hold.is_some()
+                || !open.include(node);
             let count = times_left(self.state, self.schedule, node).saturating_add(u32::from(!is_excused));
             counts.put(node.id, Some(count).filter(|count| *count > 0));
         }
@@ -150,6 +169,7 @@ impl<'a> Stock<'a> {
         let outcome = match self.why_left(node) {
             _ if has_gone_bad => MachineOutcome::Failed,
             Some(LeftReason::Failed) => MachineOutcome::Failed,
+            Some(LeftReason::Skipped(SkipCause::TakenBack)) => MachineOutcome::TakenBack,
             Some(_) if node.out.is_some() => return MachineMark { outcome: MachineOutcome::Out, rollout: None },
             Some(_) => MachineOutcome::Left,
             None if worst == Some(RemainderKind::SecurityUpdates) => MachineOutcome::Lacking,
@@ -176,6 +196,10 @@ impl<'a> Stock<'a> {
     fn why_unfinished(&self, node: &Node) -> Option<LeftReason> {
         let of_groups = self.parts_on(node).filter_map(|part| mark_of_member(self.state, part, node).1);
         self.why_left(node).into_iter().chain(of_groups).min_by_key(|reason| *reason != LeftReason::Failed)
+    }
+
+    fn is_taken_back(&self, node: &Node) -> bool {
+        self.patch.is_some_and(|patch| patch.machines.taken_back.contains_key(&node.id) && !patch.has_broken(node.id))
     }
 
     fn step_on(&self, node: &Node) -> Option<&'a Step> {
@@ -230,6 +254,7 @@ impl<'a> Stock<'a> {
 
     fn why_left(&self, node: &Node) -> Option<LeftReason> {
         match self.step_on(node) {
+            Some(_) if self.is_taken_back(node) => Some(LeftReason::Skipped(SkipCause::TakenBack)),
             Some(step) if step.phase == Phase::Succeeded => None,
             Some(step) if step.phase == Phase::Failed => Some(LeftReason::Failed),
             Some(step) => {
@@ -314,7 +339,12 @@ pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceRes
         legacy::has_trouble(result)
     };
     let has_upgrade = result.groups.iter().any(|part| part.rollout.is_some());
-    has_trouble || has_upgrade || result.announces_guards || result.patched_count > 0 || (is_pending && !is_known)
+    has_trouble
+        || has_upgrade
+        || !result.taken_back.is_empty()
+        || result.announces_guards
+        || result.patched_count > 0
+        || (is_pending && !is_known)
 }
 
 fn has_new_trouble(schedule: &Schedule, result: &OccurrenceResult) -> bool {

@@ -7,6 +7,7 @@ pub(crate) mod needed_units;
 pub(crate) mod order;
 pub(crate) mod pace;
 pub(crate) mod patch_terms;
+pub(crate) mod repairs;
 pub(crate) mod soak;
 pub(crate) mod start_checks;
 pub(crate) mod step_sets;

@@ -3,7 +3,7 @@
 use rollcall_ident::{Millis, RolloutId, WallTime};
 
 use crate::model::policy::Policy;
-use crate::model::state::{Node, State, Step};
+use crate::model::state::{Node, Phase, State, Step};
 use crate::model::task::{JobKind, PatchTime, PatchWait, Task};
 use crate::model::testing::planted::{Planted, is_planted};
 
@@ -86,8 +86,11 @@ pub(crate) fn postponement(state: &State, task: &Task, step: &Step, node: &Node)
     }
     let has_open_step = |other: &&Task| {
         let is_open = |step: &Step| step.phase.holds_token() || (other.is_active() && !step.phase.is_settled());
-        other.kind == JobKind::Patch && other.steps.get(&node.id).is_some_and(is_open)
+        let is_repaired = |its: &Step| its.phase == Phase::Failed && step.machine().repair.is_some();
+        let is_rollback = other.target.rollback().is_some();
+        (is_rollback || (other.kind == JobKind::Patch && other.id < task.id))
+            && other.steps.get(&node.id).is_some_and(|its| is_open(its) && (is_rollback || !is_repaired(its)))
     };
-    let earlier = state.open_tasks().take_while(|other| other.id < task.id).find(has_open_step)?;
+    let earlier = state.open_tasks().find(has_open_step)?;
     Some(PatchWait::InOtherPatch { node: node.name.clone(), rollout: earlier.id })
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{Feature, NodeId, RolloutId};
 
 use crate::model::state::{Node, Phase, State, Step};
 use crate::model::task::{PatchedVersion, Suspects, Task};
@@ -68,7 +68,8 @@ pub(crate) fn suspected_plan(state: &State, task: &Task, node: &Node) -> Option<
     let changes = &step.machine().plan.as_ref()?.changes;
     let is_begun = |name: &str| step.failures > 0 && task.versions_received_by(step).iter().any(|got| got.name == name);
     let is_in = |suspects: &Suspects| {
-        changes.iter().any(|change| suspects.contains(&change.name, &change.to) && !is_begun(&change.name))
+        let mut new = changes.iter().filter(|change| step.machine().repair.is_none() || change.from != change.to);
+        new.any(|change| suspects.contains(&change.name, &change.to) && !is_begun(&change.name))
     };
     barring_records(state, task, node).into_iter().find(|(_, suspects)| is_in(suspects)).map(|(id, _)| *id)
 }
@@ -81,7 +82,7 @@ pub(crate) fn awaited_decision(state: &State, task: &Task, node: &Node) -> Optio
     let step = &task.steps[&node.id];
     let is_accepted = step.phase.holds_token() && step.machine().is_accepted;
     let in_plan = is_accepted.then(|| suspected_plan(state, task, node)).flatten();
-    if step.failures > 0 {
+    if step.failures > 0 || step.machine().repair.is_some() {
         return in_plan;
     }
     let is_in_doubt = |id: &NodeId| !has_ended_turn_well(&task.steps[id]);
@@ -107,4 +108,31 @@ pub(crate) fn versions_received(task: &Task, node: &Node) -> Vec<PatchedVersion>
         Some(_) => node.dormant_versions.as_deref().cloned().unwrap_or_default(),
         None => Vec::new(),
     }
+}
+
+/// Those of them that count against a broken machine. A failed script names its own source.
+pub(crate) fn versions_under_suspicion(task: &Task, node: &Node) -> Vec<PatchedVersion> {
+    let received = versions_received(task, node);
+    let blamed = &task.steps[&node.id].machine().blamed;
+    let named: Vec<PatchedVersion> = received.iter().filter(|got| blamed.contains(&got.name)).cloned().collect();
+    if named.is_empty() { received } else { named }
+}
+
+/// The suspect versions about which a check of the step's machine asks: those of the patch that has broken it.
+pub(crate) fn versions_to_confirm(state: &State, task: &Task, node: &Node) -> BarredVersions {
+    let repaired = task.steps[&node.id].machine().repair.map(|repair| repair.patch);
+    let records = [task.id].into_iter().chain(repaired).filter_map(|id| Some((id, state.suspects.get(&id)?)));
+    let is_asked = |suspects: &Suspects| {
+        suspects.is_undecided && suspects.broken_nodes.contains(&node.id) && state.has(Feature::PatchRollbacks)
+    };
+    let asked: Vec<(RolloutId, &Suspects)> = records.filter(|(_, suspects)| is_asked(suspects)).collect();
+    versions_in(asked.iter().map(|(id, suspects)| (id, *suspects)))
+}
+
+/// Whether the step's machine has passed its last check without this version. An older agent's plan says only what it has
+/// left out.
+pub(crate) fn lacks_version(step: &Step, version: &PatchedVersion) -> bool {
+    let mut left_out = step.machine().plan.iter().flat_map(|plan| &plan.left_out);
+    step.machine().missing.contains(&version.name)
+        || left_out.any(|update| update.name == version.name && update.version == version.version)
 }

@@ -112,6 +112,9 @@ fn parse_spec(api: &Api, request: &v1::SetScheduleRequest) -> Result<Arc<Schedul
     if !spec.patch.rules.accepted_risks.is_empty() {
         api.expect_feature(Feature::MachineGuards, "accept")?;
     }
+    if spec.patch.rules.rolls_back_on_failure {
+        api.expect_feature(Feature::PatchRollbacks, "on_failure")?;
+    }
     if spec.patch.rules.ungrouped_parallel > 0 {
         api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")?;
     }

@@ -7,7 +7,7 @@ use prost::Message as _;
 use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
-use rollcall_rollout::{Command, Job, PatchTerms, StartTask, State};
+use rollcall_rollout::{Command, Job, PatchJob, PatchTerms, StartTask, State, TaskRejection};
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
@@ -73,7 +73,7 @@ impl Services {
         let mut job = job_of(request)?;
         let (terms, unplanned_nodes) = terms_of(request)?;
         let like = parse_like(request, &job)?;
-        if request.strict && !matches!(job, Job::Patch(_)) {
+        if request.strict && (!matches!(job, Job::Patch(_)) || job.rollback().is_some()) {
             return Err(FieldError::new("strict", "is only for a patch").into());
         }
         let view = self.api.read(caller, None).await?;
@@ -82,7 +82,20 @@ impl Services {
         }
         self.expect_support_for(&job)?;
         let state: &State = &view.state;
-        let nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
+        let mut nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
+        if let Job::Patch(PatchJob { rollback: Some(rollback), timeout, .. }) = &job {
+            let (patch, its_job) = state.patch_to_take_back(rollback).map_err(|refusal| convert::refused(&refusal))?;
+            if request.node_ids.is_empty() {
+                nodes = patch.changed_machines().filter(|node| nodes.contains(node)).collect();
+            }
+            if nodes.is_empty() {
+                return Err(convert::refused(
+                    &TaskRejection::NotChangedByPatch { rollout: patch.id, node: None }.into(),
+                ));
+            }
+            let way_back = its_job.taken_back_by(rollback.clone());
+            job = Job::Patch(PatchJob { timeout: timeout.or(way_back.timeout), ..way_back });
+        }
         caller.authorize_task(state, job.kind(), &nodes)?;
         if let (Some(like), Job::Patch(patch)) = (like, &mut job) {
             let now = self.api.now(&self.api.consensus()?, &view);
@@ -98,6 +111,10 @@ impl Services {
     fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
         if matches!(job, Job::Patch(patch) if !patch.rules.accepted_risks.is_empty()) {
             Err(FieldError::new("accept", "is only for a schedule; a patch puts nothing off").into())
+        } else if job.rolls_back_on_failure() {
+            Err(FieldError::new("on_failure", "is only for a schedule; a person takes a patch back by its id").into())
+        } else if job.rollback().is_some() {
+            self.api.expect_feature(Feature::PatchRollbacks, "rollback")
         } else if job.ungrouped_parallel() > 1 {
             self.api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")
         } else if job.removes_old_kernels() {
@@ -156,6 +173,7 @@ fn parse_like(request: &v1::TaskRequest, job: &Job) -> Result<Option<RolloutId>,
     let like = convert::optional("like", &request.like)?;
     match (like, job) {
         (None, _) if request.min_age_ms > 0 => Err(FieldError::new("min_age_ms", "needs `like`")),
+        (Some(_), job) if job.rollback().is_some() => Err(FieldError::new("like", "is only for a patch")),
         (Some(_), Job::Patch(patch)) if !patch.sets.is_empty() => {
             Err(FieldError::new("like", "names the versions, and so does `sets`; give only one"))
         }

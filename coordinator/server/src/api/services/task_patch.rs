@@ -112,7 +112,7 @@ async fn collect(
 
 /// Whether the task is a patch whose versions are still to be chosen.
 pub(super) fn lacks_versions(start: &StartTask) -> bool {
-    matches!(&*start.job, Job::Patch(patch) if patch.sets.is_empty())
+    matches!(&*start.job, Job::Patch(patch) if patch.sets.is_empty() && patch.rollback.is_none())
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use rollcall_ident::{Feature, GroupName, NodeId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Job, KeepGoingOrder, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop, hidden_alerts_warning,
-    loss_of_clients, losses_by_needed_units, parallel_limits, service_effects,
+    Job, KeepGoingOrder, MachineRepair, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop,
+    hidden_alerts_warning, loss_of_clients, losses_by_needed_units, parallel_limits, service_effects,
 };
 use tonic::Status;
 
@@ -27,7 +27,9 @@ pub(super) fn machine_plans(
 ) -> Result<ResponseStream<v1::MachinePlan>, Status> {
     let (mut known, mut to_ask) = (Vec::new(), Vec::new());
     for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
-        match (state.absence_of(node, start.job.kind()), &*start.job) {
+        let is_too_old = start.job.rollback().is_some() && !node.knows(Feature::PatchRollbacks);
+        let absence = state.absence_of(node, start.job.kind()).or(is_too_old.then_some(SkipCause::AgentTooOld));
+        match (absence, &*start.job) {
             (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
             (None, Job::Patch(_)) => to_ask.push(node),
             (None, job @ (Job::Run(_) | Job::RunNow(_) | Job::Drain(_))) => {
@@ -47,21 +49,36 @@ pub(super) fn machine_plans(
     let known = stream::iter(known).map(Ok);
     let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
     let keeps_going = start.terms.keeps_going;
-    let mut nodes_by_order: BTreeMap<Option<KeepGoingOrder>, Vec<&Node>> = BTreeMap::new();
+    let origin = patch.rollback.as_ref().and_then(|rollback| state.tasks().get(&rollback.patch));
+    let mut nodes_by_order: BTreeMap<(Option<KeepGoingOrder>, Option<MachineRepair>), Vec<&Node>> = BTreeMap::new();
     for node in to_ask {
-        nodes_by_order.entry(keeps_going.then(|| keep_going_order(state, node, start))).or_default().push(node);
+        let repair = origin.and_then(|origin| origin.repair_of(state, node.id));
+        nodes_by_order
+            .entry((keeps_going.then(|| keep_going_order(state, node, start)), repair))
+            .or_default()
+            .push(node);
     }
+    let approved = origin.map(|origin| origin.approvals_for_rollback(&start.nodes)).unwrap_or_default();
+    let approved: Vec<String> = approved.iter().map(ToString::to_string).collect();
     let mut answers = Vec::new();
-    for (order, nodes) in nodes_by_order {
-        let patch = Some(convert::patch_query(&patch.rules, &patch.sets, start.like.is_none(), order.as_ref()));
-        let query = v1::InventoryQuery { patch, refresh: true, ..v1::InventoryQuery::default() };
+    for ((order, repair), nodes) in nodes_by_order {
+        let query = match &patch.rollback {
+            Some(rollback) => convert::rollback_query(&patch.rules, rollback, repair),
+            None => convert::patch_query(&patch.rules, &patch.sets, start.like.is_none(), order.as_ref()),
+        };
+        let refresh = patch.rollback.is_none();
+        let query = v1::InventoryQuery { patch: Some(query), refresh, ..v1::InventoryQuery::default() };
         let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
         answers.push(inspection::ask(api, sessions, state, request, None, nodes)?);
     }
     let state = state.clone();
     let job = start.job.clone();
     let asked = stream::select_all(answers)
-        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, &job, answer, keeps_going))));
+        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, &job, answer, keeps_going))))
+        .map_ok(move |mut plan| {
+            plan.approvals.retain(|group| !approved.contains(group));
+            plan
+        });
     Ok(known.chain(asked).boxed())
 }
 

@@ -50,6 +50,9 @@ pub(super) fn versions_like(
     let Some((task, Job::Patch(patch))) = task.map(|task| (task, &*task.target)) else {
         return Err(FieldError::new("like", format!("{id} is not a patch")).into());
     };
+    if let Some(machine) = task.machines.taken_back.values().next() {
+        return Err(refusal("like_untried", format!("{id} proves nothing: {machine}")));
+    }
     expect_success_before(state, task, Millis(min_age_ms), now)?;
     let platforms = |is_wanted: fn(&Step) -> bool| -> BTreeSet<&str> {
         let steps = task.steps.values().filter(|step| is_wanted(step));

@@ -200,6 +200,7 @@ fn occurrence_in_json(schedule: &UserName, result: &OccurrenceResult) -> Value {
         "unknown_count": result.remainders.unknown_count,
         "put_off_count": result.remainders.put_off_count,
         "rebooted": names(result.rebooted.named()),
+        "taken_back": Vec::from_iter(result.taken_back.iter().map(|machine| machine.node.to_string())),
         "new_remainders": Vec::from_iter(remainders),
     })
 }

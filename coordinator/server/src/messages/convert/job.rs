@@ -8,7 +8,7 @@ use rollcall_proto::v1::job::Kind;
 use rollcall_rollout::{DrainJob, Job, PatchJob, RunJob};
 
 use super::agent::{at_most, missing, short};
-use super::patch::{parse_rules, parse_sets, rules, version_set};
+use super::patch::{parse_rollback, parse_rules, parse_sets, rollback, rules, version_set};
 use super::{FieldError, optional};
 
 /// BOUND: a run's script, and its arguments together. The log has them, and so has every order.
@@ -24,6 +24,12 @@ const MAX_TIMEOUT: Millis = Millis(30 * 24 * 3_600_000);
 pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
     Ok(match job.and_then(|job| job.kind).ok_or_else(|| missing("job"))? {
         Kind::Patch(patch) => Job::Patch(parse_patch_job(patch)?),
+        // The caller adds the rules, which are those of the patch.
+        Kind::Rollback(job) => Job::Patch(PatchJob {
+            rollback: Some(parse_rollback(job.rollback)?),
+            timeout: parse_timeout(job.timeout_ms)?,
+            ..PatchJob::default()
+        }),
         Kind::Run(run) => Job::Run(parse_run(run)?),
         Kind::RunNow(run) if run.restart => {
             return Err(FieldError::new("restart", "needs a turn, which a command that runs now does not take"));
@@ -39,7 +45,12 @@ pub fn parse_job(job: Option<v1::Job>) -> Result<Job, FieldError> {
 }
 
 pub(super) fn parse_patch_job(v1::PatchJob { rules, sets, timeout_ms }: v1::PatchJob) -> Result<PatchJob, FieldError> {
-    Ok(PatchJob { rules: parse_rules(rules.as_ref())?, sets: parse_sets(&sets)?, timeout: parse_timeout(timeout_ms)? })
+    Ok(PatchJob {
+        rules: parse_rules(rules.as_ref())?,
+        sets: parse_sets(&sets)?,
+        timeout: parse_timeout(timeout_ms)?,
+        rollback: None,
+    })
 }
 
 fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
@@ -89,6 +100,11 @@ pub(super) fn job_outline(job: &Job) -> v1::Job {
         timeout_ms: in_ms(run.timeout),
     };
     let kind = match job {
+        Job::Patch(patch @ PatchJob { rollback: Some(wanted), .. }) => Kind::Rollback(v1::RollbackJob {
+            rollback: Some(rollback(wanted)),
+            rules: Some(rules(&patch.rules)),
+            timeout_ms: in_ms(patch.timeout),
+        }),
         Job::Patch(patch) => Kind::Patch(v1::PatchJob {
             rules: Some(rules(&patch.rules)),
             sets: Vec::new(),

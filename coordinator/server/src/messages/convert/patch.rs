@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message as _;
 use rollcall_ident::{GroupName, Risk};
 use rollcall_proto::v1;
-use rollcall_rollout::{KeepGoingOrder, LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSets};
+use rollcall_rollout::{
+    KeepGoingOrder, LeftOutPackage, MachineRepair, PatchChange, PatchPlan, PatchRollback, PatchRules, RebootRule,
+    VersionSets,
+};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond, first_units};
@@ -26,8 +29,16 @@ const MAX_SET_BYTES: usize = 512 << 10;
 pub(super) const MAX_PENDING_ITEMS: usize = 20;
 
 pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, FieldError> {
-    let Some(v1::PatchRules { security, exclude, reboot, no_restart, remove_old_kernels, ungrouped_parallel, accept }) =
-        rules
+    let Some(v1::PatchRules {
+        security,
+        exclude,
+        reboot,
+        no_restart,
+        remove_old_kernels,
+        ungrouped_parallel,
+        accept,
+        on_failure,
+    }) = rules
     else {
         return Ok(PatchRules::default());
     };
@@ -46,6 +57,11 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
         not_restarted: patterns("no_restart", no_restart)?,
         removes_old_kernels: *remove_old_kernels,
         accepted_risks: parse_risks(accept)?,
+        rolls_back_on_failure: match on_failure.as_str() {
+            "" | "pause" => false,
+            "rollback" => true,
+            _ => return Err(FieldError::new("on_failure", "is neither pause nor rollback")),
+        },
         // One is the default, which older peers can read.
         ungrouped_parallel: if *ungrouped_parallel > 1 { *ungrouped_parallel } else { 0 },
     })
@@ -66,6 +82,7 @@ pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
         removes_old_kernels,
         ungrouped_parallel,
         accepted_risks,
+        rolls_back_on_failure,
     } = rules;
     v1::PatchRules {
         security: *is_security_only,
@@ -75,6 +92,7 @@ pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
         remove_old_kernels: *removes_old_kernels,
         ungrouped_parallel: *ungrouped_parallel,
         accept: accepted_risks.clone(),
+        on_failure: if *rolls_back_on_failure { "rollback" } else { "" }.to_owned(),
     }
 }
 
@@ -124,7 +142,36 @@ pub fn patch_query(
     let sets: Vec<_> = sets.iter().map(|(platform, versions)| version_set(platform, versions)).collect();
     let mut rules = rules(given);
     let keep_going = order.map(|order| keep_going(order, &sets, &mut rules));
-    v1::PatchQuery { rules: Some(rules), sets, leaves_out_phased, keep_going }
+    v1::PatchQuery { rules: Some(rules), sets, leaves_out_phased, keep_going, rollback: None, repair: None }
+}
+
+/// The question how a machine would be taken back.
+pub fn rollback_query(given: &PatchRules, wanted: &PatchRollback, repair: Option<MachineRepair>) -> v1::PatchQuery {
+    let (rollback, repair) = (Some(rollback(wanted)), repair.map(machine_repair));
+    v1::PatchQuery { rules: Some(rules(given)), rollback, repair, ..v1::PatchQuery::default() }
+}
+
+pub(super) fn parse_rollback(given: Option<v1::PatchRollback>) -> Result<PatchRollback, FieldError> {
+    let v1::PatchRollback { rollout_id, packages, automatic, follows_evidence } = given.unwrap_or_default();
+    if automatic || follows_evidence {
+        return Err(FieldError::new("rollback", "can't be automatic; only a schedule starts such a rollback"));
+    }
+    at_most("packages", packages.len(), MAX_PATTERNS)?;
+    let packages = packages.iter().map(|pattern| word("packages", pattern)).collect::<Result<_, _>>()?;
+    Ok(PatchRollback { patch: required("rollout_id", &rollout_id)?, packages, ..PatchRollback::default() })
+}
+
+pub(super) fn rollback(rollback: &PatchRollback) -> v1::PatchRollback {
+    v1::PatchRollback {
+        rollout_id: rollback.patch.to_string(),
+        packages: rollback.packages.clone(),
+        automatic: rollback.is_automatic,
+        follows_evidence: rollback.follows_evidence,
+    }
+}
+
+pub(super) fn machine_repair(MachineRepair { patch, reboots }: MachineRepair) -> v1::MachineRepair {
+    v1::MachineRepair { rollout_id: patch.to_string(), reboots }
 }
 
 /// An older agent ignores the result, so its rules exclude each suspect package, unless the patch has another version of it.

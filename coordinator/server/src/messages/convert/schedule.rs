@@ -200,6 +200,12 @@ fn ended(result: &OccurrenceResult, is_latest: bool) -> v1::Occurrence {
         put_off_count: result.remainders.put_off_count,
         unknown_count: result.remainders.unknown_count,
         remainders: result.remainders.listed.iter().map(|shared| remainder(shared, is_latest)).collect(),
+        taken_back: Vec::from_iter(result.taken_back.iter().map(|machine| v1::TakenBackMachine {
+            node: machine.node.to_string(),
+            rollout_id: machine.rollback.to_string(),
+            cause: machine.why.to_string(),
+            versions: machine.versions.clone(),
+        })),
         rebooted: result.rebooted.named().iter().map(ToString::to_string).collect(),
         ..running(&result.occurrence)
     }

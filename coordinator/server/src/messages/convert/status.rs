@@ -182,11 +182,14 @@ fn task_code(rejection: &TaskRejection) -> Code {
     match rejection {
         TaskRejection::NoMachine | TaskRejection::NotSuspect { .. } => Code::NotFound,
         TaskRejection::TooManyTasks { .. } => Code::ResourceExhausted,
-        TaskRejection::DrainOfSeveral => Code::InvalidArgument,
-        TaskRejection::MachineNeedsAdmin { .. } => Code::PermissionDenied,
-        TaskRejection::DrainNeedsAgent(_) | TaskRejection::PatchUnderWay { .. } | TaskRejection::NotForTasks { .. } => {
-            Code::FailedPrecondition
-        }
+        TaskRejection::DrainOfSeveral | TaskRejection::NotAPatch { .. } => Code::InvalidArgument,
+        TaskRejection::MachineNeedsAdmin { .. } | TaskRejection::RollbackNeedsAdmin { .. } => Code::PermissionDenied,
+        TaskRejection::DrainNeedsAgent(_)
+        | TaskRejection::PatchUnderWay { .. }
+        | TaskRejection::NotForTasks { .. }
+        | TaskRejection::PatchStillRuns(_)
+        | TaskRejection::NotChangedByPatch { .. }
+        | TaskRejection::RollbackUnderWay { .. } => Code::FailedPrecondition,
     }
 }
 

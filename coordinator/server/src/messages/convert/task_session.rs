@@ -11,7 +11,7 @@ use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, Task
 use super::agent::{MAX_DETAIL_BYTES, MAX_OUTPUT_BYTES, MAX_SERVICES, at_most, missing, short};
 use super::job::job_for;
 use super::lock::stage;
-use super::patch::parse_plan;
+use super::patch::{machine_repair, parse_package_names, parse_plan};
 use super::{FieldError, required};
 use crate::messages::field::{Keep, masked};
 
@@ -27,6 +27,8 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
         checks_units,
         unit_request,
         keep_going,
+        repair,
+        asked_versions,
     } = order;
     // A machine that has had its turn needs no versions.
     let is_finished = turn.is_none() && unit_request.is_some();
@@ -47,6 +49,13 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
         leaves_out_phased: *leaves_out_phased,
         checks_units: *checks_units,
         unit_request: unit_request.unwrap_or_default().0,
+        repair: repair.map(machine_repair),
+        asked_versions: asked_versions
+            .iter()
+            .flat_map(|(name, versions)| {
+                versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() })
+            })
+            .collect(),
         ..v1::TaskOrder::default()
     };
     let Some(turn) = turn else { return without_turn };
@@ -90,8 +99,13 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
         }
         parse_plan(plan).map(Arc::new)
     };
+    let has_rollbacks = Feature::PatchRollbacks.is_in(feature_level);
     let progress = match event.ok_or_else(|| missing("event"))? {
         Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
+        Event::Failed(failure) if has_rollbacks && !failure.blamed_packages.is_empty() => {
+            let blamed = parse_package_names(&failure.blamed_packages)?;
+            TaskProgress::ScriptFailed(task_failure(failure)?, blamed)
+        }
         Event::Failed(failure) => TaskProgress::Failed(task_failure(failure)?),
         Event::Accepted(v1::TaskAccepted { plan }) => TaskProgress::Accepted(plan.map(shared).transpose()?),
         Event::Rebooting(v1::TaskRebooting {}) => TaskProgress::Rebooting,
@@ -101,7 +115,11 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
             let failure = checked.failure.map(task_failure).transpose()?;
             let (problem, output) = failure.map(|it| (it.detail, it.output)).unwrap_or_default();
             let request = Revision(checked.request);
-            return Ok(Report::Units(Box::new(UnitReport { rollout, request, problem, output })));
+            let report = Box::new(UnitReport { rollout, request, problem, output });
+            if has_rollbacks && !checked.missing_packages.is_empty() {
+                return Ok(Report::UnitsWithout(report, parse_package_names(&checked.missing_packages)?));
+            }
+            return Ok(Report::Units(report));
         }
         Event::UnitsChecked(_) => return Err(FieldError::new("units_checked", "needs feature level 8")),
     };
@@ -115,7 +133,7 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
 }
 
 fn task_failure(failure: v1::TaskFailure) -> Result<TaskFailure, FieldError> {
-    let v1::TaskFailure { reason, detail, output, exit_code } = failure;
+    let v1::TaskFailure { reason, detail, output, exit_code, blamed_packages: _ } = failure;
     Ok(TaskFailure {
         reason: short("reason", &reason)?,
         detail: masked(&detail, MAX_DETAIL_BYTES, Keep::Begin),

@@ -150,12 +150,12 @@ impl Engine {
         let stops = folders.expect_no_ignored_stop(StopsAtRisk::OfChangedPackages);
         stops.map_err(|error| failure(FailureReason::UnitFailed, error))?;
         let units_of_groups = [self.context.units_of_groups(), self.context.started_units()].concat();
-        let (node, time) = (&*self.context.node, CheckTime::InTurn);
+        let (node, time) = (&self.context.node, CheckTime::InTurn);
         let check = async {
             begin_soak(folders.clone(), rollout.clone()).await?;
             MachineCheck { node, folders, rollout, time, units_of_groups }.run(node.serving_deadline).await
         };
-        check.await.map_err(|UnitsFailure { detail, output }| Failure {
+        check.await.map_err(|UnitsFailure { detail, output, .. }| Failure {
             reason: FailureReason::UnitFailed,
             detail,
             output,

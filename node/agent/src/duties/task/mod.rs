@@ -74,6 +74,7 @@ impl TaskRunners {
         services: watch::Receiver<Services>,
     ) -> Result<Self, DiskError> {
         let in_turn = TaskRunner::open(TaskLane::InTurn, node, layout, services.clone())?;
+        in_turn.restore_blame();
         let now = TaskRunner::open(TaskLane::Now, node, layout, services)?;
         let kills = in_turn.folder.load_kills()?;
         node.sequencer.change(|sequence| sequence.tasks.kills = kills);

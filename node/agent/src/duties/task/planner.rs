@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use rollcall_ident::{GroupName, RolloutId};
 use rollcall_packages::{
-    Adopted, Folders, LeftOut, Matter, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules, Urgency, Warning,
-    platform,
+    Adopted, Breakage, Folders, LeftOut, Matter, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules,
+    RollbackWish, Urgency, Warning, platform,
 };
-use rollcall_steps::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
+use rollcall_steps::{LeftOutPackage, PatchChange, PatchJob, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
 
 use super::TaskFolder;
 use super::risks::accepted_risks;
@@ -54,16 +54,21 @@ impl Planner {
     pub(super) async fn prepare(
         &self,
         rollout: RolloutId,
-        rules: &PatchRules,
-        sets: &[VersionSet],
+        PatchJob { rules, sets, .. }: &PatchJob,
+        breakage: Breakage,
         limit: Duration,
     ) -> Result<(rollcall_packages::PatchPlan, PatchRules), String> {
-        if !sets.iter().any(|set| set.platform == platform()) {
+        if rules.rollback.is_none() && !sets.iter().any(|set| set.platform == platform()) {
             return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
         }
         let (restricted, wish) = self.restricted_wish(rules, &rollout.to_string()).await?;
-        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), ..wish };
+        let rollback = wish.rollback.map(|rollback| RollbackWish { breakage, ..rollback });
+        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), rollback, ..wish };
         Ok((ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?, restricted))
+    }
+
+    pub(super) fn has_prepared(&self, rollout: RolloutId) -> bool {
+        self.folders.prepared_patch().unwrap_or_default().is_some_and(|patch| patch.plan.occasion == occasion(rollout))
     }
 
     /// Removes the downloads of patches that have ended.
@@ -105,6 +110,14 @@ impl Planner {
             skips_dead_sources: rules.keep_going.is_some(),
             takes_unlisted: keep_going.takes_unlisted,
             suspects: keep_going.suspects.into_iter().map(|(name, version)| Pin { name, version }).collect(),
+            rollback: rules.rollback.as_ref().map(|rollback| RollbackWish {
+                patch: rollback.patch.to_string(),
+                packages: rollback.packages.clone(),
+                is_automatic: rollback.is_automatic,
+                follows_evidence: rollback.follows_evidence,
+                breakage: Breakage::default(),
+            }),
+            repairs: rules.repairs.map(|patch| patch.to_string()),
             ..PatchWish::default()
         })
     }
@@ -219,10 +232,14 @@ impl Planner {
             name: change.name.clone(),
             from: change.from.clone().unwrap_or_default(),
             to: change.to.clone().unwrap_or_default(),
-            class: class_of(patch.urgencies.get(&change.name)).to_owned(),
+            class: match &patch.withdrawn {
+                None => class_of(patch.urgencies.get(&change.name)),
+                Some(_) if patch.withdraws(&change.name) && change.from != change.to => "suspect",
+                Some(_) => "dependent",
+            }
+            .to_owned(),
         };
-        let has_work =
-            !patch.is_empty() || !groups.is_empty() || patch.reboot.is_some() || rules.reboot == RebootRule::Always;
+        let has_work = !patch.is_empty() || !groups.is_empty() || patch.reboot.is_some() || rules.reboot.is_forced();
         let may_reboot = has_work && rules.reboot != RebootRule::Never;
         let applies = |warning: &&Warning| match warning.matter {
             // The agent starts the units of its groups itself.
@@ -235,9 +252,10 @@ impl Planner {
             | Matter::SparedByNeedrestart
             | Matter::NewerRelease
             | Matter::UnknownRelease
-            | Matter::KeptKernel => true,
+            | Matter::KeptKernel
+            | Matter::NoCopy => true,
         };
-        let reboots = may_reboot && (patch.reboot.is_some() || rules.reboot == RebootRule::Always);
+        let reboots = may_reboot && (patch.reboot.is_some() || rules.reboot.is_forced());
         let mut warnings = self.warnings_about_databases(&patch.restarted_units, reboots).await;
         warnings.extend(patch.warnings.iter().filter(applies).map(ToString::to_string));
         let plan = PatchPlan {
@@ -296,6 +314,12 @@ fn left_out(update: &LeftOut) -> LeftOutPackage {
         Omission::Suspect => ("suspect", String::new()),
         Omission::DeadSource => ("dead_source", String::new()),
         Omission::PutOff => ("put_off", String::new()),
+        Omission::NeverGoesBack(what) => ("one_way", what.clone()),
+        Omission::ChangedSince(state) => ("changed_since", state.clone()),
+        Omission::AlreadyBack => ("already_back", String::new()),
+        Omission::NoCopy => ("no_copy", String::new()),
+        Omission::OtherSeries => ("other_series", String::new()),
+        Omission::OfDatabase => ("database", String::new()),
         Omission::NotListed => ("not_in_set", String::new()),
     };
     LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }

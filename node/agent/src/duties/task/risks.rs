@@ -20,6 +20,11 @@ pub(super) fn accepted_risks(rules: &PatchRules) -> Option<&[String]> {
     rules.keep_going.as_ref()?.accepted_risks.as_deref()
 }
 
+/// It puts off what its patch has. A new look would take the damage for a risk.
+fn is_automatic_rollback(rules: &PatchRules) -> bool {
+    rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic)
+}
+
 impl Planner {
     /// The risks that are not `accepted`.
     pub async fn risks(&self, accepted: &[String], deadline: Option<Instant>) -> Findings {
@@ -87,6 +92,7 @@ impl Planner {
                 }
                 PutOff::note(&self.folders, risks, rules.reboot, rollout)?
             }
+            None if is_automatic_rollback(rules) => self.last_put_off()?,
             None => PutOff::default(),
         };
         let rules = put_off.restrict(rules);
@@ -100,11 +106,14 @@ impl Planner {
 
     /// The job with the rules of its last plan. The installation itself may have changed what a new look would find.
     pub(super) fn restricted_job(&self, job: &PatchJob) -> Result<PatchJob, String> {
-        if accepted_risks(&job.rules).is_none() {
+        if accepted_risks(&job.rules).is_none() && !is_automatic_rollback(&job.rules) {
             return Ok(job.clone());
         }
-        let put_off = PutOff::try_load(&self.folders).map_err(|why| format!("can't tell what must wait: {why}"))?;
-        Ok(PatchJob { rules: put_off.restrict(&job.rules), ..job.clone() })
+        Ok(PatchJob { rules: self.last_put_off()?.restrict(&job.rules), ..job.clone() })
+    }
+
+    fn last_put_off(&self) -> Result<PutOff, String> {
+        PutOff::try_load(&self.folders).map_err(|why| format!("can't tell what must wait: {why}"))
     }
 
     /// The job of a timer or of cron for which the patch's reboot waits.

@@ -54,9 +54,7 @@ pub(super) async fn add_packages(query: &InventoryQuery, service: Option<&Servic
 
 pub(super) async fn add_patch(asked: &PatchQuery, planner: &Planner, inventory: &mut Inventory) {
     let planned = async {
-        let rules =
-            rollcall_wire::patch_rules(asked.rules.as_ref(), asked.leaves_out_phased, asked.keep_going.as_ref())
-                .map_err(|error| error.to_string())?;
+        let rules = rollcall_wire::patch_rules(asked).map_err(|error| error.to_string())?;
         if !inventory.managed {
             return Err("the node is not managed, so it accepts no patch".to_owned());
         }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::Millis;
-use rollcall_packages::{CheckTime, Containers, Folders, RunningUnit, Workload, has_quit_after_new_start};
+use rollcall_packages::{Breakage, CheckTime, Containers, Folders, RunningUnit, Workload, has_quit_after_new_start};
 use tokio::time::Instant;
 
 use super::risks::{ConfigTest, test_configs};
@@ -115,23 +115,37 @@ async fn note_ports_and_sites(node: &NodeContext, units: &[RunningUnit], served:
 /// # Errors
 /// The unit, and what its test says.
 pub(crate) async fn check_configs(node: &Arc<NodeContext>, folders: &Folders, rollout: &str) -> Result<(), String> {
-    let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == rollout);
+    let Some((unit, problem)) = broken_config(node, folders, rollout).await else { return Ok(()) };
+    Err(format!(
+        "the configuration of {unit} was valid before the installation, and now fails its test, so nothing is \
+         restarted: {problem}"
+    ))
+}
+
+/// The first unit whose configuration has passed its test before, and what that test says now.
+async fn broken_config(node: &Arc<NodeContext>, folders: &Folders, rollout: &str) -> Option<(String, String)> {
+    let served = Served::load(&file_in(folders)).unwrap_or_default().filter(|served| served.rollout == rollout)?;
     let begun = Instant::now();
-    for (unit, test) in test_configs(node, served.unwrap_or_default().valid_configs).await {
-        if let ConfigTest::Failed(problem) = test {
-            return Err(format!(
-                "the configuration of {unit} was valid before the installation, and now fails its test, so nothing is \
-                 restarted: {problem}"
-            ));
-        }
-    }
+    let tests = test_configs(node, served.valid_configs).await;
     tracing::info!(rollout, took = ?begun.elapsed(), "tested the configurations again");
-    Ok(())
+    tests
+        .into_iter()
+        .find_map(|(unit, test)| if let ConfigTest::Failed(problem) = test { Some((unit, problem)) } else { None })
+}
+
+/// Makes the next note keep all of the last one. The machine may have broken after all of it was back.
+///
+/// # Errors
+/// The note can't be stored.
+pub(crate) fn require_served_again(folders: &Folders) -> Result<(), String> {
+    let file = file_in(folders);
+    let served = Served::load(&file).unwrap_or_default().filter(|served| served.was_back);
+    served.map_or(Ok(()), |served| Served { was_back: false, ..served }.store(&file))
 }
 
 /// One check of a machine, after the restarts or the reboot of a rollout.
 pub(crate) struct MachineCheck<'a> {
-    pub node: &'a NodeContext,
+    pub node: &'a Arc<NodeContext>,
     pub folders: Folders,
     pub rollout: String,
     pub time: CheckTime,
@@ -150,6 +164,16 @@ impl MachineCheck<'_> {
         let ((), has_waited) = tokio::try_join!(units(), self.await_served(limit))?;
         // A unit may have crashed meanwhile.
         if has_waited { units().await } else { Ok(()) }
+    }
+
+    /// What is broken now, without a wait for its return. What can't be checked is not in the answer.
+    pub async fn breakage(&self) -> Breakage {
+        let units = check_units(self.folders.clone(), self.time, self.units_of_groups.clone());
+        let (units, served) = tokio::join!(units, self.await_served(Duration::ZERO));
+        let mut breakage = served.err().map(|failure| failure.breakage).unwrap_or_default();
+        breakage.units.extend(units.err().into_iter().flat_map(|failure| failure.breakage.units));
+        breakage.units.extend(broken_config(self.node, &self.folders, &self.rollout).await.map(|(unit, _)| unit));
+        breakage
     }
 
     /// Waits up to `limit` for the containers, ports and sites, and leaves the verdict to a later [`Self::run`].
@@ -179,7 +203,7 @@ impl MachineCheck<'_> {
         let mut has_waited = false;
         loop {
             let begun = Instant::now();
-            let missing = self.find_missing(&mut open).await.map_err(unknown)?;
+            let (missing, breakage) = self.find_missing(&mut open).await.map_err(unknown)?;
             // A person who removes the note accepts what is missing.
             if !file.exists() {
                 return Ok(has_waited);
@@ -187,7 +211,7 @@ impl MachineCheck<'_> {
                 tracing::info!(rollout = self.rollout, took = ?begun.elapsed(), "the machine serves what it served");
                 break;
             } else if Instant::now() >= deadline {
-                return Err(self.describe(&missing, &file));
+                return Err(UnitsFailure { breakage, ..self.describe(&missing, &file) });
             } else if !std::mem::replace(&mut has_waited, true) {
                 tracing::info!(rollout = self.rollout, "waiting, because {}", missing[0]);
             }
@@ -200,7 +224,7 @@ impl MachineCheck<'_> {
     }
 
     /// Describes each thing that is not back. It removes the sites that have answered, so that they get no further request.
-    async fn find_missing(&self, open: &mut Served) -> Result<Vec<String>, String> {
+    async fn find_missing(&self, open: &mut Served) -> Result<(Vec<String>, Breakage), String> {
         let mut missing: Vec<(Option<&String>, String)> = Vec::new();
         if !open.containers.is_empty() {
             let question = Question::CheckContainers(open.containers.clone(), self.time);
@@ -210,6 +234,7 @@ impl MachineCheck<'_> {
                 missing.extend(problem.map(|now| (container.unit.as_ref(), format!("{before}, and now {now}"))));
             }
         }
+        let container_count = missing.len();
         let listening = if open.ports.is_empty() { Default::default() } else { ListeningPorts::read().all() };
         for (unit, ports) in &open.ports {
             let lost = |port| format!("{unit} listened on {port} before the turn, and now nothing does");
@@ -224,13 +249,18 @@ impl MachineCheck<'_> {
             });
         }
         let (mut bus, mut required) = (Bus::default(), Vec::new());
-        for (unit, text) in missing {
+        let mut breakage = Breakage::default();
+        for (index, (unit, text)) in missing.into_iter().enumerate() {
             match unit {
                 Some(unit) if is_switched_off(&mut bus, unit, open.invocations.get(unit)).await => {}
-                _ => required.push(text),
+                _ => {
+                    required.push(text);
+                    breakage.units.extend(unit.cloned());
+                    breakage.has_container |= index < container_count;
+                }
             }
         }
-        Ok(required)
+        Ok((required, breakage))
     }
 
     fn describe(&self, missing: &[String], file: &Path) -> UnitsFailure {
@@ -263,5 +293,5 @@ async fn is_switched_off(bus: &mut Bus, unit: &str, noted_run: Option<&String>) 
 }
 
 fn failure(detail: &str) -> UnitsFailure {
-    UnitsFailure { detail: detail.to_owned(), output: String::new() }
+    UnitsFailure { detail: detail.to_owned(), output: String::new(), breakage: Breakage::default() }
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use rollcall_packages::{
-    CheckTime, Container, Folders, GuardedUnits, Occasion, PatchWish, RestartRules, SurveyRequest, Wanted, Wish,
+    CheckTime, Container, Folders, GuardedUnits, Occasion, PatchWish, Pin, RestartRules, SurveyRequest, Wanted, Wish,
 };
 use serde::{Deserialize, Serialize};
 
@@ -61,6 +61,8 @@ pub enum Question {
     CheckPatch(Folders, RestartRules),
     /// Gives a [`rollcall_packages::UnitVerdict`] on the units that ran before a patch, except these.
     CheckUnits(Folders, CheckTime, Vec<String>),
+    /// Gives the names of the packages that are not installed in these versions.
+    MissingVersions(Folders, Vec<Pin>),
     /// Gives a [`rollcall_packages::Workload`].
     Workload,
     /// Gives the [`rollcall_packages::Containers`].

@@ -73,6 +73,9 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::CheckUnits(folders, time, of_groups)) => {
             print_json(&folders.check_running_units(time, &of_groups)?)
         }
+        Job::Answer(Question::MissingVersions(folders, pins)) => {
+            print_json(&Transactions::open(folders)?.missing_among(&pins)?)
+        }
         Job::Answer(Question::Workload) => print_json(&rollcall_packages::workload()?),
         Job::Answer(Question::Containers) => print_json(&rollcall_packages::running_containers()?),
         Job::Answer(Question::Jobs) => print_json(&rollcall_packages::running_jobs()?),
@@ -144,8 +147,8 @@ fn prepare_patch(folders: Folders, wish: &PatchWish) -> Result<PatchPlan, Error>
     let earlier = folders.prepared_patch().unwrap_or_default().filter(|patch| patch.plan.occasion == wish.occasion);
     let transactions = Transactions::open(folders)?;
     retry_while_busy(LOCK_PATIENCE, || {
-        // Only a refresh tells which sources are dead.
-        if wish.skips_dead_sources && earlier.is_none() {
+        // A rollback needs no refresh, and only a refresh tells which sources are dead.
+        if wish.rollback.is_some() || (wish.skips_dead_sources && earlier.is_none()) {
             return transactions.prepare_patch(wish);
         }
         match transactions.prepare_patch(&PatchWish { keeps_lists: true, ..wish.clone() }) {

@@ -306,6 +306,15 @@ causes! {
     175 HopWithoutWayBack { name: String, from: String, to: String } => "{name} {to} has no way back to {from}";
     176 HopBackwards { name: String, from: String, to: String } => "{name} {to} can't run after {from}";
     177 HopNotListed { name: String } => "the plan has too many changes to show the version of {name}";
+
+    // Rollbacks of patches
+    180 TakenBackBy { rollback: RolloutId } => "{rollback} has taken it back";
+    181 RunsWellAfter { rollout: RolloutId } => "the machine that broke runs them well after {rollout}";
+    182 RollbackNotEnough => "the machine is not well yet, so the rest of the patch goes back too";
+    183 RollbackGivenUp => "it has not made the machine well";
+    184 MachinesTakenBack { nodes: NameList } => "it was taken back on {nodes}";
+    185 RepairedBy { rollout: RolloutId } => "{rollout} has repaired its broken machines with newer versions";
+    186 StillBroken => "it is still broken with the newer versions";
 }
 
 fn except(skipped: u64) -> String {

@@ -41,7 +41,7 @@ impl TaskRunner {
         let planner = self.planner();
         let refusal = |why| TaskFailure::new(TaskFault::RestartFailed, why);
         let job = &planner.job_for_restarts(job, turn).await.map_err(refusal)?;
-        check_configs(&self.node, &planner.folders, &order.id.rollout.to_string()).await.map_err(refusal)?;
+        check_configs(&self.node, &planner.folders, &order.noted_patch().to_string()).await.map_err(refusal)?;
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
         // Without a reboot, the services must get their new files in any case.

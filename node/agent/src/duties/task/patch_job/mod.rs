@@ -9,10 +9,10 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use rollcall_ident::{GroupName, Millis};
-use rollcall_packages::{Error, GuardedUnits, Lock, ScriptEffects, Transactions};
+use rollcall_packages::{Breakage, Error, GuardedUnits, Lock, ScriptEffects, Transactions};
 use rollcall_steps::{
     Health, Job, PatchJob, PatchPlan, Progress, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder,
-    TaskOutcome, TaskRecord,
+    TaskOutcome, TaskRecord, Warnings,
 };
 
 use super::keeper::{End, Outcome, Work};
@@ -49,9 +49,12 @@ impl TaskRunner {
         let planner = self.planner();
         create_dir(&planner.folders.records).map_err(not_prepared)?;
         let limit = Duration::from_millis(job.timeout.0).max(LEAST_DOWNLOAD_LIMIT);
-        let (patch, rules) =
-            planner.prepare(order.id.rollout, &job.rules, &job.sets, limit).await.map_err(not_prepared)?;
-        let earlier = self.earlier_tries(order.id);
+        // A later plan of the same rollback keeps what the first one has chosen.
+        let needs_evidence = job.rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic)
+            && !planner.has_prepared(order.id.rollout);
+        let breakage = if needs_evidence { self.breakage(order).await } else { Breakage::default() };
+        let (patch, rules) = planner.prepare(order.id.rollout, job, breakage, limit).await.map_err(not_prepared)?;
+        let earlier = self.earlier_tries(order);
         let plan = planner.describe(&patch, &rules, self.left_broken(&earlier)).await.map_err(not_prepared)?;
         let has_wrong_kernel = |record: &TaskRecord| match &record.progress {
             Progress::Ended(TaskOutcome::Failed(failure)) => failure.fault == TaskFault::WrongKernel,
@@ -83,10 +86,11 @@ impl TaskRunner {
         Ok(plan)
     }
 
-    fn earlier_tries(&self, id: TaskId) -> Vec<TaskRecord> {
+    /// They include those of the patch that the order repairs, and of all work since.
+    fn earlier_tries(&self, order: &TaskOrder) -> Vec<TaskRecord> {
         self.node.sequencer.read(|sequence| {
             let records = sequence.tasks.journal.records.iter();
-            records.filter(|record| record.id.rollout == id.rollout && record.id < id).cloned().collect()
+            records.filter(|record| record.id.rollout >= order.noted_patch() && record.id < order.id).cloned().collect()
         })
     }
 
@@ -262,6 +266,23 @@ impl TaskRunner {
             End::NotStarted(why) => why,
         };
         let output = tail_of(vec![Source::Own(folder.package_log())]).await;
-        failed(TaskFailure { output, ..TaskFailure::new(TaskFault::InstallFailed, detail) })
+        let blamed_packages = self.blamed_packages(record.id);
+        failed(TaskFailure { output, blamed_packages, ..TaskFailure::new(TaskFault::InstallFailed, detail) })
+    }
+
+    fn blamed_packages(&self, id: TaskId) -> Warnings {
+        Warnings(self.folder.packages().blamed_packages(&id.rollout.to_string()))
+    }
+
+    /// Completes the last failure of a journal that was read from the disk. The cluster may not have heard of it yet.
+    pub(super) fn restore_blame(&self) {
+        self.node.sequencer.change(|sequence| {
+            if let Some(TaskRecord { id, progress: Progress::Ended(TaskOutcome::Failed(failure)), .. }) =
+                sequence.tasks.journal.records.last_mut()
+                && failure.fault == TaskFault::InstallFailed
+            {
+                failure.blamed_packages = self.blamed_packages(*id);
+            }
+        });
     }
 }

@@ -1,0 +1,221 @@
+//! Decides which packages of a patch go back. It runs no program: the solver is a function that the caller passes.
+//!
+//! The packages of one source go back together, or stay together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rollcall_ident::{is_database, series_of};
+
+use crate::error::{Error, Result};
+use crate::manager::Installed;
+use crate::patch::kept::KeptPatch;
+use crate::patch::one_way::OneWay;
+use crate::patch::outcome::{LeftOut, Omission, Urgency};
+use crate::patch::selection::Selection;
+use crate::patch::usage::Breakage;
+use crate::patch::wish::Adopted;
+use crate::plan::{Change, Pin, Request, listed};
+
+/// BOUND: the packages whose obstacles a failure names.
+const MAX_DESCRIBED: usize = 5;
+
+pub(super) struct Choice<'a> {
+    pub patch: &'a KeptPatch,
+    pub installed: &'a Installed,
+    pub one_way: OneWay<'a>,
+    pub adopted: &'a [Adopted],
+    /// A downgrade restores no data, so a schedule takes less back than a person may.
+    pub is_automatic: bool,
+    /// The earlier versions that the machine can get.
+    pub obtainable: &'a BTreeSet<Pin>,
+    /// The half-installed packages. Those that don't go back must be finished.
+    pub unfinished: Vec<Pin>,
+    pub solve: &'a dyn Fn(&Request) -> Result<Vec<Change>>,
+}
+
+/// The changes that take each source back.
+type Sources<'a> = BTreeMap<&'a str, Vec<Change>>;
+
+impl<'a> Choice<'a> {
+    /// All that the patch has replaced. The packages that it has added go once nothing needs them.
+    pub fn all(&self) -> BTreeSet<String> {
+        let changes = self.patch.changes.iter();
+        let named = changes.filter(|change| change.from.is_some() || self.patch.blamed.contains(&change.name));
+        named.map(|change| change.name.clone()).collect()
+    }
+
+    pub fn with_siblings(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
+        let sources: BTreeSet<&str> = names.iter().map(|name| self.installed.source_of(name)).collect();
+        let siblings = self.patch.changes.iter().filter(|it| sources.contains(self.installed.source_of(&it.name)));
+        siblings.map(|change| change.name.clone()).collect()
+    }
+
+    /// What a schedule takes back: the failed script's source, or what the broken services use, or else all.
+    pub fn by_evidence(&self, breakage: &Breakage, follows_evidence: bool) -> Result<BTreeSet<String>> {
+        let blamed = || self.patch.changes.iter().filter(|change| self.patch.blamed.contains(&change.name));
+        let mut obstacles = blamed().filter_map(|change| Some((change, self.obstacle_to(change)?)));
+        if let Some((change, obstacle)) = obstacles.find(|(_, obstacle)| *obstacle != Omission::AlreadyBack) {
+            return Err(Error::Failed(format!("the script of {} has failed, but it is {obstacle}", change.name)));
+        }
+        if follows_evidence && blamed().next().is_some() {
+            return Ok(self.patch.blamed.clone());
+        }
+        let can_go_back = |names: &BTreeSet<String>| {
+            self.patch.changes.iter().any(|change| names.contains(&change.name) && self.obstacle_to(change).is_none())
+        };
+        let used = self.with_siblings(&self.patch.usage.packages_behind(breakage));
+        match [used, self.all()].into_iter().skip(usize::from(!follows_evidence)).find(can_go_back) {
+            Some(names) => Ok(names),
+            None => {
+                let described = |change: &Change| Some(format!("{} is {}", change.name, self.obstacle_to(change)?));
+                let obstacles = Vec::from_iter(self.patch.changes.iter().filter_map(described).take(MAX_DESCRIBED));
+                let further = if follows_evidence { "" } else { " further" };
+                let reasons =
+                    if obstacles.is_empty() { "it has replaced none".to_owned() } else { obstacles.join("; ") };
+                Err(Error::Failed(format!("no{further} package of the patch can go back: {reasons}")))
+            }
+        }
+    }
+
+    /// Takes back the `withdrawn` packages that can go, and those that can't stay without them.
+    pub fn select(&self, withdrawn: &BTreeSet<String>) -> Result<Selection> {
+        let mut sources = Sources::new();
+        for change in self.patch.changes.iter().filter(|change| self.obstacle_to(change).is_none()) {
+            let back = Change { from: self.installed.version_of(&change.name).cloned(), ..change.reversed() };
+            sources.entry(self.installed.source_of(&change.name)).or_default().push(back);
+        }
+        let taken = self.taken_sources(&sources, withdrawn)?;
+        let changes = self.changes_of(&sources, &taken);
+        let mut left_out = Vec::new();
+        for change in self.patch.changes.iter().filter(|change| withdrawn.contains(&change.name)) {
+            let source = self.installed.source_of(&change.name);
+            let reason = match self.obstacle_to(change) {
+                Some(obstacle) => obstacle,
+                None if taken.contains(&source) => continue,
+                None => {
+                    Omission::Blocked(self.refusal(&sources, &[&taken[..], &[source]].concat())?.unwrap_or_default())
+                }
+            };
+            let from = self.installed.version_of(&change.name).cloned().unwrap_or_default();
+            let to = change.to.clone().unwrap_or_default();
+            left_out.push(LeftOut { name: change.name.clone(), from, to, urgency: Urgency::Other, reason });
+        }
+        Ok(Selection { changes, left_out, ..Selection::default() })
+    }
+
+    fn taken_sources(&self, sources: &Sources<'a>, withdrawn: &BTreeSet<String>) -> Result<Vec<&'a str>> {
+        let is_asked = |source: &&str| sources[source].iter().any(|change| withdrawn.contains(&change.name));
+        let fits = |taken: &[&'a str]| Ok(self.refusal(sources, taken)?.is_none());
+        let (asked, others): (Vec<&str>, Vec<&str>) = sources.keys().copied().partition(is_asked);
+        let mut taken = asked.clone();
+        if !fits(&asked)? {
+            let possible = most_that_fit(&[&asked[..], &others].concat(), &fits)?;
+            let without =
+                |staying: &[&str]| Vec::from_iter(possible.iter().copied().filter(|it| !staying.contains(it)));
+            taken = without(&most_that_fit(&without(&asked), &|staying| fits(&without(staying)))?);
+            if let Some(cause) = self.refusal(sources, &taken)? {
+                return Err(Error::Failed(cause));
+            }
+        }
+        // The patch has added them as dependencies.
+        let is_added = |source: &&str| !taken.contains(source) && sources[source].iter().all(|it| it.to.is_none());
+        let added: Vec<&str> = others.into_iter().filter(is_added).filter(|_| !taken.is_empty()).collect();
+        let unneeded = most_that_fit(&added, &|removed| fits(&[&taken[..], removed].concat()))?;
+        Ok([taken, unneeded].concat())
+    }
+
+    /// Also finishes the half-installed packages that stay.
+    fn changes_of(&self, sources: &Sources<'_>, taken: &[&str]) -> Vec<Change> {
+        let mut changes: Vec<Change> = taken.iter().flat_map(|source| sources[source].clone()).collect();
+        for Pin { name, version } in self.unfinished.iter().cloned() {
+            if !changes.iter().any(|change| change.name == name) {
+                changes.push(Change { name, from: Some(version.clone()), to: Some(version) });
+            }
+        }
+        changes
+    }
+
+    /// Why exactly these sources can't go back.
+    fn refusal(&self, sources: &Sources<'_>, taken: &[&str]) -> Result<Option<String>> {
+        let request = Request::default().with(&self.changes_of(sources, taken));
+        if request == Request::default() {
+            return Ok(None);
+        }
+        match (self.solve)(&request) {
+            Ok(changes) => {
+                let unasked = listed(changes.iter().map(|change| &change.name).filter(|name| !request.names(name)));
+                Ok((!unasked.is_empty()).then(|| format!("it would also change {unasked}")))
+            }
+            Err(Error::Failed(cause)) => Ok(Some(cause)),
+            Err(busy) => Err(busy),
+        }
+    }
+
+    /// Why this change of the patch is not taken back.
+    fn obstacle_to(&self, change: &Change) -> Option<Omission> {
+        let source = self.installed.source_of(&change.name);
+        let mut siblings = self.patch.changes.iter().filter(|other| self.installed.source_of(&other.name) == source);
+        let of_source = || siblings.find_map(|it| self.own_state_of(it).is_none().then(|| self.ban_on(it)).flatten());
+        self.own_state_of(change).or_else(|| self.ban_on(change)).or_else(of_source)
+    }
+
+    /// Present unless the package is as the patch has left it.
+    fn own_state_of(&self, change: &Change) -> Option<Omission> {
+        let now = self.installed.0.get(&change.name);
+        if self.installed.is_done(&change.reversed()) {
+            return Some(Omission::AlreadyBack);
+        }
+        let is_untouched = match now {
+            Some(package) if !package.is_complete => true,
+            Some(package) => Some(&package.version) == change.to.as_ref() && !package.is_held,
+            None => change.to.is_none(),
+        };
+        let state = || match now {
+            Some(package) if package.is_held => format!("held at {}", package.version),
+            Some(package) => format!("now {}", package.version),
+            None => "removed".to_owned(),
+        };
+        (!is_untouched).then(|| Omission::ChangedSince(state()))
+    }
+
+    fn ban_on(&self, change: &Change) -> Option<Omission> {
+        let name = &change.name;
+        let is_of_source = |own: &String| self.installed.source_of(own) == self.installed.source_of(name);
+        let is_other_series =
+            change.from.as_ref().zip(change.to.as_ref()).is_some_and(|(from, to)| series_of(from) != series_of(to));
+        if let Some(what) = self.one_way.part_of(name) {
+            Some(Omission::NeverGoesBack(what.to_owned()))
+        } else if let Some(owner) = self.adopted.iter().find(|owner| owner.names.iter().any(is_of_source)) {
+            Some(Omission::Adopted(owner.group.clone()))
+        } else if self.is_automatic && (self.patch.usage.is_of_database(name) || is_database(name)) {
+            Some(Omission::OfDatabase)
+        } else if self.is_automatic && is_other_series {
+            Some(Omission::OtherSeries)
+        } else {
+            change.old_pin().filter(|pin| !self.obtainable.contains(pin)).map(|_| Omission::NoCopy)
+        }
+    }
+}
+
+/// Halves the items until a part fits beside the accepted ones. An item may fit only after a later one, so it repeats that.
+fn most_that_fit<'a>(items: &[&'a str], fits: &dyn Fn(&[&'a str]) -> Result<bool>) -> Result<Vec<&'a str>> {
+    let mut accepted: Vec<&str> = Vec::new();
+    loop {
+        let count_before = accepted.len();
+        let mut parts = vec![Vec::from_iter(items.iter().copied().filter(|item| !accepted.contains(item)))];
+        while let Some(mut part) = parts.pop().filter(|part| !part.is_empty()) {
+            if fits(&[&accepted[..], &part].concat())? {
+                accepted.extend(part);
+            } else if part.len() > 1 {
+                parts.push(part.split_off(part.len() / 2));
+                parts.push(part);
+            }
+        }
+        if accepted.len() == count_before {
+            return Ok(accepted);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;
