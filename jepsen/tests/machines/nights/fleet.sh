@@ -76,7 +76,7 @@ install_machines() {
     (cd "$SITE/image/apt" && for file in redis*.deb; do rm "$SITE/apt/$file"; done)
     boot_with_packages $MACHINES
     mkdir "$SITE/shared/vendor"
-    for update in libstore libworker libvendor kernel; do publish_update $update 0; done
+    for update in libstore libworker libvendor kernel; do publish_update $update "${FIRST_VERSION:-0}"; done
     on_each "$MACHINES" sh -ec 'ln -s /mnt/vendor /srv/vendor; echo "deb [trusted=yes] copy:/srv/vendor ./" >/etc/apt/sources.list.d/vendor.list'
     on_each "$MACHINES" sh -ec 'echo "deb [trusted=yes] file:/srv/apt test-security/" >>/etc/apt/sources.list'
     install_from_debian "$MACHINES" redis-server redis-sentinel libstore libworker libvendor kernel

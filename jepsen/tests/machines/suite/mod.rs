@@ -14,6 +14,7 @@ mod redis;
 mod remainders;
 mod repositories;
 mod risks;
+mod rollbacks;
 mod serving;
 mod sites;
 mod slow_table;

@@ -24,3 +24,14 @@ fn schedule_keeps_up_with_unattended_upgrades_for_thirty_nights() {
 fn schedule_keeps_up_with_unattended_upgrades_for_four_nights() {
     run_nights("redis:returning_leader :calm libvendor+libstore:dead_source kernel:new_machine");
 }
+
+/// `NIGHTS` replaces the test's nights.
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn schedule_takes_five_kinds_of_bad_update_back_in_thirty_nights() {
+    let fleet = ["redis-server", "redis-sentinel", "unattended-upgrades", "libfaketime"];
+    let services = ["nginx", "php8.4-fpm", "php8.4-mbstring", "podman", "crun"];
+    let nights = env::var("NIGHTS").unwrap_or_default();
+    let machines = machines_offering(&[&fleet[..], &services].concat());
+    println!("{}", machines.run(&format!(". nights/bad-updates.sh; run_bad_nights {nights}")));
+}

@@ -1,0 +1,304 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016,SC2034,SC2086,SC2154 # test-packages.sh reads and sets these variables, and machines expand the quoted text.
+# Rollbacks of patches, and suspect versions, as cases for `run_cases` on m1 and m2. m1 is the peer.
+# `begin_listening` comes first. No case leaves a unit broken or a version on offer that a later case would install.
+# shellcheck source=/dev/null
+{
+    . remainders.sh
+    . serving.sh
+}
+ROLLBACK_CASES="rollback_needs_no_source rollback_survives_a_power_cut rollback_takes_only_what_it_may"
+APT_ROLLBACK_CASES="$ROLLBACK_CASES copies_give_way_on_a_small_disk debian_update_goes_back_after_its_old_version_has_left"
+AUTOMATIC_CASES="begin_listening failed_script_goes_back_alone crashing_library_goes_back_alone"
+APT_AUTOMATIC_CASES="$AUTOMATIC_CASES rest_goes_back_if_the_evidence_misleads other_series_pauses_until_its_fix"
+SUSPECT_CASES="begin_listening downgrade_and_retry_free_nothing failed_script_suspects_its_source_and_takes_its_fix
+    history_credits_the_patch_that_a_person_has_finished"
+
+suspects() { rollcall quarantine list | grep -oE '\blib[a-z]+ [0-9.]+' | sort -u | xargs; }
+
+# offer NAME VERSION [SCRIPT]: it is the only version on offer afterwards.
+offer() {
+    rm -f "$SITE/apt/$1"_*.deb "$SITE/shared/rpms/noarch/$1"-[0-9]*.rpm
+    library "$@"
+}
+
+# offer_crashing NAME VERSION: a unit from `add_fragile_unit` does not start with it.
+offer_crashing() {
+    offer "$1" "$2"
+    echo | with_file "/usr/lib/$1.broken"
+    ship
+    index_packages
+}
+
+# add_fragile_unit NAME LIBRARY [LIBRARY]: it loads the first library, and the last one can break it.
+add_fragile_unit() {
+    local machine
+    for machine in $MEMBERS; do
+        add_unit $machine "$1" "Environment=LD_PRELOAD=/usr/lib/$2.so" "ExecStart=/bin/sh -c '[ ! -e /usr/lib/${3:-$2}.broken ] && exec sleep infinity'"
+    done
+}
+
+# begin_with LIBRARY…: a patch has installed version 1.0.1, so that a machine with dnf has its copy too.
+begin_with() {
+    local name
+    for name in "$@"; do offer "$name" 1.0.0; done
+    install_shipped "$MEMBERS" "$@"
+    for name in "$@"; do offer "$name" 1.0.1; done
+    answers 0 succeeded patch --yes
+}
+
+# expect_versions NAME ON_M1 ON_M2
+expect_versions() {
+    expect_package m1 "$1" "$2"
+    expect_package m2 "$1" "$3"
+}
+
+# Prints the types of the messages that tell of a concern.
+alarms() { jq -r 'select(.type != "rollcall.finished").type' "$SITE/messages" | xargs; }
+
+rollback_needs_no_source() {
+    local machine
+    start_with_library back "$MEMBERS"
+    answers 0 "a failed upgrade of back.default still pauses" schedule set nightly --start 03:00 --length 1h --on-failure rollback --dry-run
+    offer libback 2
+    answers 0 succeeded patch --yes
+    offer libback 3
+    start_patch
+    finishes "$patch"
+    rm "$SITE"/shared/back.m?
+    answers 0 "libback*3*2*back.default*restores no data" rollback "$patch" --dry-run
+    answers 2 "--yes" rollback "$patch"
+    expect_versions libback 3 3
+    answers 0 succeeded rollback "$patch" --yes
+    expect_versions libback 2 2
+    for machine in $MEMBERS; do expect_hooks back $machine "drain 1 start undrain 1"; done
+    expect 'libback 3' suspects
+    answers 0 "nothing to take back" rollback "$patch" --yes
+    rollcall patch --yes --keep-going || :
+    expect_versions libback 2 2
+    offer libback 4
+    answers 0 succeeded patch --yes --keep-going
+    expect_versions libback 4 4
+    expect '' suspects
+}
+
+rollback_survives_a_power_cut() {
+    local rollback
+    offer libcut 1.0.0
+    install_shipped m2 libcut
+    offer libcut 1.0.1 'echo begin >>/mnt/script; while [ -e /mnt/hold-script ]; do sleep 0.1; done'
+    answers 0 succeeded patch --yes
+    offer libcut 1.0.2
+    start_patch
+    finishes "$patch"
+    rm "$SITE/shared/script" && touch "$SITE/shared/hold-script"
+    rollback=$(rollcall rollback "$patch" --yes --no-watch -o json | jq -r .rollout.rollout_id)
+    eventually expect begin cat "$SITE/shared/script"
+    cut_power m2
+    boot m2
+    eventually expect $'begin\nbegin' cat "$SITE/shared/script"
+    rm "$SITE/shared/hold-script"
+    eventually finishes "$rollback"
+    expect_package m2 libcut 1.0.1
+    withdraw libcut 1.0.2
+}
+
+rollback_takes_only_what_it_may() {
+    local name all=(libfirst libsecond libchanged kernel-test)
+    begin_with "${all[@]}"
+    for name in "${all[@]}"; do offer $name 1.0.2; done
+    start_patch
+    finishes "$patch"
+    offer libchanged 1.0.3
+    if [ "$MANAGER" = apt ]; then install_shipped "$MEMBERS" libchanged; else install_shipped "$MEMBERS" libchanged-1.0.3; fi
+    answers 0 succeeded rollback "$patch" --nodes m2 --package 'libf*' --yes
+    expect_versions libfirst 1.0.2 1.0.1
+    expect_versions libsecond 1.0.2 1.0.2
+    answers 0 "kernel-test*part of a kernel*libchanged*changed it since (now 1.0.3)*succeeded" rollback "$patch" --yes
+    expect_versions libfirst 1.0.1 1.0.1
+    expect_versions libsecond 1.0.1 1.0.1
+    expect_versions libchanged 1.0.3 1.0.3
+    expect_versions kernel-test 1.0.2 1.0.2
+    for name in libfirst libsecond; do withdraw $name 1.0.2; done
+    group_file "$patch" | rollcall group apply -f -
+    answers 2 "$patch.default names a group" rollback "$patch" --package libfirst
+}
+
+# Nobody has kept the rpm that a person has installed.
+missing_copy_is_named_and_blocks_nothing() {
+    offer libgone 1.0.1
+    install_shipped m2 libgone
+    offer libgone 1.0.2
+    answers 0 "libgone 1.0.1*no source offers it" patch --dry-run
+    start_patch
+    finishes "$patch"
+    expect_package m2 libgone 1.0.2
+    answers 1 "libgone*copy*nothing more can go back" rollback "$patch" --yes
+}
+
+copies_give_way_on_a_small_disk() {
+    local shelves=/var/cache/apt/rollcall
+    on m2 sh -ec "mkdir -p $shelves; mount -t tmpfs -o size=100m none $shelves"
+    offer libtight 1.0.1
+    install_shipped m2 libtight
+    offer libtight 1.0.2
+    start_patch
+    finishes "$patch"
+    expect_package m2 libtight 1.0.2
+    expect '*libtight 1.0.1*no room*' rollcall rollout status "$patch" -o json
+    answers 1 "libtight*no copy*nothing more can go back" rollback "$patch" --yes
+    on m2 umount $shelves
+}
+
+debian_update_goes_back_after_its_old_version_has_left() {
+    local old new file
+    old=$(redis_versions | sed -n 1p) new=$(redis_versions | sed -n '$p')
+    install_from_debian m2 "redis-server=$old" "redis-tools=$old"
+    echo 'maxclients 77' >>"$SITE/m2/etc/redis/redis.conf"
+    for file in "$SITE"/apt/redis*.deb; do [ "$(dpkg-deb --field "$file" Version)" != "$old" ] || rm "$file"; done
+    index_packages
+    on m2 sh -c 'apt-get -qq update; apt-get clean; md5sum /usr/bin/redis-check-rdb >/mnt/old.md5'
+    expect_not "* $old *" on m2 apt-cache madison redis-server
+    start_patch
+    finishes "$patch"
+    expect_package m2 redis-server "$new"
+    on m2 apt-get clean
+    answers 0 succeeded rollback "$patch" --package redis-server --yes
+    expect_package m2 redis-server "$old"
+    expect_package m2 redis-tools "$old"
+    on m2 md5sum --quiet -c /mnt/old.md5
+    on m2 test /usr/bin/redis-server -ef "/proc/$(property m2 redis-server MainPID)/exe"
+    expect '*77' on m2 redis-cli config get maxclients
+    expect '??5?????? c /etc/redis/redis.conf' eval "on m2 dpkg --verify redis-server redis-tools | grep -v /usr/share/"
+}
+
+failed_script_goes_back_alone() {
+    begin_with libscript libbystander
+    offer libscript 1.0.2 'exit 1'
+    offer libbystander 1.0.2
+    set_schedule --on-failure rollback
+    night incomplete '*has taken an update back on m?*m? broke*is well again*libscript 1.0.2*'
+    expect_versions libscript 1.0.1 1.0.1
+    expect_versions libbystander 1.0.2 1.0.2
+    expect 'libscript 1.0.2' suspects
+    answers 0 "no concerns" status
+    offer libscript 1.0.3
+    night complete '*installed: libscript*'
+    expect_versions libscript 1.0.3 1.0.3
+    expect '' alarms
+}
+
+crashing_library_goes_back_alone() {
+    begin_with libcrash libinnocent
+    add_fragile_unit crasher libcrash
+    offer_crashing libcrash 1.0.2
+    offer libinnocent 1.0.2
+    set_schedule --on-failure rollback
+    night incomplete '*m? broke*crasher.service*is well again*libcrash 1.0.2*'
+    on_each "$MEMBERS" systemctl --quiet is-active crasher
+    expect_versions libcrash 1.0.1 1.0.1
+    expect_versions libinnocent 1.0.2 1.0.2
+    expect 'libcrash 1.0.2' suspects
+    run_occurrence '@(complete|incomplete)'
+    expect_versions libcrash 1.0.1 1.0.1
+    offer libcrash 1.0.3
+    night complete '*installed: libcrash*'
+    expect '' alarms
+}
+
+rest_goes_back_if_the_evidence_misleads() {
+    begin_with libloaded libculprit
+    add_fragile_unit misled libloaded libculprit
+    offer libloaded 1.0.2
+    offer_crashing libculprit 1.0.2
+    night incomplete '*m? broke*misled.service*is well again*libculprit 1.0.2*libloaded 1.0.2*'
+    on_each "$MEMBERS" systemctl --quiet is-active misled
+    expect_versions libloaded 1.0.1 1.0.1
+    expect_versions libculprit 1.0.1 1.0.1
+    expect 'libculprit 1.0.2 libloaded 1.0.2' suspects
+    offer libloaded 1.0.3
+    offer libculprit 1.0.3
+    night complete '*installed: libculprit, libloaded*'
+    expect '' alarms
+}
+
+# Sets $broken and $spared by the failed step of $patch.
+find_broken_machine() {
+    broken=$(rollcall rollout status "$patch" -o json | jq -er '.steps[] | select(.phase == "failed").node_name' || :)
+    spared=$(xargs <<<"${MEMBERS/${broken:?}/}")
+}
+
+# The window must close before the next night can begin.
+run_paused_night() {
+    rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 100s --yes "$@" >/dev/null
+    run_occurrence paused
+    patch=$(occurrences rollout_id | cut -d ' ' -f 1)
+    find_broken_machine
+    set_schedule "$@"
+}
+
+other_series_pauses_until_its_fix() {
+    begin_with libseries
+    add_fragile_unit migrated libseries
+    offer_crashing libseries 1.1.0
+    run_paused_night --on-failure rollback
+    expect_package $broken libseries 1.1.0
+    expect_package $spared libseries 1.0.1
+    answers 1 "migrated.service" status
+    answers 0 "another series*rollcall rollback $patch --nodes $broken" explain "$patch"
+    offer libseries 1.1.1
+    run_occurrence complete
+    expect_versions libseries 1.1.1 1.1.1
+    on_each "$MEMBERS" systemctl --quiet is-active migrated
+    eventually answers 0 "no concerns" status
+}
+
+downgrade_and_retry_free_nothing() {
+    begin_with libheld
+    add_fragile_unit holder libheld
+    cp "$SITE"/apt/libheld_1.0.1_* "$SITE/shared/earlier.deb"
+    offer_crashing libheld 1.0.2
+    start_patch --keep-going
+    answers 1 "holder.service" rollout status "$patch" --watch --fail-on-pause
+    find_broken_machine
+    on $broken sh -ec 'dpkg -i /mnt/earlier.deb; apt-mark hold libheld; systemctl restart holder' >/dev/null
+    rollcall rollout retry "$patch" --watch --fail-on-pause || :
+    expect_package $spared libheld 1.0.1
+    expect 'libheld 1.0.2' suspects
+    run_occurrence '@(complete|incomplete)'
+    expect_package $spared libheld 1.0.1
+    on $broken apt-mark unhold libheld
+    offer libheld 1.0.3
+    run_occurrence complete
+    expect '' suspects
+}
+
+failed_script_suspects_its_source_and_takes_its_fix() {
+    begin_with libfailing libsecure
+    offer libfailing 1.0.2 'exit 1'
+    offer libsecure 1.0.2
+    run_paused_night
+    expect 'libfailing 1.0.2' suspects
+    expect '*libfailing*' on $broken dpkg --audit
+    offer libfailing 1.0.3
+    run_occurrence complete
+    expect_versions libfailing 1.0.3 1.0.3
+    expect_versions libsecure 1.0.2 1.0.2
+    expect_not '*paused*' rollcall rollout list
+    eventually answers 0 "no concerns" status
+}
+
+history_credits_the_patch_that_a_person_has_finished() {
+    local failed
+    pending_library libfinished m2 '[ -z "$2" ] || [ -e /mnt/repaired ]'
+    start_patch --keep-going
+    failed=$patch
+    answers 1 libfinished rollout status "$failed" --watch --fail-on-pause
+    rollcall rollout stop "$failed"
+    touch "$SITE/shared/repaired"
+    on m2 dpkg --configure -a
+    pending_library liblater m2
+    night '@(complete|incomplete)' '*installed: liblater*'
+    expect_not '*libfinished*' eval 'results_told | tail -n 1'
+    eventually expect "*Z,m2,$failed,,libfinished,1,2,*" rollcall updates --installed --since 2020-01-01 -o csv
+}
