@@ -106,17 +106,17 @@ pub enum Omission {
     DeadSource,
     /// It belongs to a service that must not restart now.
     PutOff,
-    /// No rollback takes it back, because it is a part of this, such as `libc`.
+    /// No rollback takes it back, because it is a part of a kernel, of libc or of the base system.
     NeverGoesBack(String),
-    /// Somebody has changed it since the patch, to this state.
+    /// A rollback leaves it, because somebody has changed it since the patch.
     ChangedSince(String),
-    /// It has its earlier version.
+    /// A rollback finds it in its earlier version.
     AlreadyBack,
-    /// The machine has no copy of an earlier version of its source, and no source offers that.
+    /// A rollback has no copy of its earlier version, or of another package from the same source, and no source offers it.
     NoCopy,
-    /// Its earlier version is of another series.
+    /// A schedule does not take it back, because its earlier version is of another series.
     OtherSeries,
-    /// It has the unit or a program of a database.
+    /// A schedule does not take it back, because it has the unit or a program of a database.
     OfDatabase,
 }
 
