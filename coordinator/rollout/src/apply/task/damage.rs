@@ -102,6 +102,9 @@ impl Transition<'_> {
             self.free_suspects(broken, |it| !lacks_version(&step, it), Cause::RunsWellAfter { rollout: id }.into());
         }
         self.keep_suspects(broken);
+        if self.state.tasks[&broken].machines.broken.is_empty() && self.state.tasks[&broken].failed.is_empty() {
+            self.note_that_nobody_is_needed(broken);
+        }
         // A plain patch would go on with the bad version.
         let goes_on = self.state.tasks[&broken].machines.terms.keeps_going;
         self.end_pause_for_damage(broken, (!goes_on).then(|| Cause::RepairedBy { rollout: id }.into()));

@@ -197,7 +197,9 @@ impl Transition<'_> {
         if self.state.open_tasks.is_empty() {
             return;
         }
-        let ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
+        let mut ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
+        // ORDER: the end of a rollback lets its patch go on or end, and no further entry may come.
+        ids.stable_sort_by_key(|id| self.state.tasks[id].target.rollback().is_none());
         let changed = before.changed_nodes(self.state);
         let mut watched = changed.clone();
         watched.extend(

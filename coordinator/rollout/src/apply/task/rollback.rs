@@ -12,14 +12,13 @@ use crate::model::task::{
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::work::repairs::{MAX_TAKEN_BACK, is_for_damage};
-use crate::rules::work::suspects::versions_received;
+use crate::rules::work::suspects::{lacked_versions, versions_received};
 
 /// BOUND: the automatic rollbacks that are active. Each has one machine, and the others wait for its end.
 const MAX_AUTOMATIC: usize = 8;
 
-/// In a rollback's plan: the class of a change that it was asked for, and the reason of a package that needs none.
+/// In a rollback's plan: the class of a change that it was asked for.
 const WITHDRAWN: &str = "suspect";
-const ALREADY_BACK: &str = "already_back";
 
 impl Transition<'_> {
     /// Checks a person's rollback.
@@ -166,17 +165,17 @@ impl Transition<'_> {
             let received = self.state.nodes.get(&node).map(|member| versions_received(origin, member));
             suspects.extend(received.into_iter().flatten().filter(|got| !stays(&got.name)));
         }
-        let back = plan.left_out.iter().filter(|package| package.reason == ALREADY_BACK);
+        let back = plan.left_out.iter().filter(|package| package.is_already_back());
         let back = back.map(|package| version(&package.name, &package.version));
         let is_suspect =
             |it: &PatchedVersion| self.state.suspects.get(&patch).is_some_and(|all| all.versions.contains(it));
         let withdrawn: Vec<PatchedVersion> = back.filter(is_suspect).chain(suspects.iter().cloned()).collect();
         let is_well = origin.machines.broken.is_empty() && origin.failed.is_empty();
-        let was_concern = self.state.suspects.get(&patch).is_some_and(|known| !known.is_taken_back);
+        let was_concern = self.state.suspects.get(&patch).is_some_and(|known| !known.needs_nobody);
         self.step_mut(patch, node).machine_mut().withdrawn.extend(withdrawn);
         self.add_suspects(patch, node, suspects, &Cause::TakenBackBy { rollback: id }.into());
         if is_well && !was_concern {
-            self.mark_taken_back(patch);
+            self.note_that_nobody_is_needed(patch);
         }
     }
 
@@ -212,6 +211,9 @@ impl Transition<'_> {
         // A second rollback must not hide what had broken.
         let why = origin.machines.taken_back.get(&node).filter(|_| why.is_empty()).map_or(why, |it| it.why.clone());
         self.task_mut(patch).machines.taken_back.insert(node, TakenBack { node: name, why, rollback: id, versions });
+        if self.step(id, node).machine().repair.is_some() {
+            self.step_mut(patch, node).machine_mut().missing = self.step(id, node).machine().missing.clone();
+        }
         self.settle_broken_step(patch, node, SkipCause::TakenBack);
         if let Ok(member) = self.node_mut(node) {
             member.dormant_versions = None;
@@ -230,11 +232,15 @@ impl Transition<'_> {
         let steps = || suspects.broken_nodes.iter().filter_map(|node| origin.steps.get(node));
         let withdrawn: BTreeSet<String> =
             steps().flat_map(|it| &it.machine().withdrawn).map(|it| it.name.clone()).collect();
-        if steps().all(|step| origin.machines.taken_back.contains_key(&step.node)) {
-            let is_freed = |it: &PatchedVersion| !withdrawn.contains(&it.name) || is_planted(Planted::RollbackFreesAll);
+        let has_repaired = self.state.tasks[&rollback].steps.values().any(|step| step.machine().repair.is_some());
+        if has_repaired && steps().all(|step| origin.machines.taken_back.contains_key(&step.node)) {
+            // A person may have replaced a version that the rollback has left alone.
+            let lacked = lacked_versions(&origin, steps());
+            let has_stayed = |it: &PatchedVersion| !withdrawn.contains(&it.name) && !lacked.contains(it);
+            let is_freed = |it: &PatchedVersion| has_stayed(it) || is_planted(Planted::RollbackFreesAll);
             self.free_suspects(patch, is_freed, Cause::RunsWellAfter { rollout: rollback }.into());
         }
-        self.mark_taken_back(patch);
+        self.note_that_nobody_is_needed(patch);
     }
 
     /// The patch may not go on beside its rollback.

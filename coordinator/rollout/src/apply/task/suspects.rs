@@ -18,7 +18,7 @@ use crate::model::task::{
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::releases::package_order::is_surely_newer;
-use crate::rules::work::suspects::{has_ended_turn_well, lacks_version, versions_received, versions_under_suspicion};
+use crate::rules::work::suspects::{has_ended_turn_well, lacked_versions, versions_received, versions_under_suspicion};
 
 /// BOUND: the patches with suspect versions. A further one frees those of the oldest.
 const MAX_RECORDS: usize = 32;
@@ -117,14 +117,14 @@ impl Transition<'_> {
             modified_revision: self.revision,
             broken_nodes: BTreeSet::new(),
             is_undecided: self.state.status_of(id).is_some_and(RolloutStatus::is_active),
-            is_taken_back: false,
+            needs_nobody: false,
         };
         let mut suspects = self.state.suspects.remove(&id).unwrap_or(first);
         let room = MAX_VERSIONS.saturating_sub(suspects.versions.len());
         let added: BTreeSet<_> =
             received.into_iter().filter(|got| !suspects.versions.contains(got)).take(room).collect();
-        let is_news = suspects.broken_nodes.insert(node) || !added.is_empty() || suspects.is_taken_back;
-        suspects.is_taken_back = false;
+        let is_news = suspects.broken_nodes.insert(node) || !added.is_empty() || suspects.needs_nobody;
+        suspects.needs_nobody = false;
         if !added.is_empty() {
             self.emit_suspects(id, TaskChange::Suspected { versions: summary_of(&added) });
         }
@@ -190,10 +190,10 @@ impl Transition<'_> {
     }
 
     /// Notes that the patch's suspect versions need nobody.
-    pub(super) fn mark_taken_back(&mut self, id: RolloutId) {
+    pub(super) fn note_that_nobody_is_needed(&mut self, id: RolloutId) {
         self.keep_suspects(id);
         if let Some(suspects) = self.state.suspects.get_mut(&id) {
-            suspects.is_taken_back = true;
+            suspects.needs_nobody = true;
             self.mark_suspects_modified(id);
         }
     }
@@ -222,9 +222,7 @@ impl Transition<'_> {
         } else if suspects.broken_nodes.iter().all(is_well) {
             let is_checked = self.state.has(Feature::PatchRollbacks) && !is_planted(Planted::RetryFreesAll);
             let steps = suspects.broken_nodes.iter().filter(|_| is_checked).map(|node| &task.steps[node]);
-            let lacked_on =
-                |step| task.versions_possibly_received_by(step).into_iter().filter(|it| lacks_version(step, it));
-            let lacked: BTreeSet<PatchedVersion> = steps.flat_map(lacked_on).collect();
+            let lacked = lacked_versions(task, steps);
             self.free_suspects(id, |version| !lacked.contains(version), Cause::MachinesRecovered.into());
             self.keep_suspects(id);
         }

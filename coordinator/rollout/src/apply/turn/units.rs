@@ -11,6 +11,7 @@ use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, last_line_of};
 use crate::model::task::{Harm, StepChange, UnitCheck, UnitReport};
 use crate::model::testing::planted::{Planted, is_planted};
+use crate::rules::work::suspects::versions_to_confirm;
 use crate::rules::work::turn_rules::TurnRule;
 use crate::rules::work::units::{can_check_units, machines_to_check};
 
@@ -130,7 +131,8 @@ impl Transition<'_> {
         let Some(check) = open.filter(|check| check.request == report.request) else { return };
         let is_in_turn = self.state.task_of(node) == Some(id);
         let problem = Reason::from(report.problem.as_str());
-        if self.step(id, node).machine().missing != missing {
+        let is_asked = !versions_to_confirm(self.state, &self.state.tasks[&id], &self.state.nodes[&node]).is_empty();
+        if is_asked && self.step(id, node).machine().missing != missing {
             self.step_mut(id, node).machine_mut().missing = missing.to_vec();
         }
         match (is_in_turn, report.problem.is_empty()) {

@@ -7,7 +7,7 @@ use rollcall_ident::{NodeName, RolloutId};
 use super::{Chain, MAX_STEPS};
 use crate::derived::advice::{Advice, AdviceList};
 use crate::model::answer::NameList;
-use crate::model::state::{Node, Rollout, RolloutOf, RolloutStatus, State, Step};
+use crate::model::state::{Node, Phase, Rollout, RolloutOf, RolloutStatus, State, Step};
 use crate::model::task::Task;
 
 /// BOUND: the machines, and the sources, that a message describes.
@@ -44,17 +44,28 @@ fn dead_sources_in_words(state: &State, task: &Task) -> Vec<String> {
 }
 
 /// What rollbacks have done to the patch's first machines.
-fn rollbacks_in_words(state: &State, task: &Task) -> Vec<String> {
+fn rollbacks_in_words(state: &State, task: &Task) -> Vec<(String, Advice)> {
     let in_vain = task.machines.broken.iter().filter_map(|(node, damage)| {
         let rollback = state.tasks.get(&damage.rollback?)?;
-        Some(format!(
-            "{} has tried to take {} back, and {}",
-            rollback.id,
-            state.name_of(*node),
-            rollback.ended.as_ref()?.why
-        ))
+        let (id, name, why) = (rollback.id, state.name_of(*node), &rollback.ended.as_ref()?.why);
+        let advice = Advice::shown_by(format!("rollcall logs {id} {name}"), "its output");
+        Some((format!("{id} has tried to take {name} back, and {why}"), advice))
     });
-    in_vain.chain(task.machines.taken_back.values().map(ToString::to_string)).take(MAX_DESCRIBED).collect()
+    let taken_back = task.machines.taken_back.values().map(|machine| (machine.to_string(), Advice::none()));
+    in_vain.chain(taken_back).chain(kept_by_rollback(state, task)).take(MAX_DESCRIBED).collect()
+}
+
+/// The versions that a rollback was asked for, and has left on its machines.
+fn kept_by_rollback<'a>(state: &'a State, task: &'a Task) -> impl Iterator<Item = (String, Advice)> + 'a {
+    let steps = task.target.rollback().into_iter().flat_map(|_| task.steps.values());
+    steps.filter(|step| step.phase == Phase::Succeeded).filter_map(move |step| {
+        let left_out = step.machine().plan.as_ref()?.left_out.iter().filter(|package| !package.is_already_back());
+        let mut kept = left_out.map(|package| format!("{} {} ({})", package.name, package.version, package.reason));
+        let first = kept.next()?;
+        let others = Some(kept.count()).filter(|count| *count > 0).map(|count| format!(" and {count} more"));
+        let text = format!("not taken back on {}: {first}{}", state.name_of(step.node), others.unwrap_or_default());
+        Some((text, Advice::manual("if that is needed, take it back by hand")))
+    })
 }
 
 /// The clauses that a message about the patch ends with. Each begins with a semicolon.
@@ -66,7 +77,7 @@ pub(crate) fn remains_in_words(state: &State, task: &Task) -> String {
         clauses.extend(task.steps.values().filter_map(reason_of).take(MAX_DESCRIBED));
         clauses.extend(dead_sources_in_words(state, task));
     }
-    clauses.extend(rollbacks_in_words(state, task));
+    clauses.extend(rollbacks_in_words(state, task).into_iter().map(|(text, _)| text));
     clauses.extend(state.suspects.get(&task.id).map(|suspects| format!("suspect versions: {}", suspects.summary())));
     clauses.iter().map(|clause| format!("; {clause}")).collect()
 }
@@ -75,8 +86,8 @@ impl Chain<'_> {
     /// Adds the patch's suspect versions, and the first machines that it has left.
     pub(super) fn remains_of(&mut self, task: &Task, depth: u32) {
         self.suspects_of(task.id, depth);
-        for text in rollbacks_in_words(self.state, task) {
-            self.link(depth, format!("rollout {}", task.id), "rollback", text, task.progress_at, Advice::none());
+        for (text, advice) in rollbacks_in_words(self.state, task) {
+            self.link(depth, format!("rollout {}", task.id), "rollback", text, task.progress_at, advice);
         }
         for text in dead_sources_in_words(self.state, task) {
             let advice = Advice::manual("repair that source, or remove it");
@@ -88,7 +99,9 @@ impl Chain<'_> {
     pub(super) fn suspects_of(&mut self, id: RolloutId, depth: u32) {
         if let Some(suspects) = self.state.suspects.get(&id) {
             let text = format!("--keep-going installs none of its suspect versions: {}", suspects.summary());
-            let advice = if suspects.is_undecided {
+            let advice = if suspects.is_undecided && self.state.rollbacks_of(id).next().is_some() {
+                Advice::wait("the rollback frees those that the machine then runs well").into()
+            } else if suspects.is_undecided {
                 Advice::wait("a successful retry or resume frees them").into()
             } else {
                 suspects_advice(id)

@@ -185,7 +185,12 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
 fn rollback_advice(state: &State, task: &Task) -> Option<Advice> {
     let can_go_back = |node: &&Node| node.session().is_some() && node.knows(Feature::PatchRollbacks);
     let broken = task.machines_to_repair().filter(|node| task.has_broken(*node) && task.target.rollback().is_none());
+    let has_any_left = |node: &NodeId| {
+        let (step, withdrawn) = (&task.steps[node], &task.steps[node].machine().withdrawn);
+        withdrawn.is_empty() || task.versions_received_by(step).iter().any(|version| !withdrawn.contains(version))
+    };
     let node = broken
+        .filter(has_any_left)
         .filter_map(|id| state.nodes.get(&id))
         .find(can_go_back)
         .filter(|_| state.has(Feature::PatchRollbacks))?;

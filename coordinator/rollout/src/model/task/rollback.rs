@@ -13,7 +13,7 @@ use std::fmt;
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{NodeName, RolloutId};
 
-use super::{Job, PatchJob, PatchRules, RebootRule, quoted};
+use super::{Job, LeftOutPackage, PatchJob, PatchRules, RebootRule, quoted};
 use crate::model::answer::Reason;
 
 /// What a rollback takes back.
@@ -105,6 +105,13 @@ impl PatchRollback {
             Self { patch, .. } if packages.is_empty() => format!("rollback of {patch}"),
             Self { patch, .. } => format!("rollback of {patch}: {packages}"),
         }
+    }
+}
+
+impl LeftOutPackage {
+    /// Whether a rollback leaves it out because it has its earlier version.
+    pub(crate) fn is_already_back(&self) -> bool {
+        self.reason == "already_back"
     }
 }
 

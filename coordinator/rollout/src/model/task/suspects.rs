@@ -35,8 +35,8 @@ pub struct Suspects {
     pub(crate) broken_nodes: BTreeSet<NodeId>,
     /// A `retry` or a `resume` of the patch can still free them.
     pub(crate) is_undecided: bool,
-    /// Rollbacks have left no machine broken, so nobody needs to act. Since feature level 10.
-    pub is_taken_back: bool,
+    /// Rollbacks or newer versions have left no machine broken. Since feature level 10.
+    pub needs_nobody: bool,
 }
 
 /// One version of a package.
@@ -64,7 +64,7 @@ pub(crate) struct ReceivedVersions {
 
 record! { Suspects {
     required: [versions, node, at, modified_revision],
-    optional: [1 groups, 2 why, 3 broken_nodes, 4 is_undecided, 5 is_taken_back],
+    optional: [1 groups, 2 why, 3 broken_nodes, 4 is_undecided, 5 needs_nobody],
 }}
 
 impl Suspects {

@@ -183,8 +183,8 @@ impl<'a> Assessment<'a> {
                 if state.tasks.get(id).is_some_and(Task::awaits_own_rollback) {
                     return Vec::new();
                 }
-                let has_suspects = !state.suspects.is_empty()
-                    && state.suspects.get(id).is_some_and(|suspects| !suspects.is_taken_back);
+                let has_suspects =
+                    !state.suspects.is_empty() && state.suspects.get(id).is_some_and(|suspects| !suspects.needs_nobody);
                 [
                     of_group.or(state.tasks.get(id).and_then(|task| self.of_rollout(task))),
                     has_suspects.then_some((ConcernKind::SuspectVersions, ConcernSeverity::Decision)),

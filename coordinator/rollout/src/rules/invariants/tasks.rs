@@ -3,7 +3,7 @@
 use super::Findings;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, State, Tally};
-use crate::model::task::{JobKind, Task, TaskQueue};
+use crate::model::task::{JobKind, Remedy, Task, TaskQueue};
 use crate::rules::gates::task_step::TaskStep;
 use crate::rules::work::aftermath::{Aftermath, worst_service};
 use crate::rules::work::suspects::suspected_plan;
@@ -24,6 +24,7 @@ pub(super) fn check_tasks(state: &State, found: &mut Findings) {
         check_steps(state, task, found);
         check_units(state, task, found);
         check_terms(state, task, found);
+        check_rollbacks(state, task, found);
     }
     for (id, suspects) in state.suspects.iter() {
         let has_patch = state.status_of(*id).is_some_and(|status| status.is_active() || !suspects.is_undecided);
@@ -65,6 +66,35 @@ fn check_terms(state: &State, task: &Task, found: &mut Findings) {
         found.require("I-74", suspected_plan(state, task, &state.nodes[&step.node]).is_none(), || {
             format!("{id} {} is about to install a suspect version", step.node)
         });
+    }
+}
+
+fn check_rollbacks(state: &State, task: &Task, found: &mut Findings) {
+    let id = task.id;
+    if let Some(rollback) = task.target.rollback().filter(|it| it.is_automatic && task.is_active()) {
+        let is_repeated = state.tasks.values().any(|other| {
+            other.id != id && other.target.rollback() == Some(rollback) && other.steps.keys().eq(task.steps.keys())
+        });
+        found.require("I-82", !is_repeated, || format!("{id} repeats an automatic rollback"));
+    }
+    for (node, damage) in task.machines.broken.iter().filter(|(_, it)| it.remedy == Remedy::RunningRollback) {
+        let has_end = |rollback: &Task| {
+            state.deadline(&DeadlineKey::ProgressDeadline(rollback.id)).is_some()
+                || rollback.steps_in_flight().any(|step| step.phase.is_past_b())
+        };
+        let running = state.rollbacks_of(id).find(|rollback| Some(rollback.id) == damage.rollback);
+        found.require("I-82", running.is_some_and(|it| it.is_moving() && has_end(it)), || {
+            format!("{id} {node} waits for a rollback that has ended, or might never end")
+        });
+    }
+    // A rollback that is due may wait for those of other patches.
+    let has_rollback = || state.open_tasks().any(|other| other.is_active() && other.target.is_automatic_rollback());
+    found.require("I-82", !task.awaits_own_rollback() || has_rollback(), || {
+        format!("{id} hides its pause, and no rollback runs")
+    });
+    if let Some(suspects) = state.suspects.get(&id).filter(|suspects| suspects.needs_nobody) {
+        let is_settled = !suspects.is_undecided && !suspects.broken_nodes.iter().any(|node| task.has_broken(*node));
+        found.require("I-83", is_settled, || format!("{id} counts as repaired, and a retry could free its versions"));
     }
 }
 

@@ -230,7 +230,7 @@ impl MachineFacts<'_> {
     fn needs_person(&self, remainder: &Remainder, is_repeated: bool) -> bool {
         match &remainder.reason {
             LeftReason::Suspect => self.state.suspects_for(self.node).any(|(_, suspects)| {
-                !suspects.is_taken_back && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
+                !suspects.needs_nobody && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
             }),
             LeftReason::Skipped(SkipCause::TakenBack) => false,
             LeftReason::Skipped(SkipCause::Out) => self.node.out.as_ref().is_some_and(|out| out.until.is_none()),

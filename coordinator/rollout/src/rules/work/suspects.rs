@@ -118,15 +118,28 @@ pub(crate) fn versions_under_suspicion(task: &Task, node: &Node) -> Vec<PatchedV
     if named.is_empty() { received } else { named }
 }
 
-/// The suspect versions about which a check of the step's machine asks: those of the patch that has broken it.
+/// The suspect versions about which a check of the step's machine asks: those of the patch that has broken it, as long
+/// as this check can free any.
 pub(crate) fn versions_to_confirm(state: &State, task: &Task, node: &Node) -> BarredVersions {
     let repaired = task.steps[&node.id].machine().repair.map(|repair| repair.patch);
-    let records = [task.id].into_iter().chain(repaired).filter_map(|id| Some((id, state.suspects.get(&id)?)));
+    let taken_back = task.target.rollback().map(|rollback| rollback.patch);
+    let records = [taken_back.unwrap_or(task.id)]
+        .into_iter()
+        .chain(repaired)
+        .filter_map(|id| Some((id, state.suspects.get(&id)?)));
     let is_asked = |suspects: &Suspects| {
-        suspects.is_undecided && suspects.broken_nodes.contains(&node.id) && state.has(Feature::PatchRollbacks)
+        (suspects.is_undecided || taken_back.is_some())
+            && suspects.broken_nodes.contains(&node.id)
+            && state.has(Feature::PatchRollbacks)
     };
     let asked: Vec<(RolloutId, &Suspects)> = records.filter(|(_, suspects)| is_asked(suspects)).collect();
     versions_in(asked.iter().map(|(id, suspects)| (id, *suspects)))
+}
+
+/// The versions of the patch that any of these steps' machines has got, and has lacked at its last check.
+pub(crate) fn lacked_versions<'a>(patch: &Task, steps: impl Iterator<Item = &'a Step>) -> BTreeSet<PatchedVersion> {
+    let lacked_on = |step| patch.versions_possibly_received_by(step).into_iter().filter(|it| lacks_version(step, it));
+    steps.flat_map(lacked_on).collect()
 }
 
 /// Whether the step's machine has passed its last check without this version. An older agent's plan says only what it has

@@ -30,6 +30,7 @@ macro_rules! scenarios {
 
 scenarios!(
     roles,
+    rollbacks,
     group_limits,
     invitations,
     people,

@@ -125,7 +125,7 @@ impl Fleet {
             ["run-all"] => self.world.run_to_end(true),
             ["settle"] => self.settle(),
             ["says" | "fetches" | "downloads", ..] => return self.perform_fact(&words),
-            ["needs" | "job" | "pending" | "unmanaged" | "old" | "bare" | "joins", ..] => {
+            ["needs" | "job" | "downgrade" | "pending" | "unmanaged" | "old" | "bare" | "joins", ..] => {
                 return self.perform_on_hosts(&words);
             }
             [how @ ("stopping" | "stopped" | "crashed"), name] => return self.end_process(how, name),

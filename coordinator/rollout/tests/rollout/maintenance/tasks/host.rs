@@ -5,25 +5,26 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use rollcall_ident::{Fence, GroupName, RolloutId};
+use rollcall_ident::{Fence, GroupName, Revision, RolloutId};
 use rollcall_rollout::{
     Job, LeftOutPackage, PatchChange, PatchPlan, Rejection, Report, Scope, Stage, TaskFailure, TaskOrder, TaskProgress,
     TaskReport, TaskSupport, TaskTurn, UnitReport, orders_for,
 };
 
+use super::way_back::Packages;
 use crate::support::{World, agent};
 
 /// A machine's packages, and how jobs go there.
 #[derive(Clone, Default)]
 pub struct Host {
     /// What a patch would do now.
-    needs: PatchPlan,
+    pub(super) needs: PatchPlan,
     /// The installation leaves a reboot to do that its plan does not show.
     hides_reboot: bool,
     /// How the next jobs go, as `job NODES WORDS` has said.
-    course: Vec<String>,
+    pub(super) course: Vec<String>,
     /// The grant whose job has begun, what that job stops, and its outcome once it has ended.
-    begun: Option<(Fence, Scope, Option<TaskProgress>)>,
+    pub(super) begun: Option<(Fence, Scope, Option<TaskProgress>)>,
     /// The grants under which a command without a turn has started.
     begun_now: BTreeSet<Fence>,
     /// The services that each try has killed.
@@ -32,6 +33,7 @@ pub struct Host {
     pub starts: BTreeMap<RolloutId, u32>,
     /// Each version whose installation has begun, like `libssl3=2.0`.
     pub installed: Vec<String>,
+    pub packages: Packages,
 }
 
 impl Host {
@@ -62,15 +64,19 @@ impl Host {
         };
     }
 
-    /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `restless`, a group that it breaks,
-    /// and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that only reboots, `lock-held` fails
-    /// an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds its update missing from the patch.
-    /// `held` leaves out one more update.
+    /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `wrong-kernel`, `restless`,
+    /// a group that it breaks, and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that
+    /// only reboots, `lock-held` fails an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds
+    /// its update missing from the patch. `held` leaves out one more update.
+    ///
+    /// While `PACKAGE[=VERSION]` is installed, its script fails with `script:` before it, a unit with `breaks:`, and the first group's
+    /// service with `sickens:`. `names:` makes it the evidence, and `no-copy:` keeps it from going back. A rollback does not plan with
+    /// `no-plan-back`, and does not end with `slow-back`.
     pub fn set_course(&mut self, words: &[&str]) {
         self.course = words.iter().map(|word| (*word).to_owned()).collect();
     }
 
-    fn goes(&self, word: &str) -> bool {
+    pub(super) fn goes(&self, word: &str) -> bool {
         self.course.iter().any(|it| it == word)
     }
 
@@ -87,15 +93,14 @@ impl Host {
         }
         for order in &orders.tasks {
             if let Some(request) = order.unit_request.filter(|_| !self.goes("silent-units")) {
-                let [problem, output] =
-                    if self.goes("bad-unit") { ["app.service keeps crashing", "no such table"] } else { [""; 2] }
-                        .map(str::to_owned);
-                world
-                    .report(name, Report::Units(UnitReport { rollout: order.rollout, request, problem, output }.into()))
-                    .unwrap();
+                let report = self.check_units(world, name, order, request);
+                world.report(name, report).unwrap();
                 return true;
             }
-            let Some(progress) = self.progress(world, name, order) else { continue };
+            let is_rollback = order.job.rollback().is_some();
+            let progress =
+                if is_rollback { self.go_back(world, name, order) } else { self.progress(world, name, order) };
+            let Some(progress) = progress else { continue };
             let fence = order.turn.as_ref().map(|turn| turn.fence).unwrap_or_default();
             let report = TaskReport { rollout: order.rollout, retries: order.retries, fence, progress };
             let killed = self.killed.get(&(order.rollout, order.retries)).cloned().unwrap_or_default();
@@ -108,6 +113,18 @@ impl Host {
             return true;
         }
         false
+    }
+
+    /// An agent below feature level 10 is not asked about versions.
+    fn check_units(&self, world: &mut World, name: &str, order: &TaskOrder, request: Revision) -> Report {
+        let is_broken = self.goes("bad-unit") || !self.bad_packages("breaks").is_empty();
+        let [problem, output] =
+            if is_broken { ["app.service keeps crashing", "no such table"] } else { [""; 2] }.map(str::to_owned);
+        let report = UnitReport { rollout: order.rollout, request, problem, output }.into();
+        let asked = order.asked_versions.iter().filter(|_| !is_broken && agent::of(world, name).scans);
+        let lacked = asked.filter(|(package, versions)| !versions.iter().all(|it| self.packages.has(package, it)));
+        let missing: Vec<String> = lacked.map(|(package, _)| package.clone()).collect();
+        if missing.is_empty() { Report::Units(report) } else { Report::UnitsWithout(report, missing) }
     }
 
     /// Its needs without the suspect versions.
@@ -169,6 +186,7 @@ impl Host {
             if is_patch {
                 let plan = self.plan_for(order);
                 (self.needs.changes, self.needs.left_out) = (plan.changes, plan.left_out);
+                self.packages.install(order.rollout, &self.needs);
                 self.installed.extend(self.needs.changes.iter().map(|change| format!("{}={}", change.name, change.to)));
             }
         }
@@ -200,8 +218,19 @@ impl Host {
         for (group, service) in &mut world.machine(name).services {
             service.is_sick |= self.goes(group.as_str());
         }
+        self.follow_packages(world, name);
+        let blamed = self.bad_packages("script");
+        if is_patch && !blamed.is_empty() {
+            let TaskProgress::Failed(failure) = failure("install_failed", "exit code 100", None) else {
+                unreachable!()
+            };
+            return TaskProgress::ScriptFailed(failure, blamed);
+        }
         if self.goes("fails") {
             return failure(if is_patch { "install_failed" } else { "command_failed" }, "exit code 3", Some(3));
+        }
+        if self.goes("wrong-kernel") {
+            return failure("wrong_kernel", "it runs the old kernel", None);
         }
         if self.goes("lost") {
             return failure("unknown_outcome", "the machine has lost power", None);
@@ -233,7 +262,7 @@ fn covers(granted: &Scope, needed: &Scope) -> bool {
     }
 }
 
-fn failure(reason: &str, detail: &str, exit_code: Option<i32>) -> TaskProgress {
+pub(super) fn failure(reason: &str, detail: &str, exit_code: Option<i32>) -> TaskProgress {
     let (reason, detail, output) = (reason.to_owned(), detail.to_owned(), "the last line".to_owned());
     TaskProgress::Failed(TaskFailure { reason, detail, output, exit_code })
 }

@@ -9,15 +9,17 @@ mod plans;
 mod properties;
 mod remainders;
 mod reminder;
+mod rollbacks;
 mod same_package;
 mod schedule_year;
 mod scheduled_upgrades;
 pub mod schedules;
+mod way_back;
 
 use rollcall_ident::NodeId;
 use rollcall_rollout::{
-    Command, DrainJob, Job, PatchJob, PatchTerms, PendingUpdates, Phase, Rejection, Report, RunJob, StartTask, Step,
-    StepChange, Subject, TaskEvent, task_notes,
+    Command, DrainJob, Job, PatchJob, PatchRollback, PatchTerms, PendingUpdates, Phase, Rejection, Report, RunJob,
+    StartTask, Step, StepChange, Subject, Task, TaskEvent, task_notes,
 };
 
 pub use self::host::Host;
@@ -41,6 +43,7 @@ pub fn logs() -> Vec<Log> {
         .chain(keep_going::logs())
         .chain(schedules::logs())
         .chain(needless_groups::logs())
+        .chain(rollbacks::logs())
         .collect()
 }
 
@@ -50,7 +53,8 @@ fn each(names: &str) -> impl Iterator<Item = &str> {
 
 /// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned]`,
 /// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
-/// `drain NODES [UNTIL] [--waive-majority]`, a verb for the latest task, or `on NODE VERB` for the node's latest.
+/// `drain NODES [UNTIL] [--waive-majority]`, `rollback NODES [PACKAGE…]` for the latest patch, a verb for the latest task,
+/// `first VERB` for the oldest, or `on NODE VERB` for the node's latest.
 pub fn command(world: &World, words: &[&str]) -> Command {
     let has = |option| words.contains(&option);
     let value = words.get(2).filter(|word| !word.starts_with("--"));
@@ -61,6 +65,12 @@ pub fn command(world: &World, words: &[&str]) -> Command {
             let ungrouped = words.iter().find_map(|word| word.strip_prefix("--ungrouped-parallel="));
             job.rules.ungrouped_parallel = ungrouped.map_or(0, |count| count.parse().unwrap());
             Job::Patch(job)
+        }
+        "rollback" => {
+            let patch = world.state.tasks().values().rfind(|task| task.target.rollback().is_none());
+            let packages = words[2..].iter().map(|name| (*name).to_owned()).collect();
+            let patch = patch.map(|task| task.id).unwrap_or_default();
+            Job::Patch(PatchJob::default().taken_back_by(PatchRollback { patch, packages, ..PatchRollback::default() }))
         }
         "run" => {
             let job = RunJob {
@@ -97,9 +107,11 @@ pub fn command(world: &World, words: &[&str]) -> Command {
 
 fn steering(world: &World, words: &[&str]) -> Command {
     let (node, words) = if let ["on", name, verb @ ..] = words { (Some(world.id(name)), verb) } else { (None, words) };
+    let (is_first, words) = words.strip_prefix(&["first"]).map_or((false, words), |verb| (true, verb));
     let mut tasks = world.state.tasks().values().filter(|task| node.is_none_or(|node| task.steps.contains_key(&node)));
     let verb = script::verb(world, words).unwrap_or_else(|| panic!("unknown verb {words:?}"));
-    Command::Steer { rollout: tasks.next_back().map(|task| task.id).unwrap_or_default(), verb }
+    let task = if is_first { tasks.next() } else { tasks.next_back() };
+    Command::Steer { rollout: task.map(|task| task.id).unwrap_or_default(), verb }
 }
 
 /// Leaves out the phases that only lead to the job or follow it.
@@ -110,13 +122,15 @@ pub fn is_decisive(event: &TaskEvent) -> bool {
 
 impl Fleet {
     /// Performs `needs NODES WORDS` and `job NODES WORDS` of [`Host`], `pending NODES COUNT [UPDATER…]`, `unmanaged NODES`,
-    /// and `old NODES` for an older agent. `joins NODES` adds members of the group, and `bare NODES` machines without one.
+    /// `downgrade NODES PACKAGE`, and `old NODES` for an older agent.
+    /// `joins NODES` adds members of the group, and `bare NODES` machines without one.
     pub fn perform_on_hosts(&mut self, words: &[&str]) -> Result<(), Rejection> {
         each(words[1]).try_for_each(|name| {
             let (world, host) = (&mut self.world, self.hosts.entry(name.to_owned()).or_default());
             match words[0] {
                 "needs" => host.set_needs(&words[2..]),
                 "job" => host.set_course(&words[2..]),
+                "downgrade" => host.downgrade(world, name, words[2]),
                 "unmanaged" => return host::support(world, name, false),
                 "pending" => {
                     let other_updaters = words[3..].iter().map(|it| (*it).to_owned()).collect();
@@ -164,6 +178,16 @@ impl Fleet {
                 format!("[{}]", Vec::from_iter(state.suspects().values().map(|record| record.summary())).join(" | "))
             }
             "installed" => list(&|name, _| Some(format!("[{}]", self.hosts.get(name)?.installed.join(" ")))),
+            "versions" => list(&|name, _| {
+                let versions = self.hosts.get(name)?.packages.versions.iter().filter(|(_, version)| *version != "1.0");
+                Some(format!("[{}]", Vec::from_iter(versions.map(|(name, to)| format!("{name}={to}"))).join(" ")))
+            }),
+            "all" => {
+                let kind = |task: &Task| if task.target.rollback().is_some() { "rollback" } else { "patch" };
+                let all = state.tasks().values().map(|task| format!("{} {}", kind(task), task.status));
+                format!("[{}]\n", Vec::from_iter(all).join(", "))
+            }
+            "explain-first" => explained(world, &Subject::Rollout(*state.tasks().keys().next().unwrap())),
             "starts" => list(&|name, _| Some(self.hosts.get(name)?.starts.get(&task().id)?.to_string())),
             "out" => list(&|_, id| {
                 let node = state.nodes().get(&id)?;

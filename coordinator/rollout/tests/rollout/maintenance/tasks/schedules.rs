@@ -41,8 +41,8 @@ fn nightly() -> UserName {
 }
 
 /// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]
-/// [security]`,
-/// `start` or `remove`, or what the leader has found: `work`, `no-work` or `problem`, each with an optional `unasked=NODE`.
+/// [security] [rollback]`,
+/// `start` or `remove`, or what the leader has found: `work [VERSION]`, `no-work` or `problem`, each with an optional `unasked=NODE`.
 /// `scanning NODES`, `scans FINDING…`, `ping` and `pinged [PROBLEM]` are in `remainders.rs`. `lacks NODE` reports a security update.
 pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let option = |key| words.iter().find_map(|word| word.strip_prefix(key));
@@ -52,14 +52,20 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
     let occurrence = running.map(|running| running.revision).unwrap_or_default();
     let asked = world.state.nodes().values().filter(|node| Some(node.name.as_str()) != option("unasked="));
     let planned_nodes = asked.map(|node| node.id).collect();
-    let is_option =
-        |word: &str| word == "exclusive" || word == "security" || OPTIONS.iter().any(|option| word.starts_with(option));
+    let is_option = |word: &str| {
+        ["exclusive", "security", "rollback"].contains(&word) || OPTIONS.iter().any(|option| word.starts_with(option))
+    };
     let plain: Vec<&str> = words.iter().copied().filter(|word| !is_option(word)).collect();
     match plain[..] {
         ["set", ref window @ ..] => {
             let names = option("nodes=").map(|pattern| pattern.parse().unwrap()).into_iter().collect();
             let excluded = option("exclude=").into_iter().map(str::to_owned).collect();
-            let rules = PatchRules { excluded, is_security_only: words.contains(&"security"), ..PatchRules::default() };
+            let rules = PatchRules {
+                excluded,
+                is_security_only: words.contains(&"security"),
+                rolls_back_on_failure: words.contains(&"rollback"),
+                ..PatchRules::default()
+            };
             let spec = ScheduleSpec {
                 window: script::window(window),
                 selector: Selector { names, ..Selector::default() },
@@ -85,8 +91,9 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
         ["pinged", ref problem @ ..] => remainders::note_ping(world, &name, problem.first().copied()),
         ["start"] => world.propose(ScheduleVerb::Start.on(&name)),
         ["remove"] => world.propose(ScheduleVerb::Remove.on(&name)),
-        ["work"] => {
-            let versions = [("debian-12/amd64".to_owned(), [("libssl3".to_owned(), "2.0".to_owned())].into())].into();
+        ["work", ref version @ ..] => {
+            let version = version.first().copied().unwrap_or("2.0");
+            let versions = [("debian-12/amd64".to_owned(), [("libssl3".to_owned(), version.to_owned())].into())].into();
             world.propose_as(
                 schedule
                     .unwrap()
