@@ -56,13 +56,9 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
         Fault::SilenceOther { hook, .. } => run.armed.push((hook, 0, fault)),
         Fault::LoseJournals { node } => lose_journals(run, node),
         Fault::DieInHook { hook, after_ms, for_ms, is_power } => {
-            // `trigger` fills in the node.
-            let fault = match is_power {
-                true => Fault::CutNodePower { node: 0, for_ms, is_silent: false },
-                false => Fault::KillAgent { node: 0, for_ms },
-            };
-            run.armed.push((hook, after_ms, fault));
+            run.armed.push((hook, after_ms, death_of_some_node(for_ms, is_power)));
         }
+        Fault::DieInRollback { .. } => run.armed.push((Hook::Install, 0, fault)),
         Fault::CrashService { node } => {
             run.judge.count("services crashed");
             run.nodes[node].borrow_mut().any_service().borrow_mut().crash_service();
@@ -71,7 +67,11 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             run.judge.count("services restarted on request");
             run.nodes[node].borrow().services[0].borrow_mut().stop_on_request();
         }
-        Fault::RepairServices => run.nodes.iter().for_each(|machine| machine.borrow().repair_services()),
+        Fault::RepairServices => run.nodes.iter().for_each(|machine| machine.borrow_mut().repair_services(&run.judge)),
+        Fault::DowngradeByHand => {
+            run.judge.count("downgrades by hand");
+            run.nodes.iter().for_each(|it| it.borrow_mut().system.iter_mut().for_each(|it| it.downgrade_by_hand()));
+        }
         Fault::HinderPatches { node, noise, for_ms } => {
             run.judge.count("patches hindered");
             run.nodes[node]
@@ -181,6 +181,13 @@ pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
         }
         return;
     }
+    if let Fault::DieInRollback { after_ms, for_ms, is_power } = run.armed[place].2 {
+        if !run.nodes[number].borrow().system.as_ref().is_some_and(|system| system.is_going_back()) {
+            return;
+        }
+        run.judge.count("deaths in a rollback");
+        run.armed[place] = (hook, after_ms, death_of_some_node(for_ms, is_power));
+    }
     let (_, after_ms, mut fault) = run.armed.remove(place);
     match &mut fault {
         Fault::CutNodePower { node, .. } | Fault::KillAgent { node, .. } => {
@@ -195,6 +202,14 @@ pub(crate) fn trigger(run: &mut Run<'_>, name: &str, hook: Hook) {
         _ => unreachable!("nothing else waits for a hook"),
     }
     run.later.push((run.judge.now_ms() + after_ms, Later::Fault(fault)));
+}
+
+/// `trigger` fills in the node.
+fn death_of_some_node(for_ms: u64, is_power: bool) -> Fault {
+    match is_power {
+        true => Fault::CutNodePower { node: 0, for_ms, is_silent: false },
+        false => Fault::KillAgent { node: 0, for_ms },
+    }
 }
 
 fn lose_journals(run: &mut Run<'_>, node: usize) {

@@ -35,6 +35,7 @@ pub mod planted;
 pub mod prometheus;
 mod requests;
 mod restore;
+mod rollbacks;
 pub mod run;
 pub mod schedule;
 pub mod setup;

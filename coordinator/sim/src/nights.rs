@@ -5,6 +5,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
 use crate::node::{Package, PackageVersions};
+use crate::rollbacks;
 use crate::schedule::{Fault, Kind};
 use crate::setup::{Setup, stream};
 use crate::upgrades::{self, Upgrades};
@@ -27,6 +28,8 @@ pub struct Nights {
     pub are_scheduled: bool,
     /// Present if the schedule also upgrades the first group.
     pub upgrades: Option<Upgrades>,
+    /// The schedule has `--on-failure rollback`.
+    pub rolls_back: bool,
 }
 
 /// One patch, and what happens around it.
@@ -112,19 +115,29 @@ pub struct BadUpdate {
     pub victims: Vec<usize>,
     /// How.
     pub harm: Harm,
+    /// The package that a broken machine's evidence names.
+    pub evidence: Option<Package>,
+    /// The machines can get the version that it replaces.
+    pub has_copy: bool,
+    /// A downgrade does not end its harm, and only a newer version does.
+    pub changes_data: bool,
 }
 
 /// How an update breaks a machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Harm {
-    /// Its installation fails.
+    /// Its installation fails, and names no package.
     Installation,
+    /// Its script fails, and leaves it half-configured.
+    Script,
     /// A unit without a group fails.
     Unit,
     /// The first service breaks at once.
     Service,
     /// That service breaks after its soak.
     ServiceLater,
+    /// That service breaks in each boot that begins with the version.
+    AfterReboot,
 }
 
 /// None of these frees a suspect version.
@@ -136,15 +149,22 @@ pub enum Reaction {
     Stop,
     /// The operator skips each failed step at once.
     Skip,
+    /// The operator runs `rollcall rollback` in the morning, also for a patch that has succeeded.
+    TakeBack,
+    /// The operator downgrades and holds the package on the broken machines, and runs `retry`.
+    Downgrade,
 }
 
 impl Nights {
-    /// One seed in seventeen has nights, and then no other kind of fault. Half of those are scheduled, and half of
-    /// these have upgrades.
+    /// One seed in seventeen has nights, and then no other kind of fault. Half of those are scheduled, and each of
+    /// these has upgrades, rollbacks or neither.
     pub(crate) fn kinds_of(seed: u64, only: &[Kind]) -> Option<Vec<Kind>> {
         let has_upgrades = only.contains(&Kind::ScheduledUpgrades) || (only.is_empty() && seed % 68 == 64);
-        let are_scheduled =
-            has_upgrades || only.contains(&Kind::ScheduledNights) || (only.is_empty() && seed % 34 == 30);
+        let has_rollbacks = only.contains(&Kind::Rollbacks) || (only.is_empty() && seed % 136 == 98);
+        let are_scheduled = has_upgrades
+            || has_rollbacks
+            || only.contains(&Kind::ScheduledNights)
+            || (only.is_empty() && seed % 34 == 30);
         let has_nights = are_scheduled || only.contains(&Kind::Nights) || (only.is_empty() && seed % 17 == 13);
         let second_group = seed.is_multiple_of(3).then_some(Kind::Reboots);
         has_nights.then(|| {
@@ -153,6 +173,7 @@ impl Nights {
                 .chain(second_group)
                 .chain(are_scheduled.then_some(Kind::ScheduledNights))
                 .chain(has_upgrades.then_some(Kind::ScheduledUpgrades))
+                .chain(has_rollbacks.then_some(Kind::Rollbacks))
                 .collect()
         })
     }
@@ -170,16 +191,19 @@ impl Nights {
         let bad_update = rng.random_bool(0.4).then(|| BadUpdate::draw(&setup, first.versions, rng));
         let primary = rng.random_bool(0.3).then(|| rng.random_range(0..setup.nodes));
         let are_scheduled = kinds.contains(&Kind::ScheduledNights);
-        let mut plan = Self { nights: vec![first, second], primary, bad_update, are_scheduled, upgrades: None };
+        let mut plan =
+            Self { nights: vec![first, second], primary, bad_update, are_scheduled, upgrades: None, rolls_back: false };
         if kinds.contains(&Kind::ScheduledUpgrades) {
             upgrades::add_to(&mut plan, &setup);
+        } else if kinds.contains(&Kind::Rollbacks) {
+            rollbacks::add_to(&mut plan, &setup);
         }
         setup.nights = Some(plan);
         setup
     }
 }
 
-fn one_of<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
+pub(crate) fn one_of<T: Copy>(choices: &[T], rng: &mut StdRng) -> T {
     *choices.choose(rng).expect("the list is not empty")
 }
 
@@ -212,6 +236,14 @@ impl Night {
     }
 }
 
+impl Harm {
+    /// Whether it keeps the machine's first service from working.
+    #[must_use]
+    pub fn breaks_service(self) -> bool {
+        matches!(self, Self::Service | Self::ServiceLater | Self::AfterReboot)
+    }
+}
+
 impl Trouble {
     fn draw(node: usize, has_service: bool, length_ms: u64, rng: &mut StdRng) -> Self {
         use Noise::{DrainFails, FullDisk, Held, InOtherPatch, Inhibitor, NotReady, Off, SlowMirror, Unhealthy};
@@ -233,6 +265,9 @@ impl BadUpdate {
             version: versions[package],
             victims: (0..setup.nodes).filter(|_| rng.random_bool(0.7)).collect(),
             harm: one_of(&[Harm::Installation, Harm::Unit, Harm::Service, Harm::ServiceLater], rng),
+            evidence: Some(package),
+            has_copy: true,
+            changes_data: false,
         }
     }
 }

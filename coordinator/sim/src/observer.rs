@@ -7,6 +7,7 @@ use rollcall_ident::Fence;
 
 use crate::groups::GROUPS;
 use crate::judge::{Condition, Culprit, Judge, NO_GROUP, PatchLevel};
+use crate::nights::Harm;
 use crate::node::Machine;
 
 /// What was last seen of each machine's services.
@@ -76,9 +77,19 @@ impl SeenSystem {
         let pids = machine.pids();
         let Some(system) = &mut machine.system else { return };
         system.advance(judge.now_ms(), pids);
+        let has_changed = system.follow_defect(judge.now_ms(), pids);
+        let harm = system.harm();
         let level = PatchLevel { installed: system.installed, in_use: system.in_use(pids) };
         if self.level.replace(level) != Some(level) {
             judge.patched_to(&machine.name, level);
+        }
+        if has_changed {
+            judge.suffers_from(&machine.name, harm.map(|(_, patch)| patch));
+            let service = &mut *machine.services[0].borrow_mut();
+            service.has_bad_package = harm.is_some_and(|(harm, _)| harm.breaks_service());
+            if let Some((Harm::ServiceLater, patch)) = harm.filter(|_| service.process.is_some()) {
+                judge.for_group(0).broken_by(&machine.name, Culprit::Run(patch));
+            }
         }
         // The operator may now switch the machine off.
         if let Some(fence) = judge.drained_under(&machine.name).filter(|fence| Some(*fence) > self.drained_under) {

@@ -8,6 +8,7 @@ mod growth;
 mod nights;
 mod placement;
 mod recovery;
+mod rollbacks;
 mod scheduled_nights;
 mod tasks;
 mod unattended;

@@ -38,9 +38,9 @@ pub fn plant(name: &str) -> anyhow::Result<()> {
 /// Whether states are linted. The linter could report these faults before the judge's own checks can.
 pub(crate) fn uses_linter() -> bool {
     use rollcall_rollout::Planted::{
-        DomainsIgnored, OccurrenceRepeated, OutMajorityIgnored, PlanIgnored, SetsIgnored, SilenceCounts,
+        DomainsIgnored, OccurrenceRepeated, OutMajorityIgnored, PlanIgnored, RollbackLoop, SetsIgnored, SilenceCounts,
     };
-    ![SilenceCounts, SetsIgnored, DomainsIgnored, OutMajorityIgnored, PlanIgnored, OccurrenceRepeated]
+    ![SilenceCounts, SetsIgnored, DomainsIgnored, OutMajorityIgnored, PlanIgnored, OccurrenceRepeated, RollbackLoop]
         .into_iter()
         .any(rollcall_rollout::is_planted)
 }

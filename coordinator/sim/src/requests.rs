@@ -136,6 +136,10 @@ fn job_kind(job: Job, at_ms: u64) -> v1::job::Kind {
                 timeout_ms: 0,
             })
         }
+        Job::Rollback { patch } => {
+            let rollback = Some(v1::PatchRollback { rollout_id: patch.to_string(), ..Default::default() });
+            v1::job::Kind::Rollback(v1::RollbackJob { rollback, ..Default::default() })
+        }
         Job::Run { reboots } => v1::job::Kind::Run(command(if reboots { REBOOT_COMMAND } else { "fstrim" })),
         Job::RunInGroup { group, restarts } => v1::job::Kind::Run(v1::RunJob {
             group: GROUPS[group].name.to_owned(),

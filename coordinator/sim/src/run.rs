@@ -199,6 +199,7 @@ impl Run<'_> {
                 (Stage::Recovery, since) => {
                     self.judge.look_for_needs();
                     self.judge.look_at_night();
+                    self.judge.look_for_hidden_pauses();
                     let end_ms = since.unwrap_or(now_ms) + self.setup.faults_ms + self.recovery_ms();
                     if now_ms > end_ms {
                         let waits = self.control.waits_for.borrow().clone();

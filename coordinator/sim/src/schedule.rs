@@ -67,6 +67,8 @@ pub enum Kind {
     ScheduledNights,
     /// Such nights with upgrades of the first group, and with drawn faults.
     ScheduledUpgrades,
+    /// Such nights with a bad update, `--on-failure rollback` and drawn faults.
+    Rollbacks,
     /// The kinds that the seed chooses.
     Drawn,
 }
@@ -143,6 +145,8 @@ pub enum Fault {
     CutNodePower { node: usize, for_ms: u64, is_silent: bool },
     /// The next node to start `hook` loses power, or its agent crashes, `after_ms` later. A job counts as `install`.
     DieInHook { hook: Hook, after_ms: u64, for_ms: u64, is_power: bool },
+    /// The same for the next machine that begins a downgrade.
+    DieInRollback { after_ms: u64, for_ms: u64, is_power: bool },
     /// When a node next starts `hook`, the machine of another node goes silent.
     SilenceOther { hook: Hook, for_ms: u64 },
     /// The agent of a node that `node drain` has taken out restarts without its services' journals.
@@ -153,6 +157,8 @@ pub enum Fault {
     RestartService { node: usize },
     /// Somebody repairs every service that an update has broken.
     RepairServices,
+    /// Somebody downgrades and holds the bad package on every machine that it has broken.
+    DowngradeByHand,
     /// A machine can't prepare a patch or reboot for a while.
     HinderPatches { node: usize, noise: Noise, for_ms: u64 },
     /// A service stops serving for a while, and its check fails.

@@ -469,6 +469,7 @@ impl Setup {
             | Kind::Nights
             | Kind::ScheduledNights
             | Kind::ScheduledUpgrades
+            | Kind::Rollbacks
             | Kind::Drawn => {
                 unreachable!("{kind:?} is not scheduled")
             }

@@ -3,6 +3,7 @@
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rollcall_ident::RolloutId;
 use rollcall_steps::{Hook, RebootRule};
 
 use crate::node::{Package, PackageVersions};
@@ -29,6 +30,8 @@ pub struct TaskRequest {
 pub enum Job {
     /// Installs these versions. It leaves out the packages at version 0.
     Patch { versions: PackageVersions, reboot: RebootRule, terms: Terms },
+    /// Takes this patch back on all machines that it has changed.
+    Rollback { patch: RolloutId },
     /// Runs a command with the whole machine drained.
     Run { reboots: bool },
     /// Runs a command with one service drained.

@@ -6,7 +6,7 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
-use crate::nights::{Night, Nights, Noise};
+use crate::nights::{Night, Nights, Noise, Reaction};
 use crate::node::Package;
 use crate::schedule::{Fault, Kind};
 use crate::setup::{Setup, stream};
@@ -23,7 +23,8 @@ pub const LONGEST_FAULT_MS: u64 = 20_000;
 /// The last night has time for a patch and an upgrade of every machine.
 const LAST_NIGHT_MS: u64 = 180_000;
 
-const FAULTS: [Kind; 12] = [
+/// The faults that a night may have beside its noise.
+pub(crate) const FAULTS: [Kind; 12] = [
     Kind::PeerCrash,
     Kind::PeerPower,
     Kind::AgentCrash,
@@ -58,15 +59,7 @@ pub(crate) fn add_to(plan: &mut Nights, setup: &Setup) {
         night.faults = draw_faults(setup, &kinds, length_ms, rng);
         release += usize::from(!has_bad_release && rng.random());
     }
-    let mut last = Night {
-        release,
-        until_ms: Some(LAST_NIGHT_MS),
-        closure: None,
-        troubles: Vec::new(),
-        faults: Vec::new(),
-        leader_dies_ms: None,
-        ..plan.nights[1].clone()
-    };
+    let mut last = Night { release, reaction: plan.nights[1].reaction, ..plan.nights[1].quiet_successor() };
     last.versions[Package::Tool] += 1;
     plan.nights.push(last);
     plan.bad_update = None;
@@ -74,7 +67,7 @@ pub(crate) fn add_to(plan: &mut Nights, setup: &Setup) {
     plan.upgrades = Some(Upgrades { victims });
 }
 
-fn draw_faults(setup: &Setup, kinds: &[Kind], length_ms: u64, rng: &mut StdRng) -> Vec<(u64, Fault)> {
+pub(crate) fn draw_faults(setup: &Setup, kinds: &[Kind], length_ms: u64, rng: &mut StdRng) -> Vec<(u64, Fault)> {
     let mut faults = Vec::new();
     let mut at_ms = rng.random_range(0..2_000);
     while at_ms < length_ms
@@ -95,6 +88,19 @@ fn draw_faults(setup: &Setup, kinds: &[Kind], length_ms: u64, rng: &mut StdRng) 
 }
 
 impl Night {
+    /// A long night with the same offers, and without noise.
+    pub(crate) fn quiet_successor(&self) -> Self {
+        Self {
+            until_ms: Some(LAST_NIGHT_MS),
+            closure: None,
+            troubles: Vec::new(),
+            faults: Vec::new(),
+            leader_dies_ms: None,
+            reaction: Reaction::Ignore,
+            ..self.clone()
+        }
+    }
+
     /// Whether something may happen to a machine in or after its turn that looks like the fault of an update.
     pub(crate) fn may_do_damage(&self) -> bool {
         let mut troubles = self.troubles.iter();

@@ -356,6 +356,22 @@ fn scheduled_upgrades_violate_nothing_and_reach_their_noise() {
     }
 }
 
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn rollbacks_violate_nothing_and_reach_each_repair() {
+    let campaign = simulate_wide(&["--faults", "rollbacks", "--iterations", "10"]);
+    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
+    for what in [
+        "rollbacks of the rest",
+        "rollbacks by a person",
+        "deaths in a rollback",
+        "machines taken back",
+        "machines repaired by a fix",
+    ] {
+        assert!(sums.contains(what), "{what}: {sums}");
+    }
+}
+
 /// The planner writes real files and archives.
 #[test]
 #[ignore = "needs an optimised simulator"]

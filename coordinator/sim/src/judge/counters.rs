@@ -1,7 +1,7 @@
 //! Names the counters that the log's events raise.
 
 use rollcall_rollout::{
-    Event, JobKind, LockChange, LockPhase, Phase, RolloutStatus, StepChange, TaskChange, TaskEvent,
+    Event, JobKind, LockChange, LockPhase, Phase, RolloutStatus, SkipCause, StepChange, TaskChange, TaskEvent,
 };
 
 use super::alerts;
@@ -22,6 +22,9 @@ pub(super) fn counter_of(event: &Event) -> Option<&'static str> {
 
 fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
     match (&event.change, event.step().map(|(.., change)| change)) {
+        (TaskChange::Started { job, .. }, _) if job.contains("of the rest") => Some("rollbacks of the rest"),
+        (TaskChange::Started { job, .. }, _) if job.starts_with("automatic") => Some("rollbacks by evidence"),
+        (TaskChange::Started { job, .. }, _) if job.starts_with("rollback") => Some("rollbacks by a person"),
         (TaskChange::Started { .. }, _) => Some("tasks started"),
         (TaskChange::Ended(RolloutStatus::Succeeded), _) => Some("tasks succeeded"),
         (_, Some(StepChange::Granted(_))) => Some("turns of tasks"),
@@ -29,6 +32,8 @@ fn counter_of_task(event: &TaskEvent) -> Option<&'static str> {
         (_, Some(StepChange::Failed(failure))) if failure.reason == "unknown_outcome" => Some("unknown outcomes"),
         (_, Some(StepChange::Failed(_))) => Some("steps of tasks failed"),
         (_, Some(StepChange::Revoked(_))) => Some("turns of tasks revoked"),
+        (_, Some(StepChange::Skipped(SkipCause::TakenBack))) => Some("machines taken back"),
+        (_, Some(StepChange::Skipped(SkipCause::Repaired))) => Some("machines repaired by a fix"),
         (_, Some(StepChange::Skipped(_))) => Some("machines skipped"),
         (_, Some(StepChange::SetBack(_))) => Some("steps set back"),
         (_, Some(StepChange::Left(_))) => Some("machines left for later"),

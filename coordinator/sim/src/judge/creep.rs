@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use rollcall_ident::RolloutId;
 use rollcall_rollout::{Health, PauseCause, Phase, State};
 
-use super::{Inner, Judge, Violation};
+use super::{Judge, Violation};
 
 /// The course of a run's bad update. The operator frees no version in such a run.
 #[derive(Default)]
@@ -36,7 +36,7 @@ impl Creep {
     }
 }
 
-fn shows_damage(state: &State, name: &str, id: RolloutId) -> bool {
+pub(super) fn shows_damage(state: &State, name: &str, id: RolloutId) -> bool {
     let node = state.nodes().values().find(|node| node.name.as_str() == name);
     let Some((node, task)) = node.zip(state.tasks().get(&id)) else { return false };
     let is_critical = node.services.values().any(|service| service.health == Health::Critical);
@@ -54,9 +54,12 @@ impl Judge {
         found.into_iter().for_each(|violation| self.report(violation));
         if is_victim {
             self.count("machines broken by an update");
-            let Inner { creep, nights, .. } = &mut *self.lock();
-            creep.victims.insert((name.to_owned(), id));
-            nights.harmed(name);
+            self.lock().nights.harmed(name);
         }
+    }
+
+    /// Records that the harm of the update, which this patch has installed, begins to show.
+    pub fn bad_update_strikes(&self, name: &str, id: RolloutId) {
+        self.lock().creep.victims.insert((name.to_owned(), id));
     }
 }

@@ -53,6 +53,10 @@ impl Jobs {
         self.latest.as_ref()
     }
 
+    pub(super) fn installed_on(&self, node: &str) -> PackageVersions {
+        self.levels[node].installed
+    }
+
     /// Whether the machine has or runs anything older than `wanted`.
     pub(super) fn lacks(&self, node: &str, wanted: PackageVersions) -> bool {
         self.levels[node].lacks(wanted, RebootRule::IfNeeded).is_some()

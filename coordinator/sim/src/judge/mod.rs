@@ -8,7 +8,7 @@
 //! `Verdicts` checks that alerts fail the bad releases, and no others. `NightCheck` and `Creep` judge `--keep-going`.
 //! [`States`] compares the peers, [`Writes`] checks that acknowledged writes survive, and [`Rights`]
 //! checks roles. [`Stranded`] checks that agents outlast the peers that they have started with.
-//! `Occurrences` judges a schedule. The judge also holds the run's clock.
+//! `Occurrences` judges a schedule, and `RollbackCheck` the rollbacks of patches. The judge also holds the run's clock.
 
 mod aftermath;
 mod alerts;
@@ -25,6 +25,7 @@ mod occurrences;
 mod permits;
 mod position;
 mod rights;
+mod rollbacks;
 mod serving;
 mod soaks;
 mod states;
@@ -36,6 +37,7 @@ mod trail_state;
 mod turns;
 mod verdicts;
 mod versions;
+mod violation;
 mod witness;
 mod writes;
 
@@ -57,6 +59,7 @@ pub use stranded::Stranded;
 pub use trail::{Limits, Trail};
 pub use turns::Turns;
 pub use versions::Versions;
+pub use violation::Violation;
 pub use witness::{HookStart, Witness};
 pub use writes::Writes;
 
@@ -72,28 +75,6 @@ use crate::trace::Trace;
 
 /// The index under which the nodes without a group take turns.
 pub const NO_GROUP: usize = GROUPS.len();
-
-/// A broken rule.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Violation {
-    /// The rule's id in `docs/internals/invariants.md`.
-    pub rule: String,
-    /// What broke it.
-    pub detail: String,
-}
-
-impl Violation {
-    /// A violation of `rule`.
-    pub fn new(rule: &str, detail: impl fmt::Display) -> Self {
-        Self { rule: rule.to_owned(), detail: detail.to_string() }
-    }
-}
-
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.rule, self.detail)
-    }
-}
 
 /// A handle to the judge of a run, focused on one group.
 #[derive(Clone)]
@@ -118,6 +99,7 @@ struct Inner {
     needs: Needs,
     nights: nights::NightCheck,
     creep: creep::Creep,
+    rollbacks: rollbacks::RollbackCheck,
     occurrences: occurrences::Occurrences,
     alerts: AlertCheck,
     states: States,
@@ -157,6 +139,7 @@ impl Judge {
             needs: Needs::new(setup.needs_majority),
             nights: nights::NightCheck::new(setup),
             creep: creep::Creep::default(),
+            rollbacks: Default::default(),
             occurrences: Default::default(),
             alerts: AlertCheck::new(setup.alerts),
             states: States::new(setup.peers),
@@ -183,9 +166,13 @@ impl Judge {
     /// Shows the judge a state, from which it reads the members' reports and the commit points.
     pub fn reached(&self, state: &State) {
         self.jobs(|jobs| jobs.reached(state));
+        let of_rollbacks = {
+            let Inner { rollbacks, jobs, at_ms, .. } = &mut *self.lock();
+            rollbacks.reached(jobs, *at_ms)
+        };
         let harm = self.lock().harms.reached(state);
         let found = self.lock().alerts.reached(state);
-        found.into_iter().chain(harm).for_each(|violation| self.report(violation));
+        found.into_iter().chain(harm).chain(of_rollbacks).for_each(|violation| self.report(violation));
         let Inner { trails, serving, restored_at, needs, creep, .. } = &mut *self.lock();
         creep.reached(state);
         needs.reached(state);

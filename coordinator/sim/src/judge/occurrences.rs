@@ -24,6 +24,7 @@ pub(super) struct Occurrences {
     /// A rollout that goes back counts as a rollback from then on.
     rollout_kinds: BTreeMap<RolloutId, RolloutKind>,
     turn_kinds: BTreeMap<(String, Fence), RolloutKind>,
+    task_turns: BTreeMap<(String, Fence), RolloutId>,
     /// The machines that have started the bad release, and whether it has broken them.
     with_bad_release: BTreeMap<String, bool>,
     /// When the step of a broken one has first failed.
@@ -48,6 +49,11 @@ impl Occurrences {
             Event::TokenGranted { rollout, name, fence, .. } => {
                 self.turn_kinds.insert((name.to_string(), *fence), *self.rollout_kinds.get(rollout)?);
             }
+            Event::Task(task) => {
+                if let Some((_, name, StepChange::Granted(fence))) = task.step() {
+                    self.task_turns.insert((name.to_string(), *fence), task.rollout);
+                }
+            }
             Event::StepFailed { name, .. } if self.with_bad_release.get(name.as_str()) == Some(&true) => {
                 self.failed_at.get_or_insert(revision);
             }
@@ -65,6 +71,11 @@ impl Occurrences {
         None
     }
 
+    /// Records that a machine's order for this task is a rollback.
+    pub fn goes_back(&mut self, task: RolloutId) {
+        self.rollout_kinds.insert(task, RolloutKind::Rollback);
+    }
+
     pub fn drained(&mut self, node: &str, fence: Fence, now_ms: u64) {
         self.drained_at_ms.entry((node.to_owned(), fence)).or_insert(now_ms);
     }
@@ -73,7 +84,8 @@ impl Occurrences {
     pub fn stops(&self, node: &str, fence: Fence) -> Option<Violation> {
         let turn = (node.to_owned(), fence);
         let drained_at_ms = self.drained_at_ms.get(&turn).filter(|_| !self.windows_ms.is_empty())?;
-        let work = match self.turn_kinds.get(&turn) {
+        let of_task = || self.rollout_kinds.get(self.task_turns.get(&turn)?);
+        let work = match self.turn_kinds.get(&turn).or_else(of_task) {
             None => "a patch",
             Some(RolloutKind::Rollback) => return None,
             Some(RolloutKind::CatchUp) => "a catch-up",

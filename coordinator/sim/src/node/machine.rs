@@ -10,13 +10,13 @@ use rollcall_ident::{BootId, Fence};
 use rollcall_steps::{Instance, LockCall};
 use tokio::sync::Notify;
 
+use super::defect::Defect;
 use super::packages::Packages;
 use super::system::{Pids, System};
 use super::{ServiceModel, model};
 use crate::groups::{GROUPS, index_of};
 use crate::growth::addresses_of;
 use crate::judge::{Judge, NO_GROUP};
-use crate::nights::BadUpdate;
 use crate::placement::Place;
 use crate::schedule::{Effect, LockRequest};
 use crate::setup::{Setup, stream};
@@ -33,8 +33,6 @@ pub struct Machine {
     pub(super) packages: Option<Packages>,
     /// What tasks work on, in a run that has some.
     pub system: Option<System>,
-    /// The run's bad update, and whether it breaks this machine.
-    pub(super) bad_update: Option<(BadUpdate, bool)>,
     /// In a run with a bad upgrade: whether that breaks this machine.
     pub(super) is_victim_of_upgrade: Option<bool>,
     /// Its agent is from before tasks.
@@ -90,6 +88,9 @@ impl Machine {
             models[0].is_primary = place.is_primary;
         }
         let bad_update = setup.nights.as_ref().and_then(|nights| nights.bad_update.as_ref());
+        let defect = bad_update.map(|update| Defect::new(update, number - 1));
+        let system =
+            setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults, defect));
         let upgrades = setup.nights.as_ref().and_then(|nights| nights.upgrades.as_ref());
         let victims = upgrades.map(|upgrades| &upgrades.victims).filter(|victims| !victims.is_empty());
         let has_old_agent = setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1));
@@ -98,8 +99,7 @@ impl Machine {
             id: format!("00000000-0000-4000-8000-{number:012x}"),
             services: models.into_iter().map(|model| Rc::new(RefCell::new(model))).collect(),
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
-            system: setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults)),
-            bad_update: bad_update.map(|update| (update.clone(), update.victims.contains(&(number - 1)))),
+            system,
             is_victim_of_upgrade: victims.map(|victims| victims.contains(&(number - 1))),
             has_old_agent,
             follows_peers: !has_old_agent && setup.growth.is_none_or(|growth| number > growth.released_agents),
@@ -211,10 +211,12 @@ impl Machine {
     }
 
     /// Repairs what an update has broken, or is about to.
-    pub fn repair_services(&self) {
+    pub fn repair_services(&mut self, judge: &Judge) {
+        self.system.iter_mut().for_each(System::work_around_defect);
+        judge.suffers_from(&self.name, None);
         for service in &self.services {
             service.borrow_mut().broken_in = None;
-            service.borrow_mut().breaks_later = None;
+            service.borrow_mut().has_bad_package = false;
         }
     }
 

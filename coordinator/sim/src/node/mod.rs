@@ -4,6 +4,7 @@
 //! session API. This module models the IO around them: disks, hooks, processes and health checks.
 
 mod agent;
+mod defect;
 mod engine;
 mod fresh_check;
 mod in_place;
@@ -19,6 +20,7 @@ mod system;
 mod tasks;
 mod undrain;
 mod upgrade;
+mod way_back;
 
 pub use agent::run;
 pub use machine::Machine;

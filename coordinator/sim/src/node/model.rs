@@ -136,6 +136,8 @@ pub struct ServiceModel {
     pub false_alarm: Option<(Health, u64)>,
     /// A command has broken the service while it ran this release.
     pub broken_in: Option<ReleaseIdent>,
+    /// The run's bad update keeps it from working.
+    pub has_bad_package: bool,
     /// The command of this run breaks it at this time, usually after its soak.
     pub breaks_later: Option<(RolloutId, u64)>,
     /// Another member of its group is down. It serves, and its check warns or fails.
@@ -193,6 +195,7 @@ impl ServiceModel {
             hangs_until_ms: 0,
             false_alarm: None,
             broken_in: None,
+            has_bad_package: false,
             breaks_later: None,
             misses_neighbour: false,
             blocked: None,
@@ -318,7 +321,7 @@ impl ServiceModel {
         let is_up = self.process.as_ref().and_then(|process| process.healthy_at_ms).is_some_and(|at| at <= now_ms);
         let flaps_ms = self.process.as_ref().and_then(|process| process.flaps_ms);
         let flaps = flaps_ms.is_some_and(|(from_ms, to_ms)| (from_ms..to_ms).contains(&now_ms));
-        is_up && !flaps && now_ms >= self.sick_until_ms && self.broken_in.is_none()
+        is_up && !flaps && now_ms >= self.sick_until_ms && self.broken_in.is_none() && !self.has_bad_package
     }
 
     /// Changes what it says about its sets. `pack_revision` numbers the statements from 0, so that the judge can tell

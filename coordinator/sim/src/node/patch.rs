@@ -6,18 +6,16 @@ use std::time::Duration;
 use rollcall_ident::{Fence, Millis};
 use rollcall_proto::v1;
 use rollcall_steps::{
-    Job, JobKind, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
-    TaskTurn, VersionSet,
+    Job, JobKind, LeftOutPackage, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault,
+    TaskId, TaskOrder, TaskOutcome, TaskTurn, VersionSet,
 };
 use tokio::time::sleep;
 
 use super::agent::Agent;
-use super::system::{JobExit, PLATFORM, Package, PackageVersions};
+use super::system::{PLATFORM, Package, PackageVersions, System};
 use super::tasks::{failure, name_of};
+use super::way_back::left_out;
 use crate::nights::{Harm, Noise};
-
-/// When a service that has passed its soak breaks, counted from the installation.
-const LATE_HARM_MS: u64 = 8_000;
 
 impl Agent {
     /// Says what a patch of the newest versions would do, or what an upgrade could install.
@@ -108,9 +106,15 @@ impl Agent {
         longest_ms: u64,
     ) -> Option<Result<PatchPlan, TaskFailure>> {
         let job = self.patch_job(id);
+        job.rules.rollback.iter().for_each(|rollback| self.judge.plans_rollback(&self.name, id.rollout, rollback));
         let takes_ms = 20 + self.system(|system| system.draw(longest_ms)) + self.remaining_ms(Noise::SlowMirror);
         self.unless_overtaken(action, sleep(Duration::from_millis(takes_ms))).await?;
         let fails = self.system(|system| system.has_fault(0.03)) || self.remaining_ms(Noise::FullDisk) > 0;
+        let has_no_way = |rollback| !self.system(|system| system.choose_way_back(id.rollout, rollback));
+        if !fails && job.rules.rollback.as_ref().is_some_and(has_no_way) {
+            self.judge.count("rollbacks without a way back");
+            return Some(Err(failure(TaskFault::NotPrepared)));
+        }
         Some(if fails { Err(failure(TaskFault::NotPrepared)) } else { Ok(self.plan(&job)) })
     }
 
@@ -118,13 +122,19 @@ impl Agent {
     fn plan(&self, job: &PatchJob) -> PatchPlan {
         let machine = self.machine.borrow();
         let system = machine.system.as_ref().expect("only a machine with a system gets tasks");
-        let wanted = versions_of(job);
-        let changed = || system.installed.below(wanted);
+        let (wanted, left_out) = changes_for(job, system);
+        let changed = || system.installed.unlike(wanted);
+        let unfinished = system.half_configured.filter(|package| wanted[*package] == 0);
         let change = |package: Package| PatchChange {
             name: package.to_string(),
             from: system.installed[package].to_string(),
-            to: wanted[package].to_string(),
-            class: "other".to_owned(),
+            to: if unfinished == Some(package) { system.installed } else { wanted }[package].to_string(),
+            class: match job.rules.rollback {
+                None => "other",
+                Some(_) if unfinished == Some(package) => "dependent",
+                Some(_) => "suspect",
+            }
+            .to_owned(),
         };
         let must_restart = |group: &usize| {
             let has_old_files = system.replaced_in(*group, machine.pids()).next().is_some();
@@ -134,7 +144,8 @@ impl Agent {
         let cause = changed().find(|package| *package == Package::Kernel).or(system.awaiting_boot());
         let plan = PatchPlan {
             platform: PLATFORM.to_owned(),
-            changes: changed().map(change).collect(),
+            changes: changed().chain(unfinished).map(change).collect(),
+            left_out,
             groups: groups.into_iter().map(name_of).collect(),
             restarted_units: changed().filter(|it| *it == Package::Tool).map(|it| format!("{it}.service")).collect(),
             ..PatchPlan::default()
@@ -161,7 +172,10 @@ impl Agent {
             }
             return self.end_job(id, TaskOutcome::NeedsTurn(plan)).await;
         }
-        self.system(|system| system.transaction = versions_of(job));
+        self.system(|system| system.transaction = changes_for(job, system).0);
+        if job.rules.rollback.is_none() {
+            self.system(|system| system.keep_copies(id.rollout));
+        }
         self.install(id, Some(plan)).await;
     }
 
@@ -174,7 +188,7 @@ impl Agent {
         let fence = self.record_of(id).fence;
         let ends_at_ms = self.start_process(id);
         self.draw_unit_failure(id);
-        self.suffer_bad_update(id, ends_at_ms);
+        self.suffer_bad_update(id.rollout, ends_at_ms);
         let breaks_service = self.system(|system| system.has_fault(0.05));
         let machine = &mut *self.machine.borrow_mut();
         if machine.services.is_empty() {
@@ -184,30 +198,6 @@ impl Agent {
             let group = usize::try_from(machine.draw(machine.services.len() as u64)).unwrap_or(0);
             if machine.services[group].borrow_mut().break_running() {
                 self.judge.for_group(group).broken_by_packages(&self.name, id.rollout, fence);
-            }
-        }
-    }
-
-    fn suffer_bad_update(&self, id: TaskId, ends_at_ms: u64) {
-        let Some((update, is_victim)) = self.machine.borrow().bad_update.clone() else { return };
-        let (installed, wanted) = self.system(|system| (system.installed, system.transaction));
-        if wanted[update.package] != update.version || installed.below(wanted).all(|package| package != update.package)
-        {
-            return;
-        }
-        self.judge.installs_bad_update(&self.name, id.rollout, is_victim);
-        let first_service = || self.machine.borrow().services[0].clone();
-        match update.harm {
-            _ if !is_victim => {}
-            Harm::Installation => {
-                self.system(|system| system.process.iter_mut().for_each(|job| job.exit = JobExit::Failed))
-            }
-            Harm::Unit => self.system(|system| system.unit_fails_at_ms = Some(0)),
-            Harm::Service => drop(first_service().borrow_mut().break_running()),
-            // The patch does not answer for a service that it has never seen healthy.
-            Harm::ServiceLater if !first_service().borrow_mut().is_well(self.judge.now_ms()) => {}
-            Harm::ServiceLater => {
-                first_service().borrow_mut().breaks_later = Some((id.rollout, ends_at_ms + LATE_HARM_MS))
             }
         }
     }
@@ -234,7 +224,10 @@ impl Agent {
                 self.judge.count("units found broken");
                 self.judge.unit_fails(&self.name, None);
             }
-            let result = if has_failed { Err(failure(TaskFault::UnitFailed)) } else { Ok(Vec::new()) };
+            let order = self.sequence.borrow().tasks.orders().iter().find(|order| order.id == check.id).cloned();
+            let missing =
+                order.filter(|_| !has_failed).and_then(|order| self.system(|system| check_units(system, &order)));
+            let result = missing.ok_or_else(|| failure(TaskFault::UnitFailed));
             self.change(|sequence| sequence.tasks.note_unit_check(check, result));
         }
     }
@@ -244,7 +237,7 @@ impl Agent {
         let done = self.record_of(id).plan.unwrap_or_default();
         let reboot = self.plan(job).reboot;
         if !reboot.is_empty() && self.turn().is_whole_machine && self.remaining_ms(Noise::Inhibitor) == 0 {
-            self.judge.count("reboots of patches");
+            self.judge.count(if job.rules.rollback.is_some() { "reboots of rollbacks" } else { "reboots of patches" });
             let from = self.machine.borrow().boot_id();
             let plan = Some(PatchPlan { reboot, ..done });
             return self.record(id, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan }).await;
@@ -271,8 +264,32 @@ impl Agent {
     }
 }
 
+/// If the units pass: the packages that lack the asked versions. A unit that was down before the noted patch does not count.
+fn check_units(system: &System, order: &TaskOrder) -> Option<Vec<String>> {
+    let is_broken = system.harm().is_some_and(|(harm, patch)| harm == Harm::Unit && patch >= order.noted_patch());
+    let has =
+        |name: &str, version: &str| name.parse().is_ok_and(|it: Package| system.installed[it].to_string() == version);
+    let missing = order.asked_versions.iter().filter(|(name, version)| !has(name, version));
+    (!is_broken).then(|| missing.map(|(name, _)| name.clone()).collect())
+}
+
 fn versions_of(job: &PatchJob) -> PackageVersions {
     let suspects = || job.rules.keep_going.iter().flat_map(|order| &order.suspects);
     let listed = job.sets.iter().filter(|set| set.platform == PLATFORM).flat_map(|set| &set.versions);
     PackageVersions::parse(listed.filter(|entry| suspects().all(|(name, version)| (name, version) != *entry)))
+}
+
+/// The versions that the job would install now, and the packages that it leaves out.
+fn changes_for(job: &PatchJob, system: &System) -> (PackageVersions, Vec<LeftOutPackage>) {
+    if let Some(rollback) = &job.rules.rollback {
+        return system.way_back(rollback);
+    }
+    let (wanted, mut changes, mut held) = (versions_of(job), PackageVersions::default(), Vec::new());
+    for package in system.installed.below(wanted) {
+        match system.held_below(package) {
+            Some(version) if version == wanted[package] => held.push(left_out(package, version, "held")),
+            _ => changes[package] = wanted[package],
+        }
+    }
+    (changes, held)
 }

@@ -8,6 +8,8 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rollcall_steps::{TaskId, TaskJournal, TaskKills};
 
+use super::defect::Defect;
+use super::way_back::Kept;
 use crate::groups::GROUPS;
 use crate::nights::Noise;
 
@@ -58,6 +60,11 @@ impl PackageVersions {
     pub fn below(self, wanted: Self) -> impl Iterator<Item = Package> {
         Package::ALL.into_iter().filter(move |package| (1..wanted[*package]).contains(&self[*package]))
     }
+
+    /// The packages that both have, in different versions.
+    pub fn unlike(self, other: Self) -> impl Iterator<Item = Package> {
+        Package::ALL.into_iter().filter(move |it| self[*it] != other[*it] && self[*it].min(other[*it]) > 0)
+    }
 }
 
 impl Index<Package> for PackageVersions {
@@ -84,6 +91,8 @@ pub enum JobExit {
     Ok,
     /// It fails. An installation has then replaced only some of its packages.
     Failed,
+    /// An installation replaces all of its packages, and the script of this one fails.
+    ScriptFailed(Package),
     /// It dies with the program that would store its exit code.
     Lost,
 }
@@ -119,7 +128,12 @@ pub struct System {
     pub unit_fails_at_ms: Option<u64>,
     /// What hinders patches, and until when.
     pub hindrance: Option<(Noise, u64)>,
-    booted: PackageVersions,
+    /// The package whose script has failed.
+    pub half_configured: Option<Package>,
+    /// The run's bad update.
+    pub(super) defect: Option<Defect>,
+    pub(super) kept: Kept,
+    pub(super) booted: PackageVersions,
     services: [Libraries; GROUPS.len()],
     has_faults: bool,
     rng: StdRng,
@@ -135,7 +149,7 @@ struct Libraries {
 impl System {
     /// A system with version 1 of most packages, and without the others.
     #[must_use]
-    pub fn new(mut rng: StdRng, has_faults: bool) -> Self {
+    pub(super) fn new(mut rng: StdRng, has_faults: bool, defect: Option<Defect>) -> Self {
         let installed = PackageVersions(Package::ALL.map(|_| u32::from(rng.random_bool(0.85))));
         let uses = |own| Libraries { used: vec![own, Package::LibSsl], loaded: None };
         Self {
@@ -148,6 +162,9 @@ impl System {
             process: None,
             unit_fails_at_ms: None,
             hindrance: None,
+            half_configured: None,
+            defect,
+            kept: Kept::default(),
             booted: installed,
             services: [Package::LibApp, Package::LibDb].map(uses),
             has_faults,
@@ -191,7 +208,7 @@ impl System {
     pub fn replaced_in(&self, group: usize, pids: Pids) -> impl Iterator<Item = (Package, u32)> {
         let loaded = self.services[group].loaded.filter(|(pid, _)| Some(*pid) == pids[group]);
         let loaded = loaded.map_or(self.installed, |(_, versions)| versions);
-        loaded.below(self.installed).filter(move |it| self.uses(group, *it)).map(move |it| (it, loaded[it]))
+        loaded.unlike(self.installed).filter(move |it| self.uses(group, *it)).map(move |it| (it, loaded[it]))
     }
 
     /// A package that waits for a reboot.
@@ -230,17 +247,30 @@ impl System {
         if process.ends_at_ms.take_if(|at_ms| *at_ms <= now_ms).is_none() {
             return;
         }
-        let is_complete = process.exit == JobExit::Ok;
+        let is_complete = matches!(process.exit, JobExit::Ok | JobExit::ScriptFailed(_));
+        let exit = process.exit;
         self.maybe_load_library(self.transaction);
         for (service, pid) in self.services.iter_mut().zip(pids) {
             if service.loaded.map(|(pid, _)| pid) != pid {
                 service.loaded = pid.map(|pid| (pid, self.installed));
             }
         }
-        for package in self.installed.below(self.transaction) {
+        for package in self.installed.unlike(self.transaction) {
             if is_complete || self.rng.random() {
                 self.installed[package] = self.transaction[package];
+                self.half_configured.take_if(|unfinished| *unfinished == package);
             }
+        }
+        if let JobExit::ScriptFailed(package) = exit {
+            self.half_configured = Some(package);
+        }
+    }
+
+    /// Installs this version, and lets everything run on it.
+    pub(super) fn replace_everywhere(&mut self, package: Package, version: u32) {
+        (self.installed[package], self.booted[package]) = (version, version);
+        for (_, loaded) in self.services.iter_mut().filter_map(|service| service.loaded.as_mut()) {
+            loaded[package] = version;
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rollcall_ident::{Fence, GroupName};
 use rollcall_steps::{
     Job, JobKind, OwedRestart, Progress, RunJob, TaskAction, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOutcome,
-    TaskRecord,
+    TaskRecord, Warnings,
 };
 use tokio::task::spawn_local;
 use tokio::time::sleep;
@@ -190,6 +190,11 @@ impl Agent {
             JobExit::Lost => return self.record(id, TaskEvent::Interrupted).await,
             JobExit::Failed if is_run => Some(TaskFailure { exit_code: Some(1), ..failure(TaskFault::CommandFailed) }),
             JobExit::Failed => Some(failure(TaskFault::InstallFailed)),
+            JobExit::ScriptFailed(package) => {
+                self.judge.count("scripts that fail");
+                let blamed_packages = Warnings(vec![package.to_string()]);
+                Some(TaskFailure { blamed_packages, ..failure(TaskFault::InstallFailed) })
+            }
             JobExit::Ok => None,
         };
         let from = self.machine.borrow().boot_id();

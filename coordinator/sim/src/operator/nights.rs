@@ -52,6 +52,10 @@ impl Operator {
             self.spend_nights_with_upgrades(plan, upgrades).await;
             return self.stop_and_repair().await;
         }
+        if let Some(update) = plan.bad_update.as_ref().filter(|_| plan.rolls_back) {
+            self.spend_nights_with_rollbacks(plan, update).await;
+            return self.stop_and_repair().await;
+        }
         for night in &plan.nights {
             let window = self.close_group(night.closure).await;
             self.spend_night(night, plan.are_scheduled).await;

@@ -7,7 +7,9 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use tokio::time::sleep;
 
+use super::nights::REPORT_MS;
 use super::{Operator, POLL_INTERVAL};
+use crate::judge::Violation;
 use crate::machines::EPOCH_MS;
 use crate::nights::Night;
 
@@ -19,7 +21,32 @@ const SET_MS: u64 = 5_000;
 /// BOUND: from the opening to the patch. The leader waits 5 s for an agent that has just lost its session.
 const START_MS: u64 = 8_000;
 
+/// BOUND: from the end of the window and the faults to the result. It covers a turn that fails by a deadline, and a rollback.
+const RESULT_MS: u64 = 90_000;
+
 impl Operator {
+    /// Returns the night's result, or reports that it has none.
+    pub(super) async fn spend_night_with_faults(&mut self, night: &Night) -> Option<v1::Occurrence> {
+        let length_ms = night.until_ms.expect("each of these nights has an end");
+        let mut incidents = self.prepare_night(night).await;
+        self.judge.offer_release(night.release);
+        let opens_ms = self.schedule_night(night, length_ms, REPORT_MS).await;
+        let closes_ms = opens_ms + length_ms;
+        self.judge.window_is_set(opens_ms..=closes_ms, night.has_clock_jump());
+        self.begin_noise(night, &mut incidents).await;
+        self.outlast_noise(night, incidents, opens_ms).await;
+        let due_ms = closes_ms.max(self.judge.now_ms()) + RESULT_MS;
+        while self.judge.now_ms() < due_ms {
+            let tonight = self.occurrences_of(opens_ms).await.pop();
+            if let Some(result) = tonight.filter(|occurrence| occurrence.ended_at.is_some()) {
+                return Some(result);
+            }
+            sleep(POLL_INTERVAL * 10).await;
+        }
+        self.judge.report(Violation::new("R31", "an occurrence has no result long after its window"));
+        None
+    }
+
     /// Sets the schedule to the next full minute, and returns that time `lead_ms` before it.
     pub(super) async fn schedule_night(&mut self, night: &Night, length_ms: u64, lead_ms: u64) -> u64 {
         self.judge.offer_versions(night.versions);
@@ -27,7 +54,11 @@ impl Operator {
         let minute = (EPOCH_MS + opens_ms) / MINUTE_MS;
         let start_time = format!("{:02}:{:02}", minute / 60 % 24, minute % 60);
         let window = Some(v1::Window { start_time, length_ms, ..Default::default() });
-        let spec = &v1::ScheduleSpec { window, parallel: night.parallel, ..Default::default() };
+        let patch = self.setup.nights.as_ref().is_some_and(|plan| plan.rolls_back).then(|| {
+            let rules = Some(v1::PatchRules { on_failure: "rollback".to_owned(), ..Default::default() });
+            v1::PatchJob { rules, ..Default::default() }
+        });
+        let spec = &v1::ScheduleSpec { window, patch, parallel: night.parallel, ..Default::default() };
         let set = |channel, options| async move {
             let request = v1::SetScheduleRequest {
                 name: NAME.to_owned(),

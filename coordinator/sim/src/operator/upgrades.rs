@@ -12,16 +12,12 @@ use rollcall_release::recipes::{Pack, PackDraft, Recipe};
 use rollcall_upgrades::{Form, Pin, Pins};
 use tokio::time::sleep;
 
-use super::nights::REPORT_MS;
-use super::{Operator, POLL_INTERVAL};
+use super::Operator;
 use crate::call::Outcome;
 use crate::groups::GROUPS;
 use crate::judge::Violation;
 use crate::nights::{Night, Nights, Noise, Reaction};
 use crate::upgrades::{PACKAGE, Upgrades};
-
-/// BOUND: from the end of the window and the faults to the result. It covers a turn that fails by a deadline, and a rollback.
-const RESULT_MS: u64 = 90_000;
 
 /// BOUND: after the last result, the leader still logs that concerns have ended.
 const SETTLING: Duration = Duration::from_secs(30);
@@ -40,9 +36,7 @@ impl Operator {
         let mut last = v1::Occurrence::default();
         for night in &plan.nights {
             let window = self.close_group(night.closure).await;
-            let Some(result) = self.spend_night_with_upgrade(night).await else {
-                return self.judge.report(Violation::new("R31", "an occurrence has no result long after its window"));
-            };
+            let Some(result) = self.spend_night_with_faults(night).await else { return };
             may_have_damage |= night.may_do_damage() || is_patch_paused_by_drain(night, &result);
             self.check_result(&result, may_have_damage);
             self.open_group(night.closure, &window).await;
@@ -100,26 +94,6 @@ impl Operator {
         assert!(matches!(outcome, Outcome::Done(_)), "no fault has begun, and the adoption is {outcome:?}");
     }
 
-    async fn spend_night_with_upgrade(&mut self, night: &Night) -> Option<v1::Occurrence> {
-        let length_ms = night.until_ms.expect("each of these nights has an end");
-        let mut incidents = self.prepare_night(night).await;
-        self.judge.offer_release(night.release);
-        let opens_ms = self.schedule_night(night, length_ms, REPORT_MS).await;
-        let closes_ms = opens_ms + length_ms;
-        self.judge.window_is_set(opens_ms..=closes_ms, night.has_clock_jump());
-        self.begin_noise(night, &mut incidents).await;
-        self.outlast_noise(night, incidents, opens_ms).await;
-        let due_ms = closes_ms.max(self.judge.now_ms()) + RESULT_MS;
-        while self.judge.now_ms() < due_ms {
-            let tonight = self.occurrences_of(opens_ms).await.pop();
-            if let Some(result) = tonight.filter(|occurrence| occurrence.ended_at.is_some()) {
-                return Some(result);
-            }
-            sleep(POLL_INTERVAL * 10).await;
-        }
-        None
-    }
-
     /// Compares a result with the noise and with what the members run.
     fn check_result(&self, result: &v1::Occurrence, may_have_damage: bool) {
         self.judge.note("op", format_args!("reads {}: {:?} {:?}", result.status, result.details, result.groups));
@@ -150,7 +124,7 @@ impl Operator {
 }
 
 /// A patch may drain a machine only in a second turn, after its installation. A failure then counts as damage.
-fn is_patch_paused_by_drain(night: &Night, result: &v1::Occurrence) -> bool {
+pub(super) fn is_patch_paused_by_drain(night: &Night, result: &v1::Occurrence) -> bool {
     night.troubles.iter().any(|trouble| trouble.noise == Noise::DrainFails)
         && result.status == "paused"
         && result.groups.iter().all(|group| group.status != "paused")
