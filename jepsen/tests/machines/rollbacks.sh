@@ -89,8 +89,10 @@ rollback_survives_a_power_cut() {
     offer libcut 1.0.1 'echo begin >>/mnt/script; while [ -e /mnt/hold-script ]; do sleep 0.1; done'
     answers 0 succeeded patch --yes
     offer libcut 1.0.2
+    # m1 only reboots, and has nothing to take back.
+    on m1 touch /run/reboot-required
     start_patch
-    finishes "$patch"
+    eventually finishes "$patch"
     rm "$SITE/shared/script" && touch "$SITE/shared/hold-script"
     rollback=$(rollcall rollback "$patch" --yes --no-watch -o json | jq -r .rollout.rollout_id)
     eventually expect begin cat "$SITE/shared/script"

@@ -189,8 +189,15 @@ pub trait Manager {
     /// Puts these packages of a solved request on the shelf. The manager checks their signatures.
     fn download(&self, pins: &[Pin], request: &Request, shelf: &Shelf) -> Result<()>;
 
-    /// Puts installed packages on the shelf. Returns those that it can't get, each with the cause.
-    fn keep_installed(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>>;
+    /// Puts installed packages on the shelf. Returns those that it can't get, each with the cause. It rebuilds no package
+    /// if that would leave less than `reserve` bytes free.
+    fn keep_installed(
+        &self,
+        pins: &[Pin],
+        installed: &Installed,
+        shelf: &Shelf,
+        reserve: u64,
+    ) -> Result<Vec<(Pin, String)>>;
 
     /// Whether it can make a package from its installed files.
     fn can_rebuild(&self) -> bool;

@@ -280,7 +280,7 @@ impl Transactions {
         self.download_missing(&new, &solved.request)?;
         let replaced: Vec<Pin> =
             plan.changes.iter().filter(|it| it.from != it.to).filter_map(Change::old_pin).collect();
-        let failures = self.manager.keep_installed(&self.without_own_copy(&replaced)?, installed, &self.shelf)?;
+        let failures = self.manager.keep_installed(&self.without_own_copy(&replaced)?, installed, &self.shelf, 0)?;
         plan.no_way_back = failures.into_iter().next().map(|(_, cause)| cause);
         let old: Vec<Pin> = plan.changes.iter().filter_map(Change::old_pin).collect();
         self.note_downloads(plan, &new, &old)?;

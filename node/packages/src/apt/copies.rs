@@ -8,11 +8,20 @@ use crate::manager::{Installed, Manager as _};
 use crate::plan::Pin;
 use crate::shelf::Shelf;
 use crate::store::entries_of;
-use crate::tool::{run, tool};
+use crate::tool::{read, run, tool};
+
+/// A rebuild holds an archive of the files, their unpacked tree and the package at once.
+const REBUILD_RATIO: u64 = 3;
 
 impl Apt {
-    /// Returns the packages that it can't get, each with the cause.
-    pub(super) fn keep_copies(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>> {
+    /// Returns the packages that it can't get, each with the cause. No rebuild takes the last `reserve` bytes.
+    pub(super) fn keep_copies(
+        &self,
+        pins: &[Pin],
+        installed: &Installed,
+        shelf: &Shelf,
+        reserve: u64,
+    ) -> Result<Vec<(Pin, String)>> {
         let is_missing = |pin: &&Pin| shelf.find(&self.file_names(pin)).is_none();
         for pin in pins {
             if let Some((file, name)) = self.in_cache(pin)? {
@@ -20,18 +29,34 @@ impl Apt {
             }
         }
         let missing: Vec<Pin> = pins.iter().filter(is_missing).cloned().collect();
-        if !missing.is_empty() {
-            self.fetch(&missing, shelf)?;
+        let mut offered = missing.clone();
+        // apt downloads nothing if one version is not offered.
+        if missing.len() > 1 {
+            let offers = self.offers(&Vec::from_iter(missing.iter().map(|pin| pin.name.clone())), &[])?;
+            offered.retain(|pin| offers.get(&pin.name).is_some_and(|it| it.versions().any(|v| *v == pin.version)));
+        }
+        if !offered.is_empty() {
+            self.fetch(&offered, shelf)?;
         }
         let mut failures = Vec::new();
         for pin in missing.iter().filter(is_missing) {
-            let Err(cause) = rebuild::rebuild(pin, &installed.0[&pin.name], shelf) else { continue };
+            let rebuilt = if shelf.free_bytes() > reserve + REBUILD_RATIO * self.installed_bytes(pin)? {
+                rebuild::rebuild(pin, &installed.0[&pin.name], shelf).map_err(|error| error.to_string())
+            } else {
+                Err("there is no room for that".to_owned())
+            };
+            let Err(cause) = rebuilt else { continue };
             // Another package may have ended the common download.
             if missing.len() == 1 || !self.fetch(std::slice::from_ref(pin), shelf)?.is_ok() {
                 failures.push((pin.clone(), format!("apt can't download {pin}, and it can't be rebuilt: {cause}")));
             }
         }
         Ok(failures)
+    }
+
+    fn installed_bytes(&self, pin: &Pin) -> Result<u64> {
+        let size = read(tool("dpkg-query", ["-Wf", "${Installed-Size}", "--"]).arg(self.qualified(&pin.name)))?;
+        Ok(size.trim().parse::<u64>().unwrap_or_default() << 10)
     }
 
     /// The package's file, and its name on a shelf.

@@ -134,7 +134,7 @@ impl Apt {
         let scratch = shelf.scratch()?;
         let ended =
             run(tool("apt-get", ["-q", "download"]).args(pins.iter().map(Pin::to_string)).current_dir(&scratch))?;
-        // apt renames a file with a wrong checksum, and gets the others although one is not offered.
+        // apt renames a file with a wrong checksum.
         let is_whole = |file: &&PathBuf| file.extension().is_some_and(|it| it == "deb") && self.is_intact(file);
         for file in entries_of(&scratch)?.iter().filter(|file| ended.is_ok() || is_whole(file)) {
             shelf.keep(file, &name_on_shelf(file)?)?;
@@ -396,8 +396,14 @@ impl Manager for Apt {
         }
     }
 
-    fn keep_installed(&self, pins: &[Pin], installed: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>> {
-        self.keep_copies(pins, installed, shelf)
+    fn keep_installed(
+        &self,
+        pins: &[Pin],
+        installed: &Installed,
+        shelf: &Shelf,
+        reserve: u64,
+    ) -> Result<Vec<(Pin, String)>> {
+        self.keep_copies(pins, installed, shelf, reserve)
     }
 
     fn can_rebuild(&self) -> bool {

@@ -405,7 +405,7 @@ impl Manager for Dnf {
         if ended.is_ok() { Ok(()) } else { Err(refusal(request, &ended)) }
     }
 
-    fn keep_installed(&self, pins: &[Pin], _: &Installed, shelf: &Shelf) -> Result<Vec<(Pin, String)>> {
+    fn keep_installed(&self, pins: &[Pin], _: &Installed, shelf: &Shelf, _: u64) -> Result<Vec<(Pin, String)>> {
         self.keep_copies(pins, shelf)
     }
 

@@ -6,6 +6,10 @@ use super::selection::without_architecture;
 use crate::manager::Installed;
 use crate::plan::Change;
 
+/// How rpm, dnf 4 and dnf5 begin the names of the scripts whose failure fails no installation.
+const PASSED_RPM_SCRIPTS: [&str; 7] =
+    ["postun", "POSTUN", "post-uninstall", "trigger", "TRIGGER", "filetrigger", "transfiletrigger"];
+
 /// The changed packages from the sources of the failed scripts. One that only waits for such a package is not among them.
 pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) -> BTreeSet<String> {
     let subjects: Vec<&str> = log.lines().filter_map(subject_of_failure).collect();
@@ -17,6 +21,11 @@ pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) ->
 
 /// The word with which the line names a package, if it tells of a failed script.
 fn subject_of_failure(line: &str) -> Option<&str> {
+    // The installation goes on after these.
+    let is_harmless = |script: &&str| ["%", " in "].iter().any(|lead| line.contains(&format!("{lead}{script}")));
+    if line.starts_with("dpkg: warning:") || PASSED_RPM_SCRIPTS.iter().any(is_harmless) {
+        return None;
+    }
     if line.contains(" script subprocess ") {
         return line.split_once(" package ")?.0.rsplit(' ').next();
     }
@@ -68,6 +77,9 @@ mod tests {
             assert_eq!(blamed(log), "app app-data", "{log}");
         }
         assert_eq!(blamed("warning: %post(app-2fa-2-1.noarch) scriptlet failed, exit status 1"), "app-2fa");
+        assert_eq!(blamed("dpkg: warning: old app package pre-removal script subprocess returned error"), "");
+        assert_eq!(blamed("warning: %postun(app-1-1.noarch) scriptlet failed, exit status 1"), "");
+        assert_eq!(blamed("Error in POSTUN scriptlet in rpm package app"), "");
         assert_eq!(blamed(" installed man-db package post-installation script subprocess returned error"), "");
         assert_eq!(blamed("dpkg: error processing archive app_2-1_all.deb (--unpack):\n No space left on device"), "");
     }

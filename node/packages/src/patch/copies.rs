@@ -42,7 +42,8 @@ impl Transactions {
         self.trim_shelf(&patch.plan.changes, reserve + self.shelf.size_of(&downloads))?;
         let missing: Vec<Pin> = replaced.iter().filter(|pin| !self.has_copy(pin)).cloned().collect();
         let has_room = || self.shelf.free_bytes() > reserve;
-        let failures = match has_room().then(|| self.manager.keep_installed(&missing, &installed, &self.shelf)) {
+        let failures = match has_room().then(|| self.manager.keep_installed(&missing, &installed, &self.shelf, reserve))
+        {
             Some(Ok(failures)) => failures,
             Some(Err(error)) => missing.iter().map(|pin| (pin.clone(), error.to_string())).collect(),
             None => Vec::new(),
@@ -73,7 +74,7 @@ impl Transactions {
     /// Runs a download, and again without the copies if the disk is too full for it.
     pub(super) fn with_room(&self, changes: &[Change], download: impl Fn() -> Result<()>) -> Result<()> {
         match download() {
-            Err(Error::Failed(cause)) if cause.contains("space") || self.shelf.free_bytes() < LEAST_FREE_BYTES => {
+            Err(Error::Failed(cause)) if tells_of_full_disk(&cause) || self.shelf.free_bytes() < LEAST_FREE_BYTES => {
                 self.trim_shelf(changes, u64::MAX)?;
                 download()
             }
@@ -138,4 +139,20 @@ fn replaced_by(changes: &[Change], installed: &Installed) -> Result<Vec<Pin>> {
     let one_way = OneWay::on(installed)?;
     let replaced = changes.iter().filter(|change| change.from != change.to).filter_map(Change::old_pin);
     Ok(replaced.filter(|pin| installed.has(pin) && one_way.part_of(&pin.name).is_none()).collect())
+}
+
+/// The cause also lists the packages, and their names may have the word "space".
+fn tells_of_full_disk(cause: &str) -> bool {
+    ["No space left", "enough free space", "more space", "Not enough space"].iter().any(|words| cause.contains(words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_of_a_package_is_no_full_disk() {
+        assert!(tells_of_full_disk("can't download app=2: E: You don't have enough free space in /var/cache/apt"));
+        assert!(!tells_of_full_disk("can't download userspace-rcu=2: E: Failed to fetch: 404 Not Found"));
+    }
 }

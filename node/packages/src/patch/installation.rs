@@ -51,7 +51,10 @@ impl Transactions {
             if outcome.is_err() {
                 or_log(self.note_blame(&plan), &self.folders);
             }
-            self.forget_doubts()?;
+            // After a refused downgrade, dpkg calls a package installed whose script has failed.
+            if patch.withdrawn.is_none() || outcome.is_ok() {
+                self.forget_doubts()?;
+            }
             outcome.and(self.folders.note_installation(patch))?;
         }
         self.start_owed_units()?;

@@ -48,7 +48,7 @@ impl Transactions {
         };
         let breakage = rollback.breakage.with_real_names()?;
         if rollback.is_automatic {
-            self.add_first_used(&mut patch, &kept, &breakage, withdrawn)?;
+            self.add_first_used(&mut patch, &kept, &breakage, installed, withdrawn)?;
         }
         let obtainable = self.obtainable(&patch.changes)?;
         let solve = |request: &Request| self.manager.solve(request, installed, &self.shelf);
@@ -77,6 +77,7 @@ impl Transactions {
         patch: &mut KeptPatch,
         kept: &KeptPatches,
         breakage: &Breakage,
+        installed: &Installed,
         withdrawn: Option<&BTreeSet<String>>,
     ) -> Result<()> {
         let Some(ended_boot) = self.folders.boot_ended_by_patch()? else { return Ok(()) };
@@ -84,7 +85,9 @@ impl Transactions {
         for other in earlier.collect::<Vec<_>>() {
             let units = breakage.units.iter().filter(|unit| other.unrestarted_units.contains(unit)).cloned().collect();
             let named = other.usage.packages_behind(&Breakage { units, ..*breakage });
-            let is_named = |change: &&Change| withdrawn.unwrap_or(&named).contains(&change.name);
+            let sources: BTreeSet<&str> =
+                withdrawn.unwrap_or(&named).iter().map(|name| installed.source_of(name)).collect();
+            let is_named = |change: &&Change| sources.contains(installed.source_of(&change.name));
             for change in other.changes.iter().filter(is_named) {
                 if !patch.changes.iter().any(|own| own.name == change.name) {
                     patch.changes.push(change.clone());

@@ -30,9 +30,10 @@ impl Task {
         if is_repair { self.approved_groups.clone() } else { BTreeSet::new() }
     }
 
-    /// The machines that a rollback of the patch can take.
-    pub fn changed_machines(&self) -> impl Iterator<Item = NodeId> {
-        self.steps.values().filter(|step| step.is_changed_by_patch()).map(|step| step.node)
+    /// The machines that a rollback of the patch takes. One that it has only restarted has nothing to take back.
+    pub fn machines_with_packages(&self) -> impl Iterator<Item = NodeId> {
+        let has_packages = |step: &&Step| step.is_changed_by_patch() && !self.packages_installed_by(step).is_empty();
+        self.steps.values().filter(has_packages).map(|step| step.node)
     }
 
     /// The broken machines that nobody has skipped, and for which the patch thus pauses.

@@ -86,7 +86,7 @@ impl Services {
         if let Job::Patch(PatchJob { rollback: Some(rollback), timeout, .. }) = &job {
             let (patch, its_job) = state.patch_to_take_back(rollback).map_err(|refusal| convert::refused(&refusal))?;
             if request.node_ids.is_empty() {
-                nodes = patch.changed_machines().filter(|node| nodes.contains(node)).collect();
+                nodes = patch.machines_with_packages().filter(|node| nodes.contains(node)).collect();
             }
             if nodes.is_empty() {
                 return Err(convert::refused(

@@ -228,6 +228,10 @@ impl Planner {
         groups.extend(self.guards_of(&patch.restarted_units).await?);
         let others = patch.restarted_units.iter().filter(|unit| !by_unit.contains_key(*unit)).cloned();
         let init = (patch.is_init_stale && systemd::is_running()).then(|| INIT.to_owned());
+        // A package that leaves while another returns may be its successor, which no night must install again.
+        let is_successor = |change: &rollcall_packages::Change| {
+            change.to.is_none() && patch.plan.changes.iter().any(|other| other.from.is_none())
+        };
         let change = |change: &rollcall_packages::Change| PatchChange {
             name: change.name.clone(),
             from: change.from.clone().unwrap_or_default(),
@@ -235,6 +239,7 @@ impl Planner {
             class: match &patch.withdrawn {
                 None => class_of(patch.urgencies.get(&change.name)),
                 Some(_) if patch.withdraws(&change.name) && change.from != change.to => "suspect",
+                Some(_) if is_successor(change) => "suspect",
                 Some(_) => "dependent",
             }
             .to_owned(),

@@ -119,7 +119,15 @@ impl<'a> Choice<'a> {
         }
         // The patch has added them as dependencies.
         let is_added = |source: &&str| !taken.contains(source) && sources[source].iter().all(|it| it.to.is_none());
-        let added: Vec<&str> = others.into_iter().filter(is_added).filter(|_| !taken.is_empty()).collect();
+        // An added package may instead be the successor of one that does not come back.
+        let stays_removed = |change: &Change| {
+            change.to.is_none()
+                && self.one_way.part_of(&change.name).is_none()
+                && !self.installed.0.contains_key(&change.name)
+                && !taken.contains(&self.installed.source_of(&change.name))
+        };
+        let may_remove = !taken.is_empty() && !self.patch.changes.iter().any(stays_removed);
+        let added: Vec<&str> = others.into_iter().filter(is_added).filter(|_| may_remove).collect();
         let unneeded = most_that_fit(&added, &|removed| fits(&[&taken[..], removed].concat()))?;
         Ok([taken, unneeded].concat())
     }
@@ -181,8 +189,11 @@ impl<'a> Choice<'a> {
     fn ban_on(&self, change: &Change) -> Option<Omission> {
         let name = &change.name;
         let is_of_source = |own: &String| self.installed.source_of(own) == self.installed.source_of(name);
-        let is_other_series =
-            change.from.as_ref().zip(change.to.as_ref()).is_some_and(|(from, to)| series_of(from) != series_of(to));
+        let is_other_series = change
+            .from
+            .as_ref()
+            .zip(change.to.as_ref())
+            .is_some_and(|(from, to)| upstream_series(from) != upstream_series(to));
         if let Some(what) = self.one_way.part_of(name) {
             Some(Omission::NeverGoesBack(what.to_owned()))
         } else if let Some(owner) = self.adopted.iter().find(|owner| owner.names.iter().any(is_of_source)) {
@@ -195,6 +206,12 @@ impl<'a> Choice<'a> {
             change.old_pin().filter(|pin| !self.obtainable.contains(pin)).map(|_| Omission::NoCopy)
         }
     }
+}
+
+/// The distribution's revision is no part of it, even if the version has only one number.
+fn upstream_series(version: &str) -> String {
+    let upstream = version.rsplit_once('-').map_or(version, |(upstream, _)| upstream);
+    series_of(upstream).trim_end_matches('.').to_owned()
 }
 
 /// Halves the items until a part fits beside the accepted ones. An item may fit only after a later one, so it repeats that.

@@ -163,3 +163,21 @@ fn schedule_keeps_a_database_and_another_series_and_a_person_does_not() {
         "app=1.0.1; server: part of a database; tools: part of a database; wiki: of another series"
     );
 }
+
+#[test]
+fn successor_stays_unless_the_package_that_it_has_replaced_comes_back() {
+    let mut machine = Machine::patched("app old new");
+    (machine.change("old").to, machine.change("new").from) = (None, None);
+    machine.installed.0.remove("old");
+    assert_eq!(machine.only("app"), "app=1.0.1");
+    assert!(machine.all().contains("old=1.0.1") && machine.all().contains("new"), "{}", machine.all());
+}
+
+#[test]
+fn new_revision_is_of_the_same_series() {
+    for (from, to) in [("590-3.el9", "590-4.el9"), ("20230311", "20230311+deb12u1"), ("1:1.4.2-1", "1:1.4.3-2")] {
+        assert_eq!(upstream_series(from), upstream_series(to));
+    }
+    assert_ne!(upstream_series("590-3.el9"), upstream_series("591-3.el9"));
+    assert_ne!(upstream_series("1.4.2-1"), upstream_series("1.5.0-1"));
+}
