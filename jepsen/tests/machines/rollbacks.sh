@@ -116,7 +116,7 @@ rollback_takes_only_what_it_may() {
     answers 0 succeeded rollback "$patch" --nodes m2 --package 'libf*' --yes
     expect_versions libfirst 1.0.2 1.0.1
     expect_versions libsecond 1.0.2 1.0.2
-    answers 0 "kernel-test*part of a kernel*libchanged*changed it since (now 1.0.3)*succeeded" rollback "$patch" --yes
+    answers 0 "kernel-test*part of a kernel*libchanged*changed it since (now $(full_version 1.0.3))*succeeded" rollback "$patch" --yes
     expect_versions libfirst 1.0.1 1.0.1
     expect_versions libsecond 1.0.1 1.0.1
     expect_versions libchanged 1.0.3 1.0.3
@@ -247,7 +247,7 @@ other_series_pauses_until_its_fix() {
     expect_package $broken libseries 1.1.0
     expect_package $spared libseries 1.0.1
     answers 1 "migrated.service" status
-    answers 0 "another series*rollcall rollback $patch --nodes $broken" explain "$patch"
+    answers 0 "rollcall rollback $patch --nodes $broken*libseries is of another series" explain "$patch"
     offer libseries 1.1.1
     run_occurrence complete
     expect_versions libseries 1.1.1 1.1.1
