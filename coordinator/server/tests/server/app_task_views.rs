@@ -115,7 +115,7 @@ async fn patch_shows_its_packages_its_machines_and_its_failure() {
     let sets = vec![v1::VersionSet { platform: PLATFORM.into(), versions: [("libssl3".into(), "3.1".into())].into() }];
     let id = start(peer, job::Kind::Patch(v1::PatchJob { sets, ..Default::default() })).await;
     let view = format!("/rollout?id={id}");
-    expect(peer, &view, &["libssl3 3.1 on debian-12/amd64", "no way back", "2 queued"], &[]).await;
+    expect(peer, &view, &["libssl3 3.1 on debian-12/amd64", "It installs ", "2 queued"], &["no way back"]).await;
     let options = Some(v1::WriteOptions { actor: "ben".into(), ..Default::default() });
     let approval = v1::RolloutVerbRequest { rollout_id: id.clone(), options, ..Default::default() };
     peer.rollouts().await.approve(approval).await.unwrap();
