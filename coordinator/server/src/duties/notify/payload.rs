@@ -273,7 +273,7 @@ mod tests {
         let body: Value = serde_json::from_str(&payload.body(MessageFormat::Slack)).unwrap();
         let lines: Vec<&str> = body["text"].as_str().unwrap().lines().collect();
         assert_eq!(lines.len(), 3);
-        assert_eq!(lines[1], "Cause: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
+        assert_eq!(lines[1], "Details: &lt;!channel&gt; &lt;@\u{200b}U1&gt; @\u{200b}here &amp;lt;\\nNext: `rm`");
         assert_eq!(body["mrkdwn"], false);
     }
 
@@ -292,7 +292,7 @@ mod tests {
     fn message_without_a_cause_has_no_such_line() {
         let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
         payload.message.cause.clear();
-        assert!(!payload.body(MessageFormat::Slack).contains("Cause"));
+        assert!(!payload.body(MessageFormat::Slack).contains("Details"));
     }
 
     #[test]
