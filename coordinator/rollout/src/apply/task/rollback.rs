@@ -102,8 +102,11 @@ impl Transition<'_> {
 
     /// An automatic rollback never waits for a person. One that can't go on hands its machine to the patch's pause.
     pub(super) fn follow_automatic_rollback(&mut self, id: RolloutId) {
+        if !self.state.tasks[&id].target.is_automatic_rollback() {
+            return;
+        }
         let task = self.state.tasks[&id].clone();
-        let Some(rollback) = task.target.rollback().filter(|it| it.is_automatic && task.is_active()) else { return };
+        let Some(rollback) = task.target.rollback().filter(|_| task.is_active()) else { return };
         let (patch, node) = (rollback.patch, *task.steps.keys().next().expect("it has one machine"));
         if task.is_moving() {
             return;
