@@ -12,7 +12,7 @@ use crate::model::schedule::{
     OccurrenceOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule,
 };
 use crate::model::state::{Node, Phase, RolloutStatus, SkipCause, State, Step};
-use crate::model::task::{JobKind, Task, summary_of};
+use crate::model::task::{Job, JobKind, Task, summary_of};
 use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
 use crate::rules::occurrence::groups::{halted_by, mark_of_member};
 use crate::rules::occurrence::remainders::{MachineFacts, sum_up};
@@ -114,14 +114,16 @@ impl<'a> Stock<'a> {
         }
     }
 
-    /// False if each machine's plan shows that it has not left out this suspect package of an earlier patch.
+    /// False if the night's patch lacks this suspect package of an earlier one, and no machine's plan has left it out.
     fn may_wait_for(&self, origin: RolloutId, package: &str) -> bool {
         let patch = self.patch.filter(|patch| patch.id != origin && self.state.has(Feature::PatchRollbacks));
         let may_have_left_out = |step: &Step| {
             let plan = step.machine().plan.as_ref();
             plan.is_none_or(|plan| plan.more_left_out_count > 0 || plan.left_out.iter().any(|it| it.name == package))
         };
-        patch.is_none_or(|patch| patch.steps.values().any(may_have_left_out))
+        let offers =
+            |job: &Job| matches!(job, Job::Patch(job) if job.sets.values().any(|set| set.contains_key(package)));
+        patch.is_none_or(|patch| offers(&patch.target) || patch.steps.values().any(may_have_left_out))
     }
 
     /// The schedule's new `left_counts`. A hold, a freeze or a closed window neither adds to a count nor ends it.
