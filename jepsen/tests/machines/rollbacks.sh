@@ -11,6 +11,8 @@ ROLLBACK_CASES="rollback_needs_no_source rollback_survives_a_power_cut rollback_
 APT_ROLLBACK_CASES="$ROLLBACK_CASES copies_give_way_on_a_small_disk debian_update_goes_back_after_its_old_version_has_left"
 AUTOMATIC_CASES="begin_listening failed_script_goes_back_alone crashing_library_goes_back_alone"
 APT_AUTOMATIC_CASES="$AUTOMATIC_CASES rest_goes_back_if_the_evidence_misleads other_series_pauses_until_its_fix"
+DPKG_CASES="begin_listening moved_file_comes_back failed_trigger_goes_back added_conffile_goes_and_returns_with_the_fix
+    moved_conffile_comes_back_with_its_edits advised_rollback_passes_a_bad_fix"
 SUSPECT_CASES="begin_listening downgrade_and_retry_free_nothing failed_script_suspects_its_source_and_takes_its_fix
     history_credits_the_patch_that_a_person_has_finished"
 
@@ -149,6 +151,19 @@ copies_give_way_on_a_small_disk() {
     expect_package m2 libtight 1.0.2
     expect '*libtight 1.0.1*no room*' rollcall rollout status "$patch" -o json
     answers 1 "libtight*no copy*nothing more can go back" rollback "$patch" --yes
+
+    on m2 mount -o remount,size=1g $shelves
+    offer libtight 1.0.3
+    start_patch
+    finishes "$patch"
+    expect '*libtight_1.0.2*' on m2 find $shelves -name '*.deb'
+    daemon crowded 1
+    install_shipped m2 crowded
+    adopt_unit crowded m2 crowded crowded
+    daemon crowded 2
+    on m2 mount -o remount,size=100m $shelves
+    answers 0 succeeded upgrade crowded --yes
+    expect '' on m2 find $shelves -name 'libtight_1.0.2*'
     on m2 umount $shelves
 }
 
@@ -303,4 +318,93 @@ history_credits_the_patch_that_a_person_has_finished() {
     night '@(complete|incomplete)' '*installed: liblater*'
     expect_not '*libfinished*' eval 'results_told | tail -n 1'
     eventually expect "*Z,m2,$failed,,libfinished,1,2,*" rollcall updates --installed --since 2020-01-01 -o csv
+}
+
+# expect_night_to_go_back VERSIONS
+expect_night_to_go_back() {
+    ship
+    index_packages
+    set_schedule --on-failure rollback
+    night incomplete "*m? broke*is well again*$1*"
+}
+
+moved_file_comes_back() {
+    offer libmoving 1.0.1
+    echo | with_file /usr/lib/moving/data && ship
+    package libzcommon 1.0.1 && further_fields='Source: libmoving' && ship
+    install_shipped "$MEMBERS" libmoving libzcommon
+    add_fragile_unit mover libmoving
+    package libzcommon 1.0.2
+    further_fields=$'Source: libmoving\nReplaces: libmoving (<< 1.0.2)\nBreaks: libmoving (<< 1.0.2)'
+    echo | with_file /usr/lib/moving/data && ship
+    offer_crashing libmoving 1.0.2
+    # This makes apt take the two back in the order that loses the file.
+    dependencies=(libzcommon)
+    expect_night_to_go_back 'libmoving 1.0.2'
+    on_each "$MEMBERS" sh -c 'test -e /usr/lib/moving/data && dpkg -S /usr/lib/moving/data'
+}
+
+failed_trigger_goes_back() {
+    package libhost 1.0.1
+    echo 'interest /usr/lib/plugins' | with_file /DEBIAN/triggers && ship
+    printf '#!/bin/sh\n[ ! -e /usr/lib/plugins/bad ]\n' >"$files/DEBIAN/postinst"
+    dpkg-deb -Znone --build "$files" "$SITE/apt/libhost_1.0.1_all.deb" >/dev/null
+    offer libplugin 1.0.1
+    offer libbeside 1.0.1
+    install_shipped "$MEMBERS" libhost libplugin libbeside
+    offer libbeside 1.0.2
+    offer libplugin 1.0.2
+    echo | with_file /usr/lib/plugins/bad
+    expect_night_to_go_back 'libplugin 1.0.2'
+    expect_versions libbeside 1.0.2 1.0.2
+    expect '' on_each "$MEMBERS" dpkg --audit
+}
+
+# with_conffile PATH TEXT
+with_conffile() {
+    echo "$2" | with_file "$1"
+    echo "$1" | with_file /DEBIAN/conffiles
+}
+
+added_conffile_goes_and_returns_with_the_fix() {
+    offer libsnippet 1.0.1
+    install_shipped "$MEMBERS" libsnippet
+    add_fragile_unit reader libsnippet
+    offer_crashing libsnippet 1.0.2
+    with_conffile /etc/snippet.d/new.conf bad
+    expect_night_to_go_back 'libsnippet 1.0.2'
+    expect '' find "$SITE"/m[12]/etc -path '*/snippet.d/*'
+    offer libsnippet 1.0.3
+    with_conffile /etc/snippet.d/new.conf good && ship && index_packages
+    night '@(complete|incomplete)' '*installed: libsnippet*'
+    expect $'good\ngood' cat "$SITE"/m[12]/etc/snippet.d/new.conf
+}
+
+moved_conffile_comes_back_with_its_edits() {
+    offer libedited 1.0.1
+    with_conffile /etc/old.conf shipped && ship
+    install_shipped "$MEMBERS" libedited
+    on_each "$MEMBERS" sh -c 'echo edited >/etc/old.conf; chown nobody /etc/old.conf'
+    add_fragile_unit edited libedited
+    offer_crashing libedited 1.0.2
+    with_conffile /etc/new.conf shipped
+    after_install='[ ! -e /etc/old.conf ] || mv /etc/old.conf /etc/new.conf'
+    expect_night_to_go_back 'libedited 1.0.2'
+    expect $'edited\nedited' cat "$SITE"/m[12]/etc/old.conf
+    expect $'nobody\nnobody' on_each "$MEMBERS" stat -c %U /etc/old.conf
+}
+
+advised_rollback_passes_a_bad_fix() {
+    offer libtwice 1.0.1
+    install_shipped "$MEMBERS" libtwice
+    add_fragile_unit twice libtwice
+    offer_crashing libtwice 1.0.2
+    run_paused_night
+    offer_crashing libtwice 1.0.3
+    run_occurrence '@(incomplete|paused)'
+    expect_package $broken libtwice 1.0.3
+    answers 0 "rollcall rollback $patch --nodes $broken" explain "$patch"
+    answers 0 succeeded rollback "$patch" --nodes $broken --yes
+    expect_versions libtwice 1.0.1 1.0.1
+    on_each "$MEMBERS" systemctl --quiet is-active twice
 }

@@ -43,6 +43,9 @@ pub(crate) struct History {
     /// rpm always does, and dpkg does after a refused downgrade.
     #[serde(default)]
     pub doubtful: BTreeSet<Pin>,
+    /// The other packages that a failed run has left unconfigured, because their triggers have failed.
+    #[serde(default)]
+    pub triggered: BTreeSet<String>,
 }
 
 impl History {
@@ -58,6 +61,12 @@ impl History {
     /// The last installation, if it has not ended well.
     pub fn unfinished(&self) -> Option<&Entry> {
         self.entries.last().filter(|entry| !entry.is_complete)
+    }
+
+    /// The packages that the next installation may find half installed, and finishes.
+    pub fn begun_packages(&self) -> Vec<String> {
+        let changed = self.unfinished().into_iter().flat_map(|entry| &entry.changes).map(|change| &change.name);
+        changed.chain(&self.triggered).cloned().collect()
     }
 
     /// The last installation, if the rollout of `occasion` has made it for another release. `occasion` is then its rollback.
@@ -98,6 +107,7 @@ impl History {
         let Some(mut last) = self.entries.pop() else { return };
         last.is_complete = true;
         self.doubtful.clear();
+        self.triggered.clear();
         last.changes.retain(|change| change.from != change.to);
         let is_undone = |entry: &Entry| entry.changes.iter().all(|change| last.changes.contains(&change.reversed()));
         self.entries.retain(|entry| !is_undone(entry));

@@ -42,7 +42,7 @@ mod workload;
 pub use error::{Error, retry_while_busy};
 pub use evidence::Installation;
 pub use history::Occasion;
-pub use manager::{Lock, Manager, Offer};
+pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
     Adopted, Breakage, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck, PatchPlan, PatchWish,
     Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict, Update, UpdateStatus,

@@ -199,6 +199,16 @@ pub trait Manager {
         reserve: u64,
     ) -> Result<Vec<(Pin, String)>>;
 
+    /// The configuration files that a downgrade neither removes nor brings back, by their paths. rpm does both by itself.
+    fn lasting_config_files(&self) -> Result<BTreeMap<String, ConfigFile>> {
+        Ok(BTreeMap::new())
+    }
+
+    /// Those of the installed `candidates` that make a script of `host` run. A failed trigger fails no installation of rpm.
+    fn activators_of(&self, _host: &str, _candidates: &[String]) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// Whether it can make a package from its installed files.
     fn can_rebuild(&self) -> bool;
 
@@ -214,6 +224,15 @@ pub trait Manager {
 
     /// Installs these installed versions again from the shelf, so that their scripts run.
     fn reinstall(&self, pins: &[Pin], shelf: &Shelf, scripts: &Scripts<'_>) -> Result<()>;
+}
+
+/// A configuration file in the package manager's database.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConfigFile {
+    /// Its owner.
+    pub package: String,
+    /// The MD5 of the file as it was shipped.
+    pub checksum: String,
 }
 
 /// The machine's package manager.

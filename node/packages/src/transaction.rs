@@ -66,6 +66,11 @@ impl Folders {
         Self { group: PATCHES.to_owned(), records, other_records: Vec::new(), installations }
     }
 
+    /// Those of the patches on the same machine.
+    pub(crate) fn of_patches(&self) -> Option<Self> {
+        Some(Self::for_patches(self.installations.as_ref()?.parent()?.to_owned()))
+    }
+
     pub(crate) fn is_of_patches(&self) -> bool {
         self.group == PATCHES
     }
@@ -191,14 +196,15 @@ impl Transactions {
     /// # Errors
     /// Why the packages can't be installed, or not yet.
     pub fn prepare(&self, wish: &Wish) -> Result<Plan> {
-        let plan = self.with_fresh_lists_if_needed(|source_problems| {
+        let attempt = |source_problems: &[String]| {
             self.with_planner(|planner| {
                 let (mut plan, solved) = self.make_plan(planner, wish, source_problems)?;
                 self.download(&mut plan, &solved, planner.installed)?;
                 self.read_scripts(&mut plan, &wish.protected)?;
                 Ok(plan)
             })
-        })?;
+        };
+        let plan = self.with_room_of_patches(|| self.with_fresh_lists_if_needed(attempt))?;
         // An installation by somebody else makes files look damaged.
         if plan.no_way_back.is_some() && !self.manager.lock(None).and_then(|_lock| self.is_current(&plan))? {
             return Err(Error::Busy("the installed packages have changed during the check".to_owned()));
@@ -225,7 +231,7 @@ impl Transactions {
         let left = planner.history.left_by(&wish.occasion);
         let unfinished = planner.history.unfinished();
         if left.is_some() || unfinished.is_some() || !pins.iter().all(|pin| planner.installed.has(pin)) {
-            let mut own: Vec<String> = unfinished.iter().flat_map(|it| &it.changes).map(|it| it.name.clone()).collect();
+            let mut own = planner.history.begun_packages();
             for pin in &pins {
                 own.extend(planner.installed.siblings_of(&pin.name).chain([&pin.name]).cloned());
             }
@@ -418,6 +424,12 @@ impl Transactions {
             if outcome.is_err() {
                 let unfinished = changes.iter().filter_map(Change::old_pin).filter(|pin| !before.has(pin));
                 history.doubtful.extend(changes.iter().filter_map(Change::new_pin).chain(unfinished));
+                let now = or_log(self.manager.installed(), &self.folders);
+                let is_triggered = |name: &String| {
+                    before.0.get(name).is_some_and(|it| it.is_complete) && !changes.iter().any(|it| it.name == *name)
+                };
+                let incomplete = now.0.into_iter().filter(|(_, package)| !package.is_complete).map(|(name, _)| name);
+                history.triggered.extend(incomplete.filter(is_triggered));
                 return history.store(records).and(outcome);
             }
         }

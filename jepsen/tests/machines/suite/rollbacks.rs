@@ -34,3 +34,9 @@ fn schedule_takes_a_bad_update_back_with_dnf() {
 fn only_the_bad_version_is_suspect_until_its_fix() {
     SystemdMachines::start().run(". rollbacks.sh; run_cases apt 'm1 m2' $SUSPECT_CASES");
 }
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn rollback_repairs_what_a_downgrade_by_dpkg_leaves() {
+    SystemdMachines::start().run(". rollbacks.sh; run_cases apt 'm1 m2' $DPKG_CASES");
+}

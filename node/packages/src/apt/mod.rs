@@ -14,6 +14,7 @@ mod reboots;
 mod rebuild;
 mod refresh;
 mod updates;
+mod way_back;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -22,7 +23,7 @@ use std::process::Command;
 use std::time::SystemTime;
 
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
-use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
+use crate::manager::{ConfigFile, Installed, Lock, Manager, Offer, Scripts};
 use crate::package_log::run_logged;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
@@ -30,6 +31,8 @@ use crate::store::{entries_of, store_text, text_of};
 use crate::tool::{Ended, read, read_match, run, tool};
 use crate::updates::{Asker, NewerRelease, Updates};
 use crate::versions::compare_deb;
+
+pub(crate) use self::rebuild::has_checksum;
 
 /// With these options apt knows only the installed packages and the files on its command line. It also starts faster.
 const WITHOUT_SOURCES: [&str; 4] = [
@@ -406,6 +409,14 @@ impl Manager for Apt {
         self.keep_copies(pins, installed, shelf, reserve)
     }
 
+    fn lasting_config_files(&self) -> Result<BTreeMap<String, ConfigFile>> {
+        self.conffiles()
+    }
+
+    fn activators_of(&self, host: &str, candidates: &[String]) -> Result<Vec<String>> {
+        self.activators_among(host, candidates)
+    }
+
     fn can_rebuild(&self) -> bool {
         true
     }
@@ -424,7 +435,12 @@ impl Manager for Apt {
         let installed = self.installed()?;
         let request = Request::default().with(changes.iter().filter(|change| !installed.is_done(change)));
         marks::save(self, &request, pins, &installed)?;
-        self.run_installation(&request, None, shelf, scripts)?;
+        let outcome = self.run_installation(&request, None, shelf, scripts);
+        // A lost file may be why a script has failed.
+        match self.with_lost_files(changes, shelf) {
+            Ok(lacking) if !lacking.is_empty() => self.reinstall(&lacking, shelf, scripts)?,
+            checked => outcome.and(checked.map(drop))?,
+        }
         // A full cache must not fail the installation.
         let _ = self.clean_for_blocked_updater();
         Ok(())

@@ -226,7 +226,7 @@ impl Contents {
     }
 }
 
-fn has_checksum(file: &Path, checksum: &str) -> bool {
+pub(crate) fn has_checksum(file: &Path, checksum: &str) -> bool {
     File::open(file)
         .is_ok_and(|file| read(tool("md5sum", ["-"]).stdin(file)).is_ok_and(|sum| sum.starts_with(checksum)))
 }

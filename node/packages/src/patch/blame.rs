@@ -14,7 +14,16 @@ const PASSED_RPM_SCRIPTS: [&str; 7] =
 pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) -> BTreeSet<String> {
     let subjects: Vec<&str> = log.lines().filter_map(subject_of_failure).collect();
     let has_failed = |change: &&Change| subjects.iter().any(|subject| is_named_by(subject, change));
-    let sources: BTreeSet<&str> = changes.iter().filter(has_failed).map(|it| installed.source_of(&it.name)).collect();
+    with_sources(changes.iter().filter(has_failed).map(|change| &change.name), changes, installed)
+}
+
+/// The changed packages from the sources of these.
+pub(super) fn with_sources<'a>(
+    names: impl Iterator<Item = &'a String>,
+    changes: &[Change],
+    installed: &Installed,
+) -> BTreeSet<String> {
+    let sources: BTreeSet<&str> = names.map(|name| installed.source_of(name)).collect();
     let blamed = changes.iter().filter(|change| sources.contains(installed.source_of(&change.name)));
     blamed.map(|change| change.name.clone()).collect()
 }

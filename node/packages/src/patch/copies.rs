@@ -1,6 +1,6 @@
 //! The copies of the packages that the last patches have replaced. They share the shelf with the next patch's downloads.
 //!
-//! INVARIANT: a copy never stops a patch. It is left out or removed instead.
+//! INVARIANT: a copy never stops a patch or an upgrade. It is left out or removed instead.
 
 use std::collections::BTreeSet;
 
@@ -87,9 +87,29 @@ impl Transactions {
         if self.shelf.free_bytes() >= LEAST_FREE_BYTES {
             return Ok(());
         }
+        self.remove_copies_until(LEAST_FREE_BYTES)
+    }
+
+    /// Runs a step of a group's upgrade. The copies of the machine's patches give way to it, as they do to a patch.
+    pub(crate) fn with_room_of_patches<T>(&self, step: impl Fn() -> Result<T>) -> Result<T> {
+        // The step can tell better than this why the disk has no room.
+        let free = |reserve| drop(self.folders.of_patches().map(|it| Self::open(it)?.remove_copies_until(reserve)));
+        if self.shelf.free_bytes() < LEAST_FREE_BYTES {
+            free(LEAST_FREE_BYTES);
+        }
+        match step() {
+            Err(Error::Failed(cause)) if tells_of_full_disk(&cause) => {
+                free(u64::MAX);
+                step()
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn remove_copies_until(&self, reserve: u64) -> Result<()> {
         let prepared = self.folders.prepared_patch().unwrap_or_default().unwrap_or_default();
         // No installation may lose its files.
-        self.manager.lock(None).map_or(Ok(()), |_lock| self.tidy_shelf(&prepared.plan.changes))
+        self.manager.lock(None).map_or(Ok(()), |_lock| self.trim_shelf(&prepared.plan.changes, reserve))
     }
 
     /// Leaves the files for the `planned` changes, and the copies that fit.

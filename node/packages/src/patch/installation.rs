@@ -1,6 +1,6 @@
 //! Installs a prepared patch. Every running unit keeps running, unless a script stops it.
 
-use super::blame::blamed_in;
+use super::blame::{blamed_in, with_sources};
 use super::kept::KeptPatches;
 use super::outcome::PatchPlan;
 use super::owed::Owed;
@@ -47,7 +47,11 @@ impl Transactions {
                 // CRASH: a half-installed patch can be taken back too.
                 kept.store(&self.folders)?;
             }
-            let outcome = self.install(&plan, &self.guard_for_patch(units)?, lock);
+            let install = || self.install(&plan, &self.guard_for_patch(units)?, lock);
+            let outcome = match patch.withdrawn {
+                None => self.noting_config_files(&plan, install),
+                Some(_) => self.with_earlier_config_files(&plan, install),
+            };
             if outcome.is_err() {
                 or_log(self.note_blame(&plan), &self.folders);
             }
@@ -63,7 +67,7 @@ impl Transactions {
         self.folders.expect_no_ignored_stop(StopsAtRisk::OfAnyUnit)
     }
 
-    /// Records whose script has failed. One that has failed because it was denied a stop is not at fault.
+    /// Records whose script has failed, or else who has activated a trigger that has failed. A script that has failed because it was denied a stop is not at fault.
     fn note_blame(&self, plan: &Plan) -> Result<()> {
         let mut kept = KeptPatches::load(&self.folders)?;
         let Some(patch) = kept.patches.iter_mut().find(|patch| patch.rollout == plan.occasion.rollout) else {
@@ -71,7 +75,15 @@ impl Transactions {
         };
         if Notes::in_records(&self.folders.records).needed()?.is_empty() {
             let log = std::fs::read(self.folders.log()).unwrap_or_default();
-            patch.blamed = blamed_in(&String::from_utf8_lossy(&log), &patch.changes, &self.manager.installed()?);
+            let installed = self.manager.installed()?;
+            patch.blamed = blamed_in(&String::from_utf8_lossy(&log), &patch.changes, &installed);
+            if patch.blamed.is_empty() {
+                let names: Vec<String> = patch.changes.iter().map(|change| change.name.clone()).collect();
+                for host in History::load(&self.folders.records)?.triggered {
+                    let activators = self.manager.activators_of(&host, &names)?;
+                    patch.blamed.extend(with_sources(activators.iter(), &patch.changes, &installed));
+                }
+            }
         }
         kept.store(&self.folders)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use super::config_way_back::ConfigChange;
 use super::outcome::PatchPlan;
 use super::running::boot_id;
 use super::usage::Usage;
@@ -34,6 +35,10 @@ pub(super) struct KeptPatch {
     pub unrestarted_units: Vec<String>,
     /// The packages from the sources whose scripts have failed its last installation.
     pub blamed: BTreeSet<String>,
+    /// The configuration files that it has added or removed.
+    pub config_changes: Vec<ConfigChange>,
+    /// The patch whose damage it was to repair with newer versions.
+    pub repairs: Option<String>,
 }
 
 /// Oldest first.
@@ -60,12 +65,23 @@ impl KeptPatches {
         self.patches.iter().find(|patch| patch.rollout == rollout)
     }
 
+    /// Lets the changes of `patch` end at the newer versions that have failed to repair it.
+    pub fn add_failed_fixes(&self, patch: &mut KeptPatch) {
+        let fixes = self.patches.iter().filter(|later| later.repairs.as_ref() == Some(&patch.rollout));
+        for fix in fixes.flat_map(|later| &later.changes) {
+            if let Some(change) = patch.changes.iter_mut().find(|change| change.name == fix.name) {
+                change.to.clone_from(&fix.to);
+            }
+        }
+    }
+
     /// Adds the changes of an installation that is about to begin.
     pub fn note(&mut self, patch: &PatchPlan, history: &History, installed: &Installed) -> Result<()> {
         let rollout = &patch.plan.occasion.rollout;
         let mut earlier = self.patches.extract_if(.., |kept| kept.rollout == *rollout).collect::<Vec<_>>();
         let mut kept = earlier.pop().unwrap_or(KeptPatch { boot: boot_id()?, ..KeptPatch::default() });
         kept.rollout.clone_from(rollout);
+        kept.repairs.clone_from(&patch.repairs);
         for change in patch.plan.changes.iter().filter(|change| change.from != change.to) {
             // A half-installed version is nothing to return to.
             let is_half_installed = installed.0.get(&change.name).is_some_and(|package| !package.is_complete);

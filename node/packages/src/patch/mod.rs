@@ -21,6 +21,7 @@ mod basis;
 mod blame;
 mod boot_loader;
 mod config_files;
+mod config_way_back;
 mod copies;
 mod coverage;
 mod installation;

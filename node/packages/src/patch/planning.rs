@@ -126,8 +126,7 @@ impl Transactions {
         let begun: Vec<&Change> = history.unfinished().iter().flat_map(|entry| &entry.changes).collect();
         let installed = &{
             let lock = self.manager.lock(None)?;
-            let own: Vec<String> = begun.iter().map(|change| change.name.clone()).collect();
-            self.manager.check_whole(&self.manager.installed()?, &own, &lock)?;
+            self.manager.check_whole(&self.manager.installed()?, &history.begun_packages(), &lock)?;
             let installed = self.manager.installed()?;
             if let Some(entry) = history.unfinished() {
                 Baseline::record_finished_by_hand(&self.folders, entry, &installed);

@@ -46,6 +46,9 @@ impl Transactions {
                 )));
             }
         };
+        if wish.repairs.as_ref() == Some(&rollback.patch) {
+            kept.add_failed_fixes(&mut patch);
+        }
         let breakage = rollback.breakage.with_real_names()?;
         if rollback.is_automatic {
             self.add_first_used(&mut patch, &kept, &breakage, installed, withdrawn)?;

@@ -10,7 +10,7 @@ use rollcall_rollout::{
     Patterns, PendingCaller, PrefetchReport, Proof, Recovery, Rejection, Report, RolloutKind, Subject, diagnose,
     explain,
 };
-use rollcall_rollout::{Task, TaskSupport, Upgrade};
+use rollcall_rollout::{SequenceReport, Task, TaskSupport, Upgrade, known_level};
 
 use super::releases::{self, digest};
 use crate::support::{MIDNIGHT, World, agent, release};
@@ -96,6 +96,11 @@ impl Scenario {
                 self.world.report(name, Report::Machine(None))?;
                 let support = TaskSupport { is_managed: true, platform: String::new() };
                 return self.world.report(name, Report::TaskSupport(support));
+            }
+            ["newest-agent", name] => {
+                let (number, agent_level) = (world.state.revision().0, known_level());
+                let report = SequenceReport { number, agent_level, ..SequenceReport::default() };
+                return world.report(name, Report::Sequence(Box::new(report)));
             }
             ["installation-fails", name] => {
                 let mut host = crate::maintenance::tasks::Host::default();
