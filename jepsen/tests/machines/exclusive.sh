@@ -133,6 +133,20 @@ installation_at_shutdown_is_still_reported() {
     echo 'Unattended-Upgrade::InstallOnShutdown "true";' >"$SITE/m2/etc/apt/apt.conf.d/99shutdown"
     expect_reported unattended-upgrades
     rm "$SITE/m2/etc/apt/apt.conf.d/99shutdown"
+    expect_reported ''
+    echo 'Unattended-Upgrade::InstallOnShutdown "true"; APT::Periodic::Unattended-Upgrade "0";' >"$SITE/m2/etc/apt/apt.conf.d/99zshutdown"
+    expect_reported unattended-upgrades
+    rm "$SITE/m2/etc/apt/apt.conf.d/99zshutdown"
+}
+
+# The file in /etc/dnf overrides the one among the plugins.
+settings_among_the_plugins_are_read() {
+    local usual=$SITE/$UPDATED/etc/dnf/automatic.conf other=$SITE/$UPDATED/etc/dnf/dnf5-plugins/automatic.conf
+    install -D -m 644 "$usual" "$other"
+    printf '[commands]\napply_updates = no\n' >"$usual"
+    expect_reported ''
+    rm "$usual"
+    expect_reported dnf-automatic
 }
 
 block_lasts_three_days_without_the_cluster_and_through_a_reboot() {

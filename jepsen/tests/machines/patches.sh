@@ -159,6 +159,22 @@ only_the_machine_with_the_signal_reboots() {
     expect_package m2 linux-firmware 3
     answers 0 "nothing to patch" patch --yes
     expect "$peer_boot" boot_id m1
+    [ "$MANAGER" = apt ] || plan_foresees_the_reboot_for_microcode
+}
+
+plan_foresees_the_reboot_for_microcode() {
+    local boot
+    library microcode_ctl 1
+    install_shipped m2 microcode_ctl
+    # dnf asks for a reboot after the first installation too, and that must not count.
+    shut_down m2
+    boot m2
+    eventually answers 0 "nothing to patch" patch --dry-run
+    boot=$(boot_id m2)
+    library microcode_ctl 2
+    answers 0 "reboot*microcode_ctl" patch --dry-run
+    answers 0 succeeded patch --yes
+    has_rebooted m2 "$boot"
 }
 
 mirror_that_is_down_stops_the_patch_before_it_begins() {

@@ -23,5 +23,5 @@ fn dnf4_automatic_is_blocked() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn dnf5_automatic_is_blocked() {
-    SystemdMachines::offering(Suite::Testing, &DNF_5).run(WITH_DNF);
+    SystemdMachines::offering(Suite::Testing, &DNF_5).run(&format!("{WITH_DNF} settings_among_the_plugins_are_read"));
 }

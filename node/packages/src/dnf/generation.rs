@@ -7,7 +7,7 @@ use crate::tool::find_program;
 
 /// Fedora has dnf5. RHEL 8 to 10 and Amazon Linux 2023 have dnf 4.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Generation {
+pub(crate) enum Generation {
     Four,
     Five,
 }

@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
-use self::generation::Generation;
+pub(crate) use self::generation::Generation;
 pub(crate) use self::generation::find_dnf;
 use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
 pub(crate) use self::script_failures::passed_script_failures;

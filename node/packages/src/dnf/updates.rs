@@ -17,7 +17,8 @@ use crate::tool::{Ended, run};
 use crate::updates::{Asker, Newer, Standing, Updates};
 
 /// After a change of one of these, `dnf needs-restarting` asks for a reboot.
-const CORE_PACKAGES: [&str; 6] = ["glibc", "linux-firmware", "systemd", "dbus", "dbus-broker", "dbus-daemon"];
+const CORE_PACKAGES: [&str; 7] =
+    ["glibc", "linux-firmware", "microcode_ctl", "systemd", "dbus", "dbus-broker", "dbus-daemon"];
 
 /// Runs a query on the present lists.
 fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::snaps;
 use super::updater_block::UpdaterBlock;
+use crate::dnf::Generation;
 use crate::error::Result;
 use crate::store::{entries_of, text_of};
 use crate::tool::{read, tool};
@@ -14,15 +15,20 @@ use crate::{needrestart, systemd};
 const APT_JOB_FOLDER: &str = "/etc/systemd/system/apt-daily-upgrade.service.d";
 const DNF_AUTOMATIC_FILE: &str = "/etc/dnf/automatic.conf";
 
-/// With this setting, unattended-upgrades installs without its timer.
+/// dnf5 reads these in this order, and the last value of a setting counts. dnf 4 reads only the last file.
+const DNF5_AUTOMATIC_FILES: [&str; 3] =
+    ["/usr/share/dnf5/dnf5-plugins/automatic.conf", "/etc/dnf/dnf5-plugins/automatic.conf", DNF_AUTOMATIC_FILE];
+
+/// With this setting, unattended-upgrades installs without its timer, whatever `APT::Periodic` says.
 const ON_SHUTDOWN: &str = "Unattended-Upgrade::InstallOnShutdown";
 
 /// Where they are switched on and off.
-pub(super) const SETTINGS: [&str; 7] = [
+pub(super) const SETTINGS: [&str; 8] = [
     "/etc/systemd/system/timers.target.wants",
     "/etc/apt/apt.conf.d",
     APT_JOB_FOLDER,
     DNF_AUTOMATIC_FILE,
+    DNF5_AUTOMATIC_FILES[1],
     needrestart::CONFIG_FILE,
     needrestart::CONFIG_FOLDER,
     snaps::STATE_FILE,
@@ -64,11 +70,11 @@ pub(super) fn active() -> Result<Vec<Updater>> {
     let stands_back = drop_ins.map(text_of).collect::<Result<Vec<String>>>()?.iter().any(|text| is_skipped(text));
     if Path::new("/usr/bin/unattended-upgrade").exists() {
         let settings = read(&mut tool("apt-config", ["dump", "APT::Periodic", ON_SHUTDOWN]))?;
-        let is_started = (works("apt-daily-upgrade")? && !stands_back) || is_on(&settings, ON_SHUTDOWN);
-        active.extend((is_started && upgrades_unattended(&settings)).then_some(Updater::UnattendedUpgrades));
+        let has_timer = works("apt-daily-upgrade")? && !stands_back && upgrades_unattended(&settings);
+        active.extend((has_timer || is_on(&settings, ON_SHUTDOWN)).then_some(Updater::UnattendedUpgrades));
     }
     let has_plain_timer = works("dnf-automatic")? || works("dnf5-automatic")?;
-    if works("dnf-automatic-install")? || (has_plain_timer && applies_updates(&text_of(DNF_AUTOMATIC_FILE)?)) {
+    if works("dnf-automatic-install")? || (has_plain_timer && applies_updates(&dnf_automatic_settings()?)) {
         active.push(Updater::DnfAutomatic);
     }
     if Path::new("/usr/sbin/needrestart").exists() {
@@ -77,6 +83,14 @@ pub(super) fn active() -> Result<Vec<Updater>> {
     }
     active.extend(snaps::are_refreshed()?.then_some(Updater::Snapd));
     Ok(active)
+}
+
+fn dnf_automatic_settings() -> Result<String> {
+    let files: &[&str] = match Generation::installed() {
+        Generation::Four => &[DNF_AUTOMATIC_FILE],
+        Generation::Five => &DNF5_AUTOMATIC_FILES,
+    };
+    Ok(files.iter().map(text_of).collect::<Result<Vec<String>>>()?.join("\n"))
 }
 
 /// The value of the last line that begins with `key`, without the punctuation around it.
