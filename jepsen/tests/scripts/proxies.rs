@@ -1,4 +1,4 @@
-//! How the packs for nginx and HAProxy read the configurations in `proxies/`.
+//! How the packs for nginx, HAProxy and keepalived read the configurations in `proxies/`.
 
 use crate::output_of;
 
@@ -92,4 +92,29 @@ fn keepalived_names_the_sites_at_its_addresses() {
         "http://shop.example.com@10.9.9.2:80",
     ];
     assert_eq!(words("keepalived", command), expected);
+}
+
+#[test]
+fn keepalived_passes_with_a_warning_and_not_with_an_error_in_each_version() {
+    let verdict = |version: &str, code: u8, finding: &str| {
+        let command = format!(
+            "option_value() {{ :; }}
+            keepalived() {{
+                if [ $1 = --version ]; then echo Keepalived v{version} >&2; else echo {finding} >&2 && return {code}; fi
+            }}
+            if validate >/dev/null; then echo passes; else echo fails; fi"
+        );
+        words("keepalived", &command).join(" ")
+    };
+    let (warning, error) = ("Truncating auth_pass to 8 characters", "Unknown keyword virtual_address");
+    for (version, warning_codes, fatal_codes) in [("2.1.5", [4, 5], [3, 6]), ("2.2.4", [5, 6], [4, 7])] {
+        for code in warning_codes {
+            assert_eq!(
+                [warning, error].map(|finding| verdict(version, code, finding)),
+                ["passes", "fails"],
+                "{version}"
+            );
+        }
+        assert_eq!(fatal_codes.map(|code| verdict(version, code, warning)), ["fails", "fails"], "{version}");
+    }
 }

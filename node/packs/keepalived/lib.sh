@@ -58,7 +58,10 @@ within() {
 validate() {
     config_id=$(option_value i config-id)
     findings=$(keepalived --config-test --use-file "$config" ${config_id:+--config-id "$config_id"} 2>&1)
-    case $? in
+    code=$?
+    # Before 2.2, each of the test's exit codes was one lower.
+    [ $code = 0 ] || ! keepalived --version 2>&1 | grep -q '^Keepalived v2\.[01]\.' || code=$((code + 1))
+    case $code in
         0) ;;
         5 | 6) ! print_line "$findings" | grep -E "Unknown keyword|Unexpected '|[Mm]issing .*[{}]" ;;
         *) print_line "$findings" && false ;;

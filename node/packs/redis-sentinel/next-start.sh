@@ -18,12 +18,16 @@ configured_primary() (
 # These functions need the server's own $info.
 own_file() { print_line "${info?}" | sed -n 's/^config_file://p'; }
 
-can_change_file() { file=$(readlink -e "$(own_file)") && { [ -w "$file" ] || [ -w "${file%/*}" ]; }; }
+# A file that the user can't write is replaced by a copy. In a sticky folder, only its owner may do that.
+can_change_file() {
+    file=$(readlink -e "$(own_file)") && [ -r "$file" ] || return
+    [ -w "$file" ] || { [ -w "${file%/*}" ] && { [ ! -k "${file%/*}" ] || [ -O "${file%/*}" ] || [ -O "$file" ]; }; }
+}
 
 # Ends the hook of a primary that could not record its successor.
 require_writable_file() {
     can_change_file ||
-        refuse second-primary "after a handover it would start as a primary again: let user $(id -un) write its configuration file $(own_file)"
+        refuse second-primary "after a handover it would start as a primary again: let user $(id -un) read and write its configuration file $(own_file)"
 }
 
 # It adds one line, because CONFIG REWRITE would take back the changes in the file that the server has not read yet.

@@ -74,9 +74,15 @@ on_sentinels() {
 }
 
 unwritable_file() {
+    local owner
     on_each "$MEMBERS" chmod a-w "$config_file" "${config_file%/*}"
     expect_no_handover second-primary
     on_each "$MEMBERS" chmod u+w "$config_file" "${config_file%/*}"
+    # The hooks may replace this file, but can't read it.
+    owner=$(on "${MEMBERS%% *}" stat -c %U:%G "$config_file")
+    on_each "$MEMBERS" chown root:root "$config_file"
+    expect_no_handover second-primary
+    on_each "$MEMBERS" chown "$owner" "$config_file"
 }
 
 # The hooks can't log in with the new password, and a file that root has written may not lose its changes.

@@ -21,7 +21,7 @@ pub const PACK_REVISIONS: [(&str, u32); 11] = [
 ];
 
 /// The length of [`PACK_REVISIONS`] is part of its released type, so further packs stand here.
-const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 5), ("mariadb", 6), ("redis", 6)];
+const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 6), ("mariadb", 6), ("redis", 6)];
 
 /// The latest revision of each pack that has brought a guard against lost data or locked-out clients.
 const DATA_GUARD_REVISIONS: &[(&str, u32)] =
