@@ -15,7 +15,7 @@ use crate::binaries::Binaries;
 /// `--slow` runs the longest tests side by side.
 /// It is below the limit of a job in `scripts/test`, so that a test which hangs still prints the machines' logs.
 fn script_timeout() -> &'static str {
-    if ["ROLLCALL_FULL", "ROLLCALL_SLOW"].iter().any(|name| std::env::var_os(name).is_some()) { "45m" } else { "23m" }
+    if ["ROLLCALL_FULL", "ROLLCALL_SLOW"].iter().any(|name| std::env::var_os(name).is_some()) { "100m" } else { "23m" }
 }
 
 /// The release of Debian that the machines run.
