@@ -106,7 +106,8 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     }
     if schedule.spec.patch.rules.rolls_back_on_failure && !pausing.is_empty() {
         sentences.push(format!(
-            "a failed upgrade of {} still pauses, because the policy key `failure_action` says so",
+            "a failed upgrade of {} still pauses; to take it back too, set `failure_action = \"rollback\"` in the group's \
+             policy, with `rollcall group apply`",
             pausing.join(", ")
         ));
     }

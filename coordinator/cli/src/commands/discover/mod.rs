@@ -135,7 +135,7 @@ fn listing_of(DiscoveryView { items, containers, .. }: &DiscoveryView) -> String
     let mut blocks: Vec<String> = others.iter().map(|item| item.to_text()).collect();
     if others.is_empty() {
         let exception = if left.is_empty() && containers.is_empty() { "" } else { ", except those below" };
-        blocks.push(format!("the machines that have answered run no service without a group{exception}"));
+        blocks.push(format!("the machines that have answered run no service without a group{exception}; a unit that serves no other machine does not count"));
     }
     if !left.is_empty() {
         let heading = "These get no group, and `rollcall patch` updates their packages:".to_owned();

@@ -6,7 +6,7 @@
 //! ```
 //!
 //! A rollout, a task or a lock is the turn's [`Owner`]. It chooses who is next, calls `begin_turn`, mirrors the stage in
-//! its own phases, and hears the [`Outcome`]. `rules/work/turn_rules.rs` lists where the kinds of work differ.
+//! its own phases, and hears the [`Outcome`]. `rules/work/turn_rules.rs` has the rules that differ by the kind of work.
 //!
 //! | File | Its part |
 //! | --- | --- |

@@ -228,9 +228,12 @@ fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
     let output = has_run.then(|| Advice::shown_by(format!("rollcall logs {rollout} {name}"), "the output"));
     let hook_failed =
         step.failure.as_ref().is_some_and(|it| it.reason.starts_with("hook_") || it.reason == "drain_timeout");
+    let retry = Advice::run(Action::Retry { rollout }).remark(again);
+    // A retry alone repairs nothing that an update has broken.
+    let needs_repair = repair.is_none() && task.has_broken(node.id);
     repair
         .unwrap_or_default()
-        .or(Advice::run(Action::Retry { rollout }).remark(again))
+        .or(if needs_repair { retry.when(format!("once {name} is repaired,")) } else { retry })
         .or(output)
         .or(hook_failed.then(|| Advice::run(Action::SkipDrain { rollout, node: name })))
 }

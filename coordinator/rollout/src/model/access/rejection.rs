@@ -15,7 +15,9 @@ const NEW_CREDENTIAL: &str = "A person needs `rollcall invite user NAME` from an
 #[strum(serialize_all = "snake_case")]
 #[allow(missing_docs, reason = "each message documents its variant and its fields")]
 pub enum AccessRejection {
-    #[error("this cluster is secure, and the call has no credentials. {NEW_CREDENTIAL}")]
+    #[error(
+        "this cluster is secure, and the call has no credentials. {NEW_CREDENTIAL}. On a peer's machine, root may pass --local"
+    )]
     Unauthenticated,
     #[error("this cluster does not know the caller's key. {NEW_CREDENTIAL}")]
     UnknownKey,

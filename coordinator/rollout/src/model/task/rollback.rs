@@ -151,6 +151,9 @@ impl fmt::Display for TakenBack {
         if why.is_empty() {
             return write!(f, "{rollback} has taken back {versions} on {node}");
         }
+        // The agent's advice for the repair no longer applies.
+        let why = why.to_string();
+        let why = why.split(": see `systemctl status").next().unwrap_or_default();
         write!(f, "{node} broke ({why}), and is well again after {rollback} has taken back {versions}")
     }
 }

@@ -1,6 +1,6 @@
 //! Where turns differ: by their kind of work on purpose, or because an earlier feature level decides otherwise.
 //!
-//! `apply/turn` and the gates ask this table, and never for a feature. What it does not list holds for every turn.
+//! `apply/turn` and the gates ask this table for the rules of the turn itself. Each kind of work also has gates of its own.
 
 use rollcall_ident::Feature;
 
