@@ -46,6 +46,12 @@ pub trait Cluster {
     /// Asks the members of the query's group, and waits while a package manager is locked.
     async fn inspect(&self, query: v1::InventoryQuery) -> Result<Vec<Inspected>, Self::Error>;
 
+    /// The releases in quarantine.
+    async fn quarantine(&self) -> Result<Vec<v1::QuarantinedRelease>, Self::Error>;
+
+    /// The patterns of the groups that the caller may change. Empty: all.
+    async fn limit(&self) -> Result<Vec<String>, Self::Error>;
+
     /// Passes a remark or a warning on to the caller.
     fn note(&self, text: &str);
 

@@ -10,6 +10,7 @@ mod cluster;
 mod inventory;
 mod lock_wait;
 pub mod patch;
+pub mod schedule_command;
 mod stored;
 pub mod upgrade;
 

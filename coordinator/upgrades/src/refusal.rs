@@ -3,7 +3,7 @@
 use rollcall_ident::Millis;
 
 use crate::NodeTexts;
-use crate::upgrade::Fate;
+use crate::upgrade::{Fate, Retry};
 
 /// A decision against a command. Its text tells an operator what to do, and its name is part of the API.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
@@ -29,17 +29,17 @@ pub enum Refusal {
     NotRepaired { group: String, causes: NodeTexts },
     #[error(
         "{group} has the rollout {rollout}, which is {status}\n  \
-         wait for its end, or replace it with `rollcall upgrade {group} --to {version}`"
+         wait for its end, or replace it with {retry}"
     )]
-    RolloutActive { group: String, rollout: String, status: String, version: String },
+    RolloutActive { group: String, rollout: String, status: String, retry: Box<Retry> },
     #[error(
         "{version} is the newest version, but its rollout {rollout}{} {fate}\n  \
-         wait for a newer one, try again with `rollcall upgrade {group} --to {version}`, or {}",
+         wait for a newer one, try again with {retry}, or {}",
         other_group.as_ref().map(|other| format!(" in {other}")).unwrap_or_default(),
         if *is_scheduled { "exclude the package from the schedule" } else { "name the installed version with --to" }
     )]
     VersionFailed {
-        group: String,
+        retry: Box<Retry>,
         version: String,
         rollout: String,
         other_group: Option<Box<str>>,
@@ -48,9 +48,14 @@ pub enum Refusal {
     },
     #[error(
         "the rollout {rollout} of {group} ended as stopped, and some members lack its release\n  \
-         finish it with `rollcall upgrade {group} --to {version}`, or go back with `rollcall rollback {group}`"
+         finish it with {retry}, or go back with `rollcall rollback {group}`"
     )]
-    RolloutStopped { group: String, rollout: String, version: String },
+    RolloutStopped { group: String, rollout: String, retry: Box<Retry> },
+    #[error(
+        "this upgrade would also take down {other_group} on {node}, and you lack the rights for that group; nothing was \
+         changed\n  let somebody who is an operator of both groups run it"
+    )]
+    RightsMissing { node: String, other_group: String },
     #[error(
         "no version has run on all members of {other_group} for {min_age}{}",
         since_outage.map(|since| format!(" since its last outage ended {since} ago")).unwrap_or_default()

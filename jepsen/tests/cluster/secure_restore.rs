@@ -56,6 +56,29 @@ fn restore_with_the_ca_key_keeps_agents_and_suspends_people() {
 }
 
 #[test]
+fn restore_names_each_halted_schedule_with_the_command_that_resumes_it() {
+    let mut peers = Peers::secure(1);
+    peers.log_in("default", &["ann"]);
+    let options =
+        "--start 03:00 --length 2h --time-zone Europe/Berlin --exclude 'linux-*' --on-failure rollback --security";
+    let run = |peers: &Peers, line: &str| {
+        let words = shlex::split(line).unwrap();
+        peers.local(0, &Vec::from_iter(words.iter().map(String::as_str)))
+    };
+    run(&peers, &format!("schedule set nightly {options} --yes"));
+    back_up_and_lose_the_disk(&mut peers);
+    let (backup, dir) = (file(&peers, "backup"), peers.machines[0].dir.to_str().unwrap());
+    let ca_key = file(&peers, "ca.key");
+    let printed = done(&peers.as_admin(&["snapshot", "restore", &backup, "--data-dir", dir, "--ca-key", &ca_key]));
+    let (_, command) =
+        printed.split_once("The schedule nightly is halted. To resume it, run:\n  rollcall ").expect(&printed);
+    peers.start(0);
+    assert!(run(&peers, "schedule list").contains("halted"));
+    assert!(run(&peers, &format!("{command} --yes")).contains("keeps its options"));
+    assert!(!run(&peers, "schedule list").contains("halted"));
+}
+
+#[test]
 fn keys_that_were_revoked_after_the_snapshot_stay_revoked_unless_named() {
     let mut peers = Peers::secure(1);
     let [ann, bob, cyd] = ["ann", "bob", "cyd"].map(|user| peers.log_in(user, &[user, "--role", "admin"]));

@@ -145,6 +145,7 @@ instances_of_one_package_move_together() {
     adopt_unit left m1 shared shared@left
     adopt_unit right m1 shared shared@right
     package shared 2 && with_daemon shared@ && ship && index_packages
+    plan_refuses_the_key_of_one_group
     answers 0 "right.default*succeeded" upgrade left --yes
     expect_running m1 shared@right 2
     expect_hooks right m1 "drain 1 undrain 2"
@@ -155,6 +156,15 @@ instances_of_one_package_move_together() {
     answers 0 succeeded upgrade left right --to "$old" --yes
     expect_running m1 shared@left 1
     expect_running m1 shared@right 1
+}
+
+# A peer makes the first plan, and the CLI the second.
+plan_refuses_the_key_of_one_group() {
+    local as_team=(on m1 env ROLLCALL_KEY=/etc/left.key rollcall) refusal='*would also take down right.default on m1*'
+    rollcall key create left --role operator,patcher,publisher --groups 'left.*' --out /etc/left.key
+    printf '[group]\nname = "left.default"\n' | rollcall group apply -f - --allow-operators
+    expect "$refusal" eval '"${as_team[@]}" upgrade left --dry-run 2>&1 | tr -s " \n" " "'
+    expect "$refusal" eval '"${as_team[@]}" upgrade left --package shared --set install_timeout=9m --dry-run 2>&1 | tr -s " \n" " "'
 }
 
 broken_neighbour_stops_the_rollout() {

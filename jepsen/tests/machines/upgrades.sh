@@ -75,12 +75,14 @@ follow() {
 }
 
 staging_decides_for_production() {
-    local staged
+    local advice staged
     publish_tiny tinyd 3 '' ExecStartPre=/bin/false
     answers 1 step_failed upgrade web.staging --yes
     answers 1 "3 is the newest version, but its rollout r* in web.staging has failed" upgrade web --yes
     rollcall rollout abort web.staging
     answers 1 "ended as rolled back" rollout status web.staging --watch
+    advice=$(rollcall upgrade web.staging --yes 2>&1 | tr -s ' \n' ' ' | grep -oP 'try again with `\K[^`]+' || true)
+    expect '*tinyd*1*→*3*dry run*' on m1 sh -c "${advice:?} --dry-run 2>&1"
 
     publish_tiny tinyd 4
     answers 0 succeeded upgrade web.staging --yes

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_ident::{GroupName, Pattern, ReleaseIdent};
 use rollcall_proto::v1::{self, UpgradeVerdict};
-use rollcall_upgrades::upgrade::{History, Move};
+use rollcall_upgrades::upgrade::{History, Move, Retry};
 use rollcall_upgrades::{NodeTexts, Refusal};
 
 use super::{Planning, Subject, history};
-use crate::{Cluster, Inspected};
+use crate::{Cluster, Inspected, bare_release};
 
 impl Planning {
     /// Returns the whole plan, without an id.
@@ -56,7 +56,11 @@ impl Planning {
                 plan.package_plans = shared_plans(&plan.group, answers, cluster)?;
             }
             if !self.is_version_named {
-                self.check_history_of_other_groups(&plan.package_plans, cluster).await?;
+                self.check_history_of_other_groups(&plan.package_plans, target, cluster).await?;
+            }
+            // The rollout of a schedule leaves a member that its setter may not take down.
+            if !self.group.is_scheduled {
+                self.check_rights(&moved, &plan.package_plans, &cluster.limit().await?)?;
             }
         }
         Ok(v1::UpgradePlan { rollout: Some(rollout), ..plan })
@@ -71,21 +75,51 @@ impl Planning {
         if self.base.abandoned_rollout.is_some() {
             group.target = Some(self.base.release.ident.clone());
         }
-        Ok(history.check(&group, &self.choice, target)?)
+        Ok(history.check(&group, &self.choice, target, self.retry(target, cluster).await?)?)
+    }
+
+    async fn retry<C: Cluster>(&self, target: &ReleaseIdent, cluster: &C) -> Result<Retry, C::Error> {
+        let group = self.group.name.clone();
+        let mut entries = cluster.quarantine().await?;
+        entries.retain(|entry| bare_release(&entry.ident).as_ref() == Some(target) && covers(&entry.groups, &group));
+        let quarantined = entries.into_iter().map(|entry| entry.ident).collect();
+        Ok(Retry { group, version: self.choice.pins.own.version.clone(), quarantined })
+    }
+
+    /// Refuses an upgrade that would block as soon as it starts, because a step takes down a group outside the caller's limit.
+    fn check_rights(
+        &self,
+        moved_nodes: &BTreeSet<String>,
+        plans: &[v1::SharedPackagePlan],
+        limit: &[String],
+    ) -> Result<(), Refusal> {
+        let members = self.base.subject.group.members.iter().filter(|member| moved_nodes.contains(&member.node_name));
+        let dependents =
+            members.filter_map(|member| Some((&member.node_name, &member.facts.as_ref()?.dependent_groups)));
+        let affected =
+            plans.iter().filter_map(|shared| Some((shared.nodes.first()?, &shared.plan.as_ref()?.affected_groups)));
+        for (node, groups) in dependents.chain(affected) {
+            if let Some(other) = groups.iter().find(|other| !covers(limit, other)) {
+                return Err(Refusal::RightsMissing { node: node.clone(), other_group: other.clone() });
+            }
+        }
+        Ok(())
     }
 
     async fn check_history_of_other_groups<C: Cluster>(
         &self,
         plans: &[v1::SharedPackagePlan],
+        target: &ReleaseIdent,
         cluster: &C,
     ) -> Result<(), C::Error> {
         let (groups, moves) = moves_in(plans);
+        let retry = self.retry(target, cluster).await?;
         for name in groups.iter().chain(&self.related_groups) {
             let Some(other) = Subject::find(name, cluster).await? else { continue };
             let (history, _) =
                 history::fetch(&[other.name], &other.stored, &self.choice.pins.own.package, cluster).await?;
             let check = if groups.contains(name) { History::check_moved } else { History::check_related };
-            check(&history, &self.group.name, &moves, self.choice.manager, self.group.is_scheduled)?;
+            check(&history, &retry, &moves, self.choice.manager, self.group.is_scheduled)?;
         }
         Ok(())
     }
@@ -101,6 +135,12 @@ impl Planning {
         let plan = Some(v1::PlanQuery { pins: pins.collect(), groups_going_back });
         Some(v1::InventoryQuery { plan, ..self.query.clone() })
     }
+}
+
+/// No patterns cover every group.
+fn covers(patterns: &[String], group: &str) -> bool {
+    patterns.is_empty()
+        || patterns.iter().flat_map(|text| text.parse::<Pattern>()).any(|pattern| pattern.matches(group))
 }
 
 fn nodes_with_a_step(rollout: &v1::PlanRolloutResponse) -> BTreeSet<String> {

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use rollcall_ident::ClusterId;
+use rollcall_planning::schedule_command::{command_line, options_of};
 use rollcall_rollout::{Actor, Store};
 use serde_json::{Value, json};
 
@@ -12,6 +13,7 @@ use crate::consensus::storage::{
     refound_peer, refound_snapshot, rejoin_invitation_file,
 };
 use crate::host::environment::wall_clock;
+use crate::messages::convert;
 use crate::program::config::{Origin, RefoundArgs};
 
 /// Why the command failed. Nothing was changed.
@@ -128,6 +130,7 @@ fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Val
         has_new_ca,
         store,
         receivers,
+        schedules,
     } = refounded;
     let security = access.map(|access| {
         json!({
@@ -147,6 +150,10 @@ fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Val
             "kinds": subscription.kinds.iter().map(ToString::to_string).collect::<Vec<_>>(),
         })
     });
+    let schedules = schedules.iter().map(|(name, schedule)| {
+        let command = command_line(name.as_str(), &options_of(&convert::schedule::spec(&schedule.spec)));
+        json!({ "name": name.as_str(), "command": command, "had_ping": schedule.ping.is_some() })
+    });
     json!({
         "data_dir": path,
         "cluster_id": identity.cluster.to_string(),
@@ -161,6 +168,7 @@ fn described(path: &Path, refounded: Refounded, releases: &SavedReleases) -> Val
         "former_files": former_files,
         "security": security,
         "removed_receivers": receivers.collect::<Vec<_>>(),
+        "halted_schedules": schedules.collect::<Vec<_>>(),
         "release_count": store.releases().len(),
         "missing_releases": complete_releases(path, &store, releases),
     })

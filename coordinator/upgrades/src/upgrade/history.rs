@@ -85,6 +85,24 @@ pub enum Fate {
     Undone,
 }
 
+/// How a person takes a group to a version that it does not get by itself. It shows as one command line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Retry {
+    /// The group.
+    pub group: String,
+    /// The version of the service's own package.
+    pub version: String,
+    /// The entries of the quarantine that bar its release.
+    pub quarantined: Vec<String>,
+}
+
+impl fmt::Display for Retry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let removals = self.quarantined.iter().map(|release| format!("rollcall quarantine remove {release} && "));
+        write!(f, "`{}rollcall upgrade {} --to {}`", removals.collect::<String>(), self.group, self.version)
+    }
+}
+
 /// The versions that have run in a group for long enough.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proven {
@@ -118,16 +136,15 @@ impl History {
     ///
     /// # Errors
     /// The refusal names the rollout.
-    pub fn check(&self, group: &Group, choice: &Choice, target: &ReleaseIdent) -> Result<(), Refusal> {
-        let name = group.name.clone();
-        let version = choice.pins.own.version.clone();
+    pub fn check(&self, group: &Group, choice: &Choice, target: &ReleaseIdent, retry: Retry) -> Result<(), Refusal> {
+        let (name, retry) = (group.name.clone(), Box::new(retry));
         let own = || self.records.iter().filter(|record| record.group == group.name);
         for record in own() {
             match &record.status {
                 Status::Active(_) if record.target == *target => return Ok(()),
                 Status::Active(status) => {
                     let rollout = record.id.clone();
-                    return Err(Refusal::RolloutActive { group: name, rollout, status: status.clone(), version });
+                    return Err(Refusal::RolloutActive { group: name, rollout, status: status.clone(), retry });
                 }
                 Status::Succeeded | Status::Stopped | Status::Ended(_) => {}
             }
@@ -141,7 +158,7 @@ impl History {
                 let rollout = record.id.clone();
                 return Err(Refusal::VersionFailed {
                     is_scheduled: group.is_scheduled,
-                    group: name,
+                    retry,
                     version: moved.version.clone(),
                     rollout,
                     other_group,
@@ -151,24 +168,24 @@ impl History {
         }
         let last = own().find(|record| record.is_update && record.target == *target);
         match last.filter(|last| last.status == Status::Stopped && choice.keeps_release) {
-            Some(last) => Err(Refusal::RolloutStopped { group: name, rollout: last.id.clone(), version }),
+            Some(last) => Err(Refusal::RolloutStopped { group: name, rollout: last.id.clone(), retry }),
             None => Ok(()),
         }
     }
 
     /// Refuses to move another group on the same machines to a version that has failed there. The history holds only that
-    /// group. `moves` are all changes in the plans of `group`.
+    /// group. `moves` are all changes in the plans of the group in `retry`.
     ///
     /// # Errors
     /// The refusal names the rollout.
     pub fn check_moved(
         &self,
-        group: &str,
+        retry: &Retry,
         moves: &[Move],
         manager: Manager,
         is_scheduled: bool,
     ) -> Result<(), Refusal> {
-        self.check_other(group, moves, manager, true, is_scheduled)
+        self.check_other(retry, moves, manager, true, is_scheduled)
     }
 
     /// The same for a group that only has the same system package. There, only a failure or a rollback counts.
@@ -177,17 +194,17 @@ impl History {
     /// The refusal names the rollout.
     pub fn check_related(
         &self,
-        group: &str,
+        retry: &Retry,
         moves: &[Move],
         manager: Manager,
         is_scheduled: bool,
     ) -> Result<(), Refusal> {
-        self.check_other(group, moves, manager, false, is_scheduled)
+        self.check_other(retry, moves, manager, false, is_scheduled)
     }
 
     fn check_other(
         &self,
-        group: &str,
+        retry: &Retry,
         moves: &[Move],
         manager: Manager,
         is_moved: bool,
@@ -195,16 +212,17 @@ impl History {
     ) -> Result<(), Refusal> {
         let Some((latest, pins)) = self.records.first().zip(self.pins.values().next()) else { return Ok(()) };
         let own = Own { package: &pins.own.package, manager };
-        let own_group = if is_moved { &latest.group } else { group };
+        let own_group = if is_moved { &latest.group } else { &retry.group };
         let failure = |moved: &Move| Some((moved.version.clone(), self.failure_of(moved, own_group, own)?));
         let Some((version, (record, fate))) = moves.iter().find_map(failure) else { return Ok(()) };
         if let (Status::Active(status), false) = (&record.status, record.has_failed) {
             let Record { id, group, .. } = record.clone();
-            return Err(Refusal::RolloutActive { group, rollout: id, status: status.clone(), version });
+            let retry = Box::new(Retry { group: group.clone(), version, quarantined: Vec::new() });
+            return Err(Refusal::RolloutActive { group, rollout: id, status: status.clone(), retry });
         }
         let other_group = Some(record.group.as_str().into());
         Err(Refusal::VersionFailed {
-            group: group.to_owned(),
+            retry: Box::new(retry.clone()),
             version,
             rollout: record.id.clone(),
             other_group,

@@ -21,7 +21,7 @@ pub use base::UnfinishedTarget;
 pub use choice::{Choice, Move, Request, Wish};
 pub use decision::{Decision, Excess, Facts};
 pub use group::{Group, Machine, Member, Survey};
-pub use history::{Fate, History, Proven, Record, Source, Status};
+pub use history::{Fate, History, Proven, Record, Retry, Source, Status};
 pub use hops::{Hops, Next};
 pub use intent::{Aim, Intent};
 pub use order::Followed;

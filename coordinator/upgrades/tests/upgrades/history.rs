@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Millis, ReleaseIdent};
 use rollcall_upgrades::Manager;
-use rollcall_upgrades::upgrade::{Followed, History, Move, Record, Source, Status};
+use rollcall_upgrades::upgrade::{Followed, History, Move, Record, Retry, Source, Status};
 
 use crate::support::{Case, pins, release};
 
@@ -52,8 +52,12 @@ fn history(lines: &[&str]) -> History {
 }
 
 /// The first line of the refusal, or nothing.
+fn retry(group: &str) -> Retry {
+    Retry { group: group.to_owned(), version: "2".to_owned(), quarantined: Vec::new() }
+}
+
 fn refusal(case: &Case, history: &History, target: &ReleaseIdent) -> String {
-    let checked = history.check(&case.group, &case.choose().unwrap(), target);
+    let checked = history.check(&case.group, &case.choose().unwrap(), target, retry(&case.group.name));
     checked.err().map(|refusal| refusal.to_string().lines().next().unwrap().to_owned()).unwrap_or_default()
 }
 
@@ -76,7 +80,9 @@ fn own_version_that_did_not_stay_is_not_tried_again() {
 fn group_that_shares_the_package_is_not_moved_to_a_version_that_failed_there() {
     let check = |line: &str, version: &str| {
         let moved = Move { package: "web".to_owned(), platform: String::new(), version: version.to_owned() };
-        history(&[line]).check_moved("web.left", &[moved], Manager::Apt, false).map_err(|refusal| refusal.to_string())
+        history(&[line])
+            .check_moved(&retry("web.left"), &[moved], Manager::Apt, false)
+            .map_err(|refusal| refusal.to_string())
     };
     let refusal = check("right; web=1; web=2; rolled back!", "2").unwrap_err();
     assert!(refusal.contains("r1 in web.right ended as rolled back"), "{refusal}");
@@ -90,7 +96,11 @@ fn only_a_failure_counts_in_a_group_that_has_the_same_system_package() {
     let moves = [Move { package: "web".to_owned(), platform: String::new(), version: "2".to_owned() }];
     for (status, is_refused) in [("paused!", true), ("rolled back!", true), ("paused", false), ("stopped", false)] {
         let history = history(&[&format!("right; web=1; web=2; {status}")]);
-        assert_eq!(history.check_related("shop.default", &moves, Manager::Apt, true).is_err(), is_refused, "{status}");
+        assert_eq!(
+            history.check_related(&retry("shop.default"), &moves, Manager::Apt, true).is_err(),
+            is_refused,
+            "{status}"
+        );
     }
 }
 

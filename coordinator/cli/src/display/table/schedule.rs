@@ -1,8 +1,8 @@
 //! Schedules and their occurrences.
 
-use rollcall_ident::{Millis, escape_controls};
+use rollcall_ident::escape_controls;
+use rollcall_planning::schedule_command;
 
-use super::task::quoted;
 use super::window::window_text;
 use super::{NONE, counted, short_minute, some_of};
 use crate::display::output::{Page, Tone, View, cell, table, wrap};
@@ -86,13 +86,13 @@ fn occurrence_lines(page: &Page, occurrence: &OccurrenceView) -> String {
 
 /// The command that sets the schedule as it is.
 pub fn command_line(schedule: &ScheduleView) -> String {
-    escape_controls(&format!("rollcall schedule set {} {}", schedule.name, options_of(schedule).join(" "))).to_string()
+    schedule_command::command_line(&schedule.name, &schedule.options)
 }
 
 /// What a second `set` changes.
 fn changes(earlier: &ScheduleView, schedule: &ScheduleView) -> String {
     let with_ping = |schedule: &ScheduleView| {
-        [options_of(schedule), Vec::from_iter(schedule.has_ping.then(|| "the ping".to_owned()))].concat()
+        [schedule.options.clone(), Vec::from_iter(schedule.has_ping.then(|| "the ping".to_owned()))].concat()
     };
     let [before, after] = [earlier, schedule].map(with_ping);
     let only_in = |words: &str, own: &[String], other: &[String]| {
@@ -102,34 +102,6 @@ fn changes(earlier: &ScheduleView, schedule: &ScheduleView) -> String {
     let clauses = Vec::from_iter(only_in("drops", &before, &after).into_iter().chain(only_in("adds", &after, &before)));
     let what = if clauses.is_empty() { "keeps its options".to_owned() } else { clauses.join(", and ") };
     format!("this replaces the schedule that {} has set, and {what}", earlier.set_by)
-}
-
-fn options_of(schedule: &ScheduleView) -> Vec<String> {
-    let window = &schedule.window;
-    let mut options = vec![("start", window.start_time.clone()), ("length", Millis(window.length_ms).to_string())];
-    options.push(("time-zone", window.time_zone.clone()));
-    options.extend((!window.days.is_empty()).then(|| ("days", window.days.join(","))));
-    for (option, values) in [
-        ("nodes", &schedule.nodes),
-        ("exclude", &schedule.exclude),
-        ("no-restart", &schedule.no_restart),
-        ("accept", &schedule.accept),
-    ] {
-        options.extend(values.iter().map(|value| (option, value.clone())));
-    }
-    options.extend(schedule.labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));
-    options.extend((schedule.reboot != "if-needed").then(|| ("reboot", schedule.reboot.clone())));
-    options.extend((schedule.on_failure != "pause").then(|| ("on-failure", schedule.on_failure.clone())));
-    let ungrouped = schedule.ungrouped_parallel;
-    options.extend((schedule.parallel > 1 || ungrouped > 1).then(|| ("parallel", schedule.parallel.to_string())));
-    options.extend((ungrouped > 1).then(|| ("ungrouped-parallel", ungrouped.to_string())));
-    options.extend(schedule.timeout_ms.map(|limit| ("timeout", Millis(limit).to_string())));
-    options.push(("overdue-after", Millis(schedule.overdue_after_ms).to_string()));
-    let mut words = Vec::from_iter(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
-    words.extend(schedule.security.then(|| "--security".to_owned()));
-    words.extend(schedule.exclusive.then(|| "--exclusive".to_owned()));
-    words.extend((!schedule.remove_old_kernels).then(|| "--keep-old-kernels".to_owned()));
-    words
 }
 
 impl View for SchedulePreviewView {

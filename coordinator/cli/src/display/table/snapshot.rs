@@ -118,7 +118,12 @@ impl View for RefoundedView {
         }));
         let add = if self.security.is_some() { "invite peer" } else { "cluster add-peer" };
         lines.push(("next", format!("start the peer, then `rollcall {add}` for each new, blank peer")));
-        key_values(page, lines)
+        // The commands stand apart, so that nothing wraps them.
+        let halted = self.halted_schedules.iter().map(|schedule| {
+            let ping = if schedule.had_ping { " Give its ping again, with --ping-url-file." } else { "" };
+            format!("\n\nThe schedule {} is halted.{ping} To resume it, run:\n  {}", schedule.name, schedule.command)
+        });
+        key_values(page, lines) + &halted.collect::<String>()
     }
 }
 

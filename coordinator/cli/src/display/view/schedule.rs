@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rollcall_planning::schedule_command;
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -35,6 +36,9 @@ pub struct ScheduleView {
     pub next_at: Option<String>,
     /// The newest first.
     pub occurrences: Vec<OccurrenceView>,
+    /// The options of the command that sets it.
+    #[serde(skip)]
+    pub options: Vec<String>,
 }
 
 /// One opening of its window, or one `schedule start`.
@@ -158,6 +162,7 @@ pub struct SchedulePreviewView {
 impl From<v1::Schedule> for ScheduleView {
     fn from(schedule: v1::Schedule) -> Self {
         let spec = schedule.spec.unwrap_or_default();
+        let options = schedule_command::options_of(&spec);
         let patch = spec.patch.unwrap_or_default();
         let rules = patch.rules.unwrap_or_default();
         Self {
@@ -183,6 +188,7 @@ impl From<v1::Schedule> for ScheduleView {
             halted: empty_as_none(schedule.halted),
             next_at: time(schedule.next_at.as_ref()),
             occurrences: schedule.occurrences.into_iter().map(OccurrenceView::from).collect(),
+            options,
         }
     }
 }

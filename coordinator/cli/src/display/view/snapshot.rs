@@ -132,6 +132,18 @@ pub struct RefoundedView {
     /// The receivers of notifications that must be added again.
     #[serde(default)]
     pub removed_receivers: Vec<RemovedReceiverView>,
+    #[serde(default)]
+    pub halted_schedules: Vec<HaltedScheduleView>,
+}
+
+/// A schedule that does nothing until somebody sets it again.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct HaltedScheduleView {
+    pub name: String,
+    /// The command that sets it as it was.
+    pub command: String,
+    /// The key of the ping's URL is not in a snapshot, so the URL must be given again.
+    pub had_ping: bool,
 }
 
 /// What a receiver had subscribed to.

@@ -10,6 +10,7 @@ use crate::display::view::GroupView;
 use crate::input::args::{ListArgs, ReadArgs};
 use crate::input::failure::Failure;
 use crate::remote::app::App;
+use crate::remote::client::{access, channels};
 use crate::remote::store::{download_unpacked, list_with};
 use crate::remote::{groups, nodes, peers, rollouts};
 
@@ -52,6 +53,18 @@ impl Cluster for App {
 
     async fn inspect(&self, query: v1::InventoryQuery) -> Result<Vec<Inspected>, Failure> {
         inspect(v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() }, self).await
+    }
+
+    async fn quarantine(&self) -> Result<Vec<v1::QuarantinedRelease>, Failure> {
+        let request = v1::ListQuarantineRequest::default();
+        let call = self.client.call(request, async |channel, request| channels(channel).list_quarantine(request).await);
+        Ok(call.await?.releases)
+    }
+
+    async fn limit(&self) -> Result<Vec<String>, Failure> {
+        let call =
+            self.client.call(v1::WhoAmIRequest {}, async |channel, request| access(channel).who_am_i(request).await);
+        Ok(call.await?.grant.unwrap_or_default().groups)
     }
 
     fn note(&self, text: &str) {

@@ -77,7 +77,8 @@ impl Identity<'_> {
     }
 
     /// The groups that the caller is limited to. Empty for a caller without a limit.
-    pub(crate) fn limit(self) -> Patterns {
+    #[must_use]
+    pub fn limit(self) -> Patterns {
         match self {
             Self::User { grant, .. } | Self::Bearer { grant, .. } if !grant.groups.allow_all() => grant.groups.clone(),
             _ => Patterns::default(),

@@ -20,7 +20,9 @@ use std::path::{Path, PathBuf};
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader as _, RaftLogStorage as _};
 use rollcall_ident::{ClusterId, FreezeId, PeerId, Revision, UserName, WallTime};
-use rollcall_rollout::{Actor, ChainedRecord, NewCa, Recovered, RecoveredAccess, Recovery, State, Store, Subscription};
+use rollcall_rollout::{
+    Actor, ChainedRecord, NewCa, Recovered, RecoveredAccess, Recovery, Schedule, State, Store, Subscription,
+};
 
 use super::disk::VoteV1;
 use super::error::{IoContext as _, StorageError};
@@ -95,6 +97,8 @@ pub struct Refounded {
     pub store: Store,
     /// The receivers of notifications that must be added again.
     pub receivers: Vec<(UserName, Subscription)>,
+    /// The schedules, which do nothing until somebody sets them again.
+    pub schedules: Vec<(UserName, Schedule)>,
 }
 
 /// Why a recovery failed. The data directory is unchanged.
@@ -316,6 +320,7 @@ impl Source {
         let term = self.vote.map_or(0, |vote| vote.leader_id.term).max(self.last.leader_id.term) + 1;
         let begins = log_id(term, revision.0);
         let store = state.store().clone();
+        let schedules = state.schedules().iter().map(|(name, it)| (name.clone(), Schedule::clone(it))).collect();
         let begun = AppliedState {
             refused_clone: None,
             state: crate::host::shared::Shared::new(state),
@@ -339,6 +344,7 @@ impl Source {
             former_files: None,
             store,
             receivers,
+            schedules,
             access,
             has_new_ca: matches!(new_ca, Some(NewCa::Unrelated { .. })),
         })

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use rollcall_ident::{Millis, Revision, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules, Schedule,
-    ScheduleSpec, SharedRemainder, State, machine_results, machines_worst_first, schedule_effects,
+    GroupPart, MachineResult, Node, Occurrence, OccurrenceOutcome, OccurrenceResult, PatchJob, PatchRules,
+    RolloutStatus, Schedule, ScheduleSpec, SharedRemainder, State, machine_results, machines_worst_first,
+    schedule_effects,
 };
 
 use super::agent::missing;
@@ -71,7 +72,7 @@ pub fn named(state: &State, name: &UserName, now: WallTime, result_count: usize)
         next_at: schedule.next_opening(now).filter(|_| halt.is_none()).map(timestamp),
         has_ping: schedule.ping.is_some(),
         halted: halt.map(|halt| halt.to_string()).unwrap_or_default(),
-        occurrences: schedule.running.iter().map(running).chain(results).collect(),
+        occurrences: schedule.running.iter().map(|it| naming_pause(state, it)).chain(results).collect(),
         machines: machines.iter().take(MAX_HISTORIES).map(|node| history(state, schedule, node)).collect(),
         machine_count: u32::try_from(machines.len()).unwrap_or(u32::MAX),
     })
@@ -113,7 +114,8 @@ pub fn preview(state: &State, name: &UserName, now: WallTime, revision: Revision
     }
 }
 
-fn spec(
+/// What a person has set.
+pub fn spec(
     ScheduleSpec { window, selector, patch, parallel, overdue_after, is_exclusive }: &ScheduleSpec,
 ) -> v1::ScheduleSpec {
     let timeout_ms = patch.timeout.map_or(0, |timeout| timeout.0);
@@ -126,6 +128,19 @@ fn spec(
         overdue_after_ms: overdue_after.0,
         exclusive: *is_exclusive,
     }
+}
+
+/// A night goes on until its window closes, also while its work is paused.
+fn naming_pause(state: &State, occurrence: &Occurrence) -> v1::Occurrence {
+    let mut shown = running(occurrence);
+    let patch =
+        occurrence.patch.filter(|id| state.tasks().get(id).is_some_and(|it| it.status == RolloutStatus::Paused));
+    let upgrades = occurrence.groups.values().filter_map(|part| state.rollouts().get(&part.rollout?));
+    let upgrades = upgrades.filter(|rollout| rollout.status == RolloutStatus::Paused).map(|rollout| rollout.id);
+    if let Some(id) = patch.into_iter().chain(upgrades).next() {
+        shown.summary += &format!("; {id} is paused, and `rollcall explain {id}` says why");
+    }
+    shown
 }
 
 fn running(occurrence: &Occurrence) -> v1::Occurrence {

@@ -144,6 +144,17 @@ impl Cluster for Host {
         }
     }
 
+    async fn quarantine(&self) -> Result<Vec<v1::QuarantinedRelease>, PlanError> {
+        let state = &self.view()?.state;
+        Ok(state.quarantine().iter().map(|(release, entry)| convert::quarantined(release, entry)).collect())
+    }
+
+    async fn limit(&self) -> Result<Vec<String>, PlanError> {
+        let state = &self.view()?.state;
+        let limit = state.identify(self.caller.proof(), state.now())?.limit();
+        Ok(limit.0.iter().map(ToString::to_string).collect())
+    }
+
     fn note(&self, text: &str) {
         self.report(Kind::Note(text.to_owned()));
     }
