@@ -12,7 +12,7 @@ APT_ROLLBACK_CASES="$ROLLBACK_CASES copies_give_way_on_a_small_disk debian_updat
 AUTOMATIC_CASES="begin_listening failed_script_goes_back_alone crashing_library_goes_back_alone"
 APT_AUTOMATIC_CASES="$AUTOMATIC_CASES rest_goes_back_if_the_evidence_misleads other_series_pauses_until_its_fix"
 DPKG_CASES="begin_listening moved_file_comes_back failed_trigger_goes_back added_conffile_goes_and_returns_with_the_fix
-    moved_conffile_comes_back_with_its_edits advised_rollback_passes_a_bad_fix"
+    moved_conffile_comes_back_with_its_edits file_conflict_goes_back_alone advised_rollback_passes_a_bad_fix"
 SUSPECT_CASES="begin_listening downgrade_and_retry_free_nothing failed_script_suspects_its_source_and_takes_its_fix
     history_credits_the_patch_that_a_person_has_finished"
 
@@ -394,6 +394,19 @@ moved_conffile_comes_back_with_its_edits() {
     expect $'nobody\nnobody' on_each "$MEMBERS" stat -c %U /etc/old.conf
 }
 
+file_conflict_goes_back_alone() {
+    local name
+    for name in libaside libgreedy libowner; do offer $name 1.0.1; done
+    install_shipped "$MEMBERS" libaside libgreedy libowner
+    offer libaside 1.0.2
+    offer libgreedy 1.0.2
+    echo | with_file /usr/lib/libowner.so
+    expect_night_to_go_back 'libgreedy 1.0.2'
+    expect '*trying to overwrite*libowner*' eval 'results_told | tail -n 1'
+    expect_versions libgreedy 1.0.1 1.0.1
+    expect_versions libaside 1.0.2 1.0.2
+}
+
 advised_rollback_passes_a_bad_fix() {
     offer libtwice 1.0.1
     install_shipped "$MEMBERS" libtwice
@@ -407,4 +420,18 @@ advised_rollback_passes_a_bad_fix() {
     answers 0 succeeded rollback "$patch" --nodes $broken --yes
     expect_versions libtwice 1.0.1 1.0.1
     on_each "$MEMBERS" systemctl --quiet is-active twice
+}
+
+# Prints the id of the paused patch last.
+break_the_shop() {
+    daemon shop 1.0.0
+    offer notes 1.0.0
+    install_shipped m2 shop notes
+    on m2 systemctl --quiet enable --now shop
+    package shop 1.0.1 && with_daemon
+    printf '#!/bin/sh\nexit 1\n' | with_file /usr/sbin/shop 755 && ship
+    offer notes 1.0.2
+    start_patch
+    answers 1 shop.service rollout status "$patch" --watch --fail-on-pause
+    echo "$patch"
 }

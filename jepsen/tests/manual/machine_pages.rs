@@ -9,6 +9,7 @@ pub const POSTGRESQL_PAGE: &str = "docs/guides/upgrade.md#postgresql";
 pub const DEPLOY_PAGE: &str = "docs/guides/deploy.md";
 pub const CHANNELS_PAGE: &str = "docs/guides/channels.md";
 pub const PATCHING_PAGE: &str = "docs/guides/patch.md";
+pub const ROLLBACK_PAGE: &str = "docs/guides/rollback.md";
 pub const NIGHTLY_PAGE: &str = "docs/guides/nightly.md#replace-unattended-upgrades";
 pub const SCHEDULES_PAGE: &str = "docs/guides/nightly.md#change-or-try-a-schedule";
 pub const ALERTS_PAGE: &str = "docs/extend/alertmanager.md";
@@ -29,6 +30,7 @@ pub const PAGES: &[&str] = &[
     DEPLOY_PAGE,
     CHANNELS_PAGE,
     PATCHING_PAGE,
+    ROLLBACK_PAGE,
     NIGHTLY_PAGE,
     SCHEDULES_PAGE,
     ALERTS_PAGE,

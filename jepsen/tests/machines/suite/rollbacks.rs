@@ -1,8 +1,12 @@
 //! Rollbacks of patches, and suspect versions. The cases are in `rollbacks.sh`.
 
+use super::reader;
 use super::systemd_machines::SystemdMachines;
 use super::systems::DNF_4;
 use super::tasks::machines_offering;
+use crate::machine_pages::ROLLBACK_PAGE;
+use crate::page::Page;
+use crate::tree;
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
@@ -39,4 +43,14 @@ fn only_the_bad_version_is_suspect_until_its_fix() {
 #[ignore = "needs root and machines with systemd"]
 fn rollback_repairs_what_a_downgrade_by_dpkg_leaves() {
     SystemdMachines::start().run(". rollbacks.sh; run_cases apt 'm1 m2' $DPKG_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn rollback_page_repairs_a_broken_machine() {
+    let machines = SystemdMachines::start();
+    let printed = machines.run(". rollbacks.sh; run_cases apt 'm1 m2' break_the_shop");
+    let patch = printed.lines().last().unwrap();
+    reader::follow(&machines, &Page::parse(ROLLBACK_PAGE, &tree::read(ROLLBACK_PAGE).replace("r65", patch)));
+    machines.run("on m2 systemctl --quiet is-active shop");
 }

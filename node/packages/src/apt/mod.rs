@@ -477,7 +477,7 @@ impl Apt {
         if ended.is_ok() {
             return restored;
         }
-        let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:"]);
+        let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:", "trying to overwrite"]);
         // It says nothing beside dpkg's own error.
         let cause = cause.split(" E: Sub-process /usr/bin/dpkg returned").next().unwrap_or_default();
         let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };

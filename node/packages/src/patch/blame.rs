@@ -1,4 +1,4 @@
-//! Finds the packages whose scripts have failed an installation, in the output of dpkg, rpm and dnf.
+//! Finds the packages whose scripts or file conflicts have failed an installation, in the output of dpkg, rpm and dnf.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,8 @@ const PASSED_RPM_SCRIPTS: [&str; 7] =
 
 /// The changed packages from the sources of the failed scripts. One that only waits for such a package is not among them.
 pub(super) fn blamed_in(log: &str, changes: &[Change], installed: &Installed) -> BTreeSet<String> {
-    let subjects: Vec<&str> = log.lines().filter_map(subject_of_failure).collect();
+    let subjects: Vec<&str> =
+        log.lines().filter_map(subject_of_failure).chain(subjects_of_file_conflicts(log)).collect();
     let has_failed = |change: &&Change| subjects.iter().any(|subject| is_named_by(subject, change));
     with_sources(changes.iter().filter(has_failed).map(|change| &change.name), changes, installed)
 }
@@ -42,6 +43,16 @@ fn subject_of_failure(line: &str) -> Option<&str> {
         return Some(line[line.find('%')?..].split_once('(')?.1.split_once(')')?.0);
     }
     (line.contains("rror in ") && line.contains(" scriptlet")).then(|| line.trim_end().rsplit(' ').next()).flatten()
+}
+
+/// dpkg names only the archive of a package that ships another's file. apt may have put a number before its name.
+fn subjects_of_file_conflicts(log: &str) -> impl Iterator<Item = &str> {
+    let pairs = log.lines().zip(log.lines().skip(1)).filter(|(_, cause)| cause.starts_with(" trying to overwrite"));
+    let names = pairs.filter_map(|(line, _)| {
+        line.strip_prefix("dpkg: error processing archive ")?.rsplit('/').next()?.split('_').next()
+    });
+    let without_number = |name| Some(str::split_once(name, '-').filter(|(number, _)| number.parse::<u32>().is_ok())?.1);
+    names.flat_map(move |name| [name].into_iter().chain(without_number(name)))
 }
 
 /// dpkg may add an architecture to the name, and rpm the version and the architecture.
@@ -80,6 +91,8 @@ mod tests {
             " new app-data:amd64 package pre-installation script subprocess returned error exit status 1",
             " old app package postinst maintainer script subprocess failed with exit status 1",
             "warning: %post(app-2-1.noarch) scriptlet failed, exit status 1",
+            "dpkg: error processing archive /tmp/apt-dpkg-install-x/01-app-data_2-1_all.deb (--unpack):\n \
+             trying to overwrite '/usr/bin/user', which is also in package user 1-1",
             "Error in PREIN scriptlet in rpm package app",
             ">>> Running %post scriptlet: user-0:2-1.noarch\n>>> Error in %post scriptlet: app-0:2-1.noarch",
         ] {
