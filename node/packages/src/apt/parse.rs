@@ -116,9 +116,12 @@ pub(super) fn refresh_problems(output: &str) -> Vec<String> {
     // After a source without a Release file, apt ends before it repeats the other failures as errors.
     let mut lines = output.lines().peekable();
     while let Some(line) = lines.next() {
-        let Some((_, item)) = line.strip_prefix("Err:").and_then(|numbered| numbered.split_once(' ')) else { continue };
+        let Some((number, item)) = line.strip_prefix("Err:").and_then(|it| it.split_once(' ')) else { continue };
         let cause = lines.next_if(|next| next.starts_with(' ')).unwrap_or_default().trim();
-        if !problems.iter().any(|problem| Source::of_item(item).is_named_in(problem)) {
+        // A local source fails for each compression that it lacks, and then delivers the file or does without it.
+        let later_answers = ["Get", "Hit", "Ign"].map(|answer| format!("{answer}:{number} "));
+        let is_last = !lines.clone().any(|later| later_answers.iter().any(|answer| later.starts_with(answer)));
+        if is_last && !problems.iter().any(|problem| Source::of_item(item).is_named_in(problem)) {
             problems.push(format!("Failed to fetch {item}  {cause}"));
         }
     }
@@ -310,5 +313,13 @@ mod tests {
                 source.is_named_in(&output);
             }
         }
+    }
+
+    #[test]
+    fn failed_try_at_a_live_local_source_is_no_problem() {
+        let output = "Err:8 file:/srv/apt ./ Translation-en\n  File not found - /srv/apt/./en.xz\n\
+                      Ign:8 file:/srv/apt ./ Translation-en\nIgn:6 copy:/vendor ./ Packages\n\
+                      Err:6 copy:/vendor ./ Packages\n  Failed to stat\n";
+        assert_eq!(refresh_problems(output), ["Failed to fetch copy:/vendor ./ Packages  Failed to stat"]);
     }
 }
