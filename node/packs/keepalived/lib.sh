@@ -60,7 +60,7 @@ validate() {
     findings=$(keepalived --config-test --use-file "$config" ${config_id:+--config-id "$config_id"} 2>&1)
     code=$?
     # Before 2.2, each of the test's exit codes was one lower.
-    [ $code = 0 ] || ! keepalived --version 2>&1 | grep -q '^Keepalived v2\.[01]\.' || code=$((code + 1))
+    [ "$code" = 0 ] || ! keepalived --version 2>&1 | grep -q '^Keepalived v2\.[01]\.' || code=$((code + 1))
     case $code in
         0) ;;
         5 | 6) ! print_line "$findings" | grep -E "Unknown keyword|Unexpected '|[Mm]issing .*[{}]" ;;

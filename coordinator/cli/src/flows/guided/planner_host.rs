@@ -58,17 +58,25 @@ impl Cluster for App {
     async fn quarantine(&self) -> Result<Vec<v1::QuarantinedRelease>, Failure> {
         let request = v1::ListQuarantineRequest::default();
         let call = self.client.call(request, async |channel, request| channels(channel).list_quarantine(request).await);
-        Ok(call.await?.releases)
+        Ok(unless_refused(call.await)?.releases)
     }
 
     async fn limit(&self) -> Result<Vec<String>, Failure> {
         let call =
             self.client.call(v1::WhoAmIRequest {}, async |channel, request| access(channel).who_am_i(request).await);
-        Ok(call.await?.grant.unwrap_or_default().groups)
+        Ok(unless_refused(call.await)?.grant.unwrap_or_default().groups)
     }
 
     fn note(&self, text: &str) {
         self.output.note(text);
+    }
+}
+
+/// An older peer may lack the call. The cluster enforces the quarantine and the limit itself, so the plan does without them.
+fn unless_refused<T: Default>(answer: Result<T, Failure>) -> Result<T, Failure> {
+    match answer {
+        Err(Failure::Refused { .. }) => Ok(T::default()),
+        answer => answer,
     }
 }
 
