@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2154 # definition.sh and site.sh set the variables.
-# Judges by what the client has seen. It asks Rollcall nothing.
+# Judges by what the client has seen, and by the errors that the hooks' shell has printed. It asks Rollcall nothing.
 
 WRITES=$SITE/shared/trial/writes
 # The numbers that are known to be lost, and were counted in an earlier verdict or for a fault.
@@ -70,6 +70,11 @@ fail_case() {
     return 1
 }
 
+# In a pipeline or a substitution, an unset variable ends only that part. A guard then passes unseen.
+first_unset_variable() {
+    grep -shaE -m 1 ': (parameter not set|unbound variable)$' "$SITE"/m*/var/lib/rollcall-node/svc/*/logs/*.log | sed -n 1p || true
+}
+
 # summarize START END: prints the acknowledged writes, the failed ones, and the longest time without an acknowledgement.
 summarize() {
     sort -n "$WRITES" | awk -v last="$1" -v start="$1" -v end="$2" '
@@ -84,7 +89,7 @@ print_row() {
 
 # judge CASE START EXIT_CODE: prints the case's row, and fails unless it has passed.
 judge() {
-    local verdict=passed acknowledged failed gap lost=unknown fault_losses=-
+    local verdict=passed acknowledged failed gap shell_error lost=unknown fault_losses=-
     if [ "$3" != 0 ] || ! expect_writes 2>>"$SITE/case.log"; then
         verdict="FAILED: $(grep -m 1 '^the service has taken no' "$SITE/case.log" || tail -n 1 "$SITE/case.log")"
     fi
@@ -95,6 +100,8 @@ judge() {
         verdict="FAILED: writes paused for more than $max_gap s"
     fi
     [[ $failed = 0 || " $cases_without_failures " != *" $1 "* ]] || verdict="FAILED: writes have failed"
+    shell_error=$(first_unset_variable)
+    [ -z "$shell_error" ] || verdict="FAILED: a hook has used an unset variable: ${shell_error##*/}"
     [ ! -s "$SITE/verdict" ] || verdict="FAILED: $(<"$SITE/verdict")"
     lost=$(count_new_losses) || { lost=unknown && [ "$verdict" != passed ]; } || verdict="FAILED: the writes can't be read"
     [[ $lost = 0 || $lost = unknown ]] || verdict="FAILED: acknowledged writes are lost"

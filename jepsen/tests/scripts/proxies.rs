@@ -107,11 +107,12 @@ fn keepalived_passes_with_a_warning_and_not_with_an_error_in_each_version() {
         words("keepalived", &command).join(" ")
     };
     let (warning, error) = ("Truncating auth_pass to 8 characters", "Unknown keyword virtual_address");
+    let fatal_error = "Non-existent interface specified in configuration";
     for (version, warning_codes, fatal_codes) in [("2.1.5", [4, 5], [3, 6]), ("2.2.4", [5, 6], [4, 7])] {
         for code in warning_codes {
             assert_eq!(
-                [warning, error].map(|finding| verdict(version, code, finding)),
-                ["passes", "fails"],
+                [warning, error, fatal_error].map(|finding| verdict(version, code, finding)),
+                ["passes", "fails", "fails"],
                 "{version}"
             );
         }

@@ -54,6 +54,8 @@ within() {
     done
 }
 
+fatal_findings='Non-existent interface|Unable to (find|read) configuration file|requires either an interface|unknown interface .* specified for'
+
 # keepalived's test also fails for what it only warns of, such as a long password. So only its serious findings count.
 validate() {
     config_id=$(option_value i config-id)
@@ -63,7 +65,8 @@ validate() {
     [ "$code" = 0 ] || ! keepalived --version 2>&1 | grep -q '^Keepalived v2\.[01]\.' || code=$((code + 1))
     case $code in
         0) ;;
-        5 | 6) ! print_line "$findings" | grep -E "Unknown keyword|Unexpected '|[Mm]issing .*[{}]" ;;
+        # The exit code of a warning hides that of a fatal error.
+        5 | 6) ! print_line "$findings" | grep -E -e "Unknown keyword|Unexpected '|[Mm]issing .*[{}]" -e "$fatal_findings" ;;
         *) print_line "$findings" && false ;;
     esac
 }

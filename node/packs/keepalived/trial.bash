@@ -242,6 +242,9 @@ agent_dies_in_the_drain() {
 
 invalid_configuration() {
     find_roles
+    on "$holder" sed -i 's/interface host0/interface absent0/' $config_file
+    expect_refusal invalid-config rollcall node drain "$holder" --yes
+    on "$holder" cp /var/tmp/first-config $config_file
     on_each "$MEMBERS" sed -i s/virtual_ipaddress/virtual_address/ $config_file
     expect_refusal invalid-config rollcall node drain "$holder" --yes
     expect "*$FLOATING*" floating_on "$holder"

@@ -5,6 +5,9 @@
 
 require_numbers max_lag_seconds reconnect_seconds backup_seconds
 
+# The check for Galera reads the option files before it asks the server.
+server_version=''
+
 # Sets the variables below, or fails with the cause in $reply.
 # shellcheck disable=SC2034 # The hooks use them.
 read_state() {

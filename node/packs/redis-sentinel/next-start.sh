@@ -21,7 +21,10 @@ own_file() { print_line "${info?}" | sed -n 's/^config_file://p'; }
 # A file that the user can't write is replaced by a copy. In a sticky folder, only its owner may do that.
 can_change_file() {
     file=$(readlink -e "$(own_file)") && [ -r "$file" ] || return
-    [ -w "$file" ] || { [ -w "${file%/*}" ] && { [ ! -k "${file%/*}" ] || [ -O "${file%/*}" ] || [ -O "$file" ]; }; }
+    [ ! -w "$file" ] || return 0
+    # Nobody can replace an immutable file or a read-only mount, and those give another error.
+    (LC_ALL=C && : >>"$file") 2>&1 | grep -q 'Permission denied' || return
+    [ -w "${file%/*}" ] && { [ ! -k "${file%/*}" ] || [ -O "${file%/*}" ] || [ -O "$file" ]; }
 }
 
 # Ends the hook of a primary that could not record its successor.

@@ -83,6 +83,9 @@ unwritable_file() {
     on_each "$MEMBERS" chown root:root "$config_file"
     expect_no_handover second-primary
     on_each "$MEMBERS" chown "$owner" "$config_file"
+    on_each "$MEMBERS" mount --bind -o ro "$config_file" "$config_file"
+    expect_no_handover second-primary
+    on_each "$MEMBERS" umount "$config_file"
 }
 
 # The hooks can't log in with the new password, and a file that root has written may not lose its changes.
