@@ -159,22 +159,30 @@ only_the_machine_with_the_signal_reboots() {
     expect_package m2 linux-firmware 3
     answers 0 "nothing to patch" patch --yes
     expect "$peer_boot" boot_id m1
-    [ "$MANAGER" = apt ] || plan_foresees_the_reboot_for_microcode
+    [ "$MANAGER" = apt ] || plan_foresees_the_reboots_that_dnf_asks_for
 }
 
-plan_foresees_the_reboot_for_microcode() {
-    local boot
+# dnf5 has a longer list than dnf 4, which takes further names from files.
+plan_foresees_the_reboots_that_dnf_asks_for() {
+    local boot core_package further=gnutls
+    if ! on m2 test -x /usr/bin/dnf5; then
+        further=gpu-driver
+        echo $further | install -D -m 644 /dev/stdin "$SITE/m2/etc/dnf/plugins/needs-restarting.d/gpu.conf"
+    fi
     library microcode_ctl 1
-    install_shipped m2 microcode_ctl
+    library $further 1
+    install_shipped m2 microcode_ctl $further
     # dnf asks for a reboot after the first installation too, and that must not count.
     shut_down m2
     boot m2
-    eventually answers 0 "nothing to patch" patch --dry-run
-    boot=$(boot_id m2)
-    library microcode_ctl 2
-    answers 0 "reboot*microcode_ctl" patch --dry-run
-    answers 0 succeeded patch --yes
-    has_rebooted m2 "$boot"
+    for core_package in microcode_ctl $further; do
+        eventually answers 0 "nothing to patch" patch --dry-run
+        boot=$(boot_id m2)
+        library $core_package 2
+        answers 0 "reboot*$core_package" patch --dry-run
+        answers 0 succeeded patch --yes
+        has_rebooted m2 "$boot"
+    done
 }
 
 mirror_that_is_down_stops_the_patch_before_it_begins() {

@@ -20,6 +20,12 @@ use crate::updates::{Asker, Newer, Standing, Updates};
 const CORE_PACKAGES: [&str; 7] =
     ["glibc", "linux-firmware", "microcode_ctl", "systemd", "dbus", "dbus-broker", "dbus-daemon"];
 
+/// dnf5 also asks for these, from 5.1.8 on.
+const CORE_PACKAGES_OF_DNF5: [&str; 2] = ["gnutls", "openssl-libs"];
+
+/// In dnf 4, each line of a `.conf` file here names a further package.
+const REBOOT_LIST_FOLDER: &str = "/etc/dnf/plugins/needs-restarting.d";
+
 /// Runs a query on the present lists.
 fn query(arguments: &[&str], asker: Asker) -> Result<Ended> {
     let arguments = [&["-q", "--cacheonly"], arguments].concat();
@@ -173,9 +179,24 @@ pub(super) fn reboot_signal(changes: &[Change]) -> Result<Option<Vec<String>>> {
         return if lacks_plugin(&ended) { Ok(None) } else { Err(failure()) };
     }
     let named = ended.text.lines().filter_map(|line| line.trim().strip_prefix("* "));
-    let coming = changes.iter().map(|change| change.name.as_str()).filter(|name| CORE_PACKAGES.contains(name));
+    let core_packages = core_packages()?;
+    let coming = changes.iter().map(|change| change.name.as_str()).filter(|name| core_packages.contains(*name));
     let names: BTreeSet<String> = named.chain(coming).map(str::to_owned).collect();
     Ok((is_due || !names.is_empty()).then(|| names.into_iter().collect()))
+}
+
+fn core_packages() -> Result<BTreeSet<String>> {
+    let mut names = BTreeSet::from(CORE_PACKAGES.map(str::to_owned));
+    if Generation::installed() == Generation::Five {
+        names.extend(CORE_PACKAGES_OF_DNF5.map(str::to_owned));
+        return Ok(names);
+    }
+    for file in entries_of(REBOOT_LIST_FOLDER)? {
+        if file.is_file() && file.extension().is_some_and(|extension| extension == "conf") {
+            names.extend(text_of(file)?.lines().map(|line| line.trim_end().to_owned()));
+        }
+    }
+    Ok(names)
 }
 
 /// The release of the kernel in a package such as `kernel-core`.
