@@ -65,16 +65,20 @@ fn restore_names_each_halted_schedule_with_the_command_that_resumes_it() {
         let words = shlex::split(line).unwrap();
         peers.local(0, &Vec::from_iter(words.iter().map(String::as_str)))
     };
-    run(&peers, &format!("schedule set nightly {options} --yes"));
+    let ping = file(&peers, "ping");
+    fs::write(&ping, "http://127.0.0.1:9/ping").unwrap();
+    fs::set_permissions(&ping, Permissions::from_mode(0o600)).unwrap();
+    run(&peers, &format!("schedule set nightly {options} --ping-url-file {ping} --yes"));
     back_up_and_lose_the_disk(&mut peers);
     let (backup, dir) = (file(&peers, "backup"), peers.machines[0].dir.to_str().unwrap());
     let ca_key = file(&peers, "ca.key");
     let printed = done(&peers.as_admin(&["snapshot", "restore", &backup, "--data-dir", dir, "--ca-key", &ca_key]));
-    let (_, command) =
-        printed.split_once("The schedule nightly is halted. To resume it, run:\n  rollcall ").expect(&printed);
+    let advice = "nightly is halted. Give its ping again, with --ping-url-file. To resume it, run:\n  rollcall ";
+    let (_, command) = printed.split_once(advice).expect(&printed);
     peers.start(0);
     assert!(run(&peers, "schedule list").contains("halted"));
-    assert!(run(&peers, &format!("{command} --yes")).contains("keeps its options"));
+    let preview = run(&peers, &format!("{command} --yes"));
+    assert!(preview.contains("keeps its options") && preview.contains("nobody hears of its results"), "{preview}");
     assert!(!run(&peers, "schedule list").contains("halted"));
 }
 

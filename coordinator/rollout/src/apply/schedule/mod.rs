@@ -181,7 +181,10 @@ impl Transition<'_> {
     /// A restored state may have forgotten occurrences, and may be a trial beside the real cluster.
     pub(super) fn halt_restored_schedules(&mut self) {
         for name in self.state.schedules.clone().keys() {
-            self.schedule_mut(name).is_restored = true;
+            let schedule = self.schedule_mut(name);
+            schedule.is_restored = true;
+            // The key of its URL is not in a snapshot.
+            schedule.ping = None;
         }
     }
 

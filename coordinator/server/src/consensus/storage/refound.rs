@@ -97,7 +97,7 @@ pub struct Refounded {
     pub store: Store,
     /// The receivers of notifications that must be added again.
     pub receivers: Vec<(UserName, Subscription)>,
-    /// The schedules, which do nothing until somebody sets them again.
+    /// The schedules as they were. They lose their pings, and do nothing until somebody sets them again.
     pub schedules: Vec<(UserName, Schedule)>,
 }
 
@@ -301,6 +301,7 @@ impl Source {
         let Refounding { cluster, actor, reason, wall_time, .. } = refounding;
         let Tail { mut state, mut records, .. } = self.tail;
         let before = state.audit_head();
+        let schedules = state.schedules().iter().map(|(name, it)| (name.clone(), Schedule::clone(it))).collect();
         let recovery = Recovery { cluster_id: *cluster, peer, address: address.clone() };
         let new_ca = refound_keys::store_ca(&state, data_dir, target, &address, refounding)?;
         let Recovered { revision, peer, given_up, freeze, record, access, receivers } = state.recover_with(
@@ -320,7 +321,6 @@ impl Source {
         let term = self.vote.map_or(0, |vote| vote.leader_id.term).max(self.last.leader_id.term) + 1;
         let begins = log_id(term, revision.0);
         let store = state.store().clone();
-        let schedules = state.schedules().iter().map(|(name, it)| (name.clone(), Schedule::clone(it))).collect();
         let begun = AppliedState {
             refused_clone: None,
             state: crate::host::shared::Shared::new(state),
