@@ -51,11 +51,8 @@ pub enum Refusal {
          finish it with {retry}, or go back with `rollcall rollback {group}`"
     )]
     RolloutStopped { group: String, rollout: String, retry: Box<Retry> },
-    #[error(
-        "this upgrade would also take down {other_group} on {node}, and you lack the rights for that group; nothing was \
-         changed\n  let somebody who is an operator of both groups run it"
-    )]
-    RightsMissing { node: String, other_group: String },
+    #[error("{cause}; nothing was changed\n  let somebody who is an operator of both groups run this upgrade")]
+    RightsMissing { cause: String },
     #[error(
         "no version has run on all members of {other_group} for {min_age}{}",
         since_outage.map(|since| format!(" since its last outage ended {since} ago")).unwrap_or_default()

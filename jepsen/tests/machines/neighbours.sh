@@ -83,6 +83,9 @@ restart_of_a_needed_unit_is_an_outage_without_a_drain() {
     answers 0 "$outage" schedule set nightly --start 03:00 --length 3h --dry-run
     answers 0 healthy adopt backend --nodes m1,m2 --package backend --yes
     answers 0 "$outage" upgrade backend --dry-run
+    rollcall key create backend --role operator,patcher,publisher --groups 'backend.*' --out /etc/backend.key
+    printf '[group]\nname = "backend.default"\n' | rollcall group apply -f - --allow-operators
+    fails "missing rights for front.default" on m1 env ROLLCALL_KEY=/etc/backend.key rollcall upgrade backend --dry-run
     answers 0 healthy adopt front --drain true --yes
     eventually expect_not '*get errors*' rollcall upgrade backend --dry-run
 }

@@ -160,7 +160,7 @@ instances_of_one_package_move_together() {
 
 # A peer makes the first plan, and the CLI the second.
 plan_refuses_the_key_of_one_group() {
-    local as_team=(on m1 env ROLLCALL_KEY=/etc/left.key rollcall) refusal='*would also take down right.default on m1*'
+    local as_team=(on m1 env ROLLCALL_KEY=/etc/left.key rollcall) refusal='*missing rights for right.default, whose member on m1*'
     rollcall key create left --role operator,patcher,publisher --groups 'left.*' --out /etc/left.key
     printf '[group]\nname = "left.default"\n' | rollcall group apply -f - --allow-operators
     expect "$refusal" eval '"${as_team[@]}" upgrade left --dry-run 2>&1 | tr -s " \n" " "'

@@ -60,7 +60,7 @@ impl Planning {
             }
             // The rollout of a schedule leaves a member that its setter may not take down.
             if !self.group.is_scheduled {
-                self.check_rights(&moved, &plan.package_plans, &cluster.limit().await?)?;
+                check_rights(&rollout, &plan.package_plans, &cluster.limit().await?)?;
             }
         }
         Ok(v1::UpgradePlan { rollout: Some(rollout), ..plan })
@@ -84,26 +84,6 @@ impl Planning {
         entries.retain(|entry| bare_release(&entry.ident).as_ref() == Some(target) && covers(&entry.groups, &group));
         let quarantined = entries.into_iter().map(|entry| entry.ident).collect();
         Ok(Retry { group, version: self.choice.pins.own.version.clone(), quarantined })
-    }
-
-    /// Refuses an upgrade that would block as soon as it starts, because a step takes down a group outside the caller's limit.
-    fn check_rights(
-        &self,
-        moved_nodes: &BTreeSet<String>,
-        plans: &[v1::SharedPackagePlan],
-        limit: &[String],
-    ) -> Result<(), Refusal> {
-        let members = self.base.subject.group.members.iter().filter(|member| moved_nodes.contains(&member.node_name));
-        let dependents =
-            members.filter_map(|member| Some((&member.node_name, &member.facts.as_ref()?.dependent_groups)));
-        let affected =
-            plans.iter().filter_map(|shared| Some((shared.nodes.first()?, &shared.plan.as_ref()?.affected_groups)));
-        for (node, groups) in dependents.chain(affected) {
-            if let Some(other) = groups.iter().find(|other| !covers(limit, other)) {
-                return Err(Refusal::RightsMissing { node: node.clone(), other_group: other.clone() });
-            }
-        }
-        Ok(())
     }
 
     async fn check_history_of_other_groups<C: Cluster>(
@@ -135,6 +115,22 @@ impl Planning {
         let plan = Some(v1::PlanQuery { pins: pins.collect(), groups_going_back });
         Some(v1::InventoryQuery { plan, ..self.query.clone() })
     }
+}
+
+/// Refuses an upgrade that would block as soon as it starts, because a step takes down a group outside the caller's limit.
+///
+/// The preview knows which services depend on the group, and the plans know which ones the packages affect.
+fn check_rights(
+    preview: &v1::PlanRolloutResponse,
+    plans: &[v1::SharedPackagePlan],
+    limit: &[String],
+) -> Result<(), Refusal> {
+    let in_preview = preview.blockers.iter().filter(|on| on.reason == "rights_missing").map(|on| on.detail.clone());
+    let in_plans = plans.iter().filter_map(|shared| {
+        let group = shared.plan.as_ref()?.affected_groups.iter().find(|group| !covers(limit, group))?;
+        Some(format!("missing rights for {group}, whose member on {} would go down too", shared.nodes.first()?))
+    });
+    in_preview.chain(in_plans).next().map_or(Ok(()), |cause| Err(Refusal::RightsMissing { cause }))
 }
 
 /// No patterns cover every group.

@@ -1,5 +1,7 @@
 //! Previews a rollout that has not started, by starting it on a copy of the state and simulating it.
 
+use std::collections::BTreeMap;
+
 use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
 use super::alerts::hidden_alerts_warning;
@@ -7,14 +9,17 @@ use super::notes::{PlanNote, not_checked, notes, on_departed, on_downgrades};
 use super::packages::on_known_plans;
 use super::service_effects::service_notes_of_rollout;
 use super::simulation::{PlannedRound, Simulation, propose};
+use crate::model::access::Proof;
 use crate::model::alerts::AlertWait;
 use crate::model::answer::{NameList, Rejection, WaitingOn};
 use crate::model::log::{Command, RolloutVerb};
 use crate::model::policy::{Closed, covering, openness};
 use crate::model::state::{Group, Rollout, RolloutKind, State, Upgrade, member_count};
+use crate::rules::access::Identity;
 use crate::rules::gates::alerts::{answer_of, is_quiet, watch_time};
 use crate::rules::gates::fetched::known_blockers;
 use crate::rules::gates::gate::rollout_moves;
+use crate::rules::work::candidate::Candidate;
 
 /// What a rollout would do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +38,21 @@ pub struct Preview {
     pub takes: Option<Millis>,
     /// The window that it would run in. `None` without windows and freezes.
     pub window: Option<WindowFit>,
+    /// The other groups that go down too, each with the first node on which it does.
+    pub other_groups: BTreeMap<GroupName, NodeName>,
+}
+
+impl Preview {
+    /// Adds what would block the rollout if this caller started it. An active rollout has the rights of its starter.
+    #[must_use]
+    pub fn for_caller(mut self, state: &State, proof: Proof) -> Self {
+        let caller = state.identify(proof, state.now).ok();
+        let limit = caller.filter(|_| self.active.is_none()).map(Identity::limit).unwrap_or_default();
+        let outside = self.other_groups.iter().filter(|(group, _)| !limit.allow(group.as_str()));
+        self.blockers
+            .extend(outside.map(|(group, node)| WaitingOn::RightsMissing { node: node.clone(), group: group.clone() }));
+        self
+    }
 }
 
 /// The window that a rollout would fall into.
@@ -87,6 +107,7 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
         active: active.map(|rollout| rollout.id),
         takes: None,
         window: None,
+        other_groups: other_groups_of(&state, started),
     };
     preview.notes.extend(on_known_plans(real, &real.groups[group], &started.target));
     preview.notes.extend(service_notes_of_rollout(&state, started));
@@ -118,6 +139,17 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
         preview.window = window(&simulation.state, found, preview.takes);
     }
     Ok(preview)
+}
+
+fn other_groups_of(state: &State, rollout: &Rollout) -> BTreeMap<GroupName, NodeName> {
+    let mut groups = BTreeMap::new();
+    let steps = rollout.steps.keys().filter_map(|node| Candidate::new(state, rollout, *node));
+    for step in steps.filter(|step| !step.is_swap()) {
+        for group in step.node.services.keys().filter(|group| step.takes_down(group)) {
+            groups.entry(group.clone()).or_insert_with(|| step.node.name.clone());
+        }
+    }
+    groups
 }
 
 /// The leader asks for alerts only while work waits, so a plan knows them only then.

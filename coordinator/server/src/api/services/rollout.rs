@@ -39,6 +39,7 @@ impl RolloutService for Services {
                 Some(upgrade) => rollcall_rollout::preview_upgrade(&view.state, &upgrade)?,
                 None => rollcall_rollout::preview(&view.state, &group, &target)?,
             };
+            let preview = preview.for_caller(&view.state, caller.proof());
             Ok(convert::preview(&view.state, view.revision, &group, &target, preview))
         });
         let plan = planning.await.map_err(|error| Status::internal(format!("planning failed: {error}")))?;

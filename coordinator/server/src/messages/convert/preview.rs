@@ -16,7 +16,7 @@ pub fn preview(
     target: &ReleaseIdent,
     preview: Preview,
 ) -> v1::PlanRolloutResponse {
-    let Preview { rounds, unchanged, blockers, notes, active, takes, window } = preview;
+    let Preview { rounds, unchanged, blockers, notes, active, takes, window, other_groups: _ } = preview;
     v1::PlanRolloutResponse {
         revision: revision.0,
         group: group.to_string(),

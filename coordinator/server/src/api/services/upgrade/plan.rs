@@ -6,7 +6,7 @@ use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::{Base, Edits, Lists, Planning, Subject};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
-use rollcall_rollout::{Command, State, Upgrade, VersionCopy, preview_upgrade};
+use rollcall_rollout::{Command, Proof, State, Upgrade, VersionCopy, preview_upgrade};
 use rollcall_upgrades::upgrade::{Excess, Intent};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
@@ -61,7 +61,7 @@ pub(super) async fn make(
         None => Staged::stored(&planning.base.release.ident, &view.state)?,
     };
     let upgrade = command_for(&planning, &release, &view.state)?;
-    let preview = preview(view.clone(), upgrade.clone());
+    let preview = preview(view.clone(), upgrade.clone(), host.caller.proof());
     let mut plan = planning.complete(&release.ident, preview, Vec::new(), host).boxed().await?;
     if plan.verdict() != v1::UpgradeVerdict::Ready {
         return Ok(Planned { plan, ready: None });
@@ -96,9 +96,13 @@ fn command_for(planning: &Planning, release: &Staged, state: &State) -> Result<U
     Ok(Upgrade { copy: Some(copy), ..upgrade.expect("a level with plans has upgrades") })
 }
 
-async fn preview(View { state, revision, .. }: View, upgrade: Upgrade) -> Result<v1::PlanRolloutResponse, PlanError> {
+async fn preview(
+    View { state, revision, .. }: View,
+    upgrade: Upgrade,
+    proof: Proof,
+) -> Result<v1::PlanRolloutResponse, PlanError> {
     in_background(move || {
-        let preview = preview_upgrade(&state, &upgrade)?;
+        let preview = preview_upgrade(&state, &upgrade)?.for_caller(&state, proof);
         Ok(convert::preview(&state, revision, &upgrade.group, &upgrade.target, preview))
     })
     .await
