@@ -132,7 +132,10 @@ pub(super) fn other_updater(context: &Context<'_>, found: &mut Findings) {
         let text = format!("{updater} is active on {}, and bypasses every budget", few(nodes).unwrap_or_default());
         let advice = Advice::manual(match updater {
             "snapd" => "run `snap refresh --hold` there, and refresh with `rollcall run -- snap refresh`".to_owned(),
-            "unattended-upgrades" | "dnf-automatic" => {
+            "unattended-upgrades" => format!(
+                "use `rollcall schedule set` with `--exclusive` and unset `InstallOnShutdown`, or switch {updater} off there"
+            ),
+            "dnf-automatic" => {
                 format!("use `rollcall schedule set` with `--exclusive`, or switch {updater} off there")
             }
             _ => format!("switch {updater} off there, and use `rollcall schedule set`"),
