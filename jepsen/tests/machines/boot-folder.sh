@@ -110,7 +110,8 @@ needed_kernel_stays_and_the_others_go() {
     package driver 1
     if [ "$MANAGER" = apt ]; then dependencies=("${stem}1$suffix"); else further_fields='Requires: interface-1'; fi
     ship
-    install_shipped m2 driver
+    # Any installation by dnf5 would remove the kernels above its limit.
+    if [ "$MANAGER" = apt ]; then install_shipped m2 driver; else install_shipped m2 --setopt=installonly_limit=0 driver; fi
     answers 0 "driver needs ${stem}1$suffix*succeeded" patch --nodes m2 --yes --remove-old-kernels
     fails 'is not installed' on m2 $query "${stem}2$suffix"
     on m2 $query "${stem}1$suffix" >/dev/null

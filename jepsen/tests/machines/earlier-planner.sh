@@ -22,7 +22,8 @@ upgrade_across_releases() {
 
     build_packages deb 2 >/dev/null
     install_packages m1 2 >/dev/null
-    eventually expect '*hops of the pack of local/late/3.1/*' rollcall events
+    # Later releases log the hops with each upload.
+    [[ $("$1/rollcall" --version) != *" 0.5."* ]] || eventually expect '*hops of the pack of local/late/3.1/*' rollcall events
     eventually expect 2 eval "rollcall node list -o json | jq '[.items[] | select(.presence == \"present\")] | length'"
     use_cli "$1"
     daemon plain 2

@@ -84,7 +84,14 @@ has_step() {
     steps | jq -es "any($1)" >/dev/null
 }
 
+# A turn that waits for an inhibitor lock gives way after some minutes, and only the primary has to wait for it.
+awaits_slow_turn() {
+    [ "$noise" = inhibitor ] &&
+        has_step ".phase == \"queued\" and (.node_name | IN(\"$target\", \"$(members_with_role master)\") | not)"
+}
+
 is_idle() {
+    ! awaits_slow_turn || return
     occurrence | jq -e 'all(.groups[]?; .status != "planning")' >/dev/null &&
         rollouts | jq -es "length > 0 and all(.status == \"paused\" or all(.steps[]; $IS_AT_WORK | not))" >/dev/null
 }

@@ -36,3 +36,9 @@ fn cli_and_peers_of_two_releases_upgrade_a_group_and_its_hops_are_logged() {
 fn database_that_an_earlier_release_has_adopted_gets_its_pack() {
     run_for_each_release(". redis.sh; change_packs_of_earlier_release");
 }
+
+#[test]
+#[ignore = "needs earlier releases, which only --slow and --full build"]
+fn schedule_of_an_earlier_release_runs_its_next_night_after_the_upgrade() {
+    run_for_each_release(". earlier-schedule.sh; upgrade_between_two_nights");
+}
