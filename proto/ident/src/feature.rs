@@ -285,6 +285,8 @@ features! {
         Demotions,
         /// A rollback takes a patch back, and only a machine that runs a suspect version well frees it.
         PatchRollbacks,
+        /// A patched machine that has broken during a further turn pauses its patch as soon as that turn is given back.
+        DamageBetweenTurns,
     }
 }
 

@@ -80,6 +80,8 @@ pub(crate) struct Transition<'a> {
     touched_members: BTreeSet<(GroupName, NodeId)>,
     /// Groups whose rollout may have a blocked step at the head of its lanes.
     unsorted: BTreeSet<GroupName>,
+    /// Machines that were not well when they lost a turn, and that their task has yet to look at.
+    unwell_after_turn: BTreeSet<NodeId>,
 }
 
 impl State {
@@ -160,7 +162,7 @@ impl<'a> Transition<'a> {
         expected_revision: Option<Revision>,
     ) -> Self {
         let (events, touched, touched_members) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        let (proof, limit, unsorted) = Default::default();
+        let (proof, limit, unsorted, unwell_after_turn) = Default::default();
         Self {
             state,
             revision,
@@ -174,6 +176,7 @@ impl<'a> Transition<'a> {
             touched,
             touched_members,
             unsorted,
+            unwell_after_turn,
         }
     }
 

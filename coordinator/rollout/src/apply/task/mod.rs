@@ -205,6 +205,7 @@ impl Transition<'_> {
         watched.extend(
             before.disruptions.changes(&self.state.disruptions).map(|(id, ..)| *id).filter(|_| before.has_tasks),
         );
+        watched.append(&mut self.unwell_after_turn);
         for id in &ids {
             changed.iter().for_each(|node| self.follow_machine(*id, *node));
             self.watch_finished_machines(*id, &watched);
@@ -215,12 +216,18 @@ impl Transition<'_> {
             self.follow_alert_watches::<OfMachines>(*id);
             self.follow_suspects(*id);
             self.follow_automatic_rollback(*id);
-            self.end_task_if_complete(*id);
+            if self.unwell_after_turn.is_empty() {
+                self.end_task_if_complete(*id);
+            }
         }
         self.start_due_rollbacks();
         let ids: Vec<RolloutId> = self.state.open_tasks.keys().copied().collect();
         // A turn that was given back has freed the budgets of its groups.
         self.reconcile();
+        // BOUND: each further pass follows the end of a turn, and no pass grants one.
+        if !self.unwell_after_turn.is_empty() {
+            return self.reconcile_tasks(before);
+        }
         ids.iter().for_each(|id| self.note_task_waiting(*id));
         self.forget_ended_tasks(&ids);
     }

@@ -154,6 +154,7 @@ impl Transition<'_> {
             self.state.deadlines.clear(&DeadlineKey::RebootTimeout(id, node));
             self.end_work(node);
             self.touch_node(node);
+            self.note_if_unwell_after_turn(id, node);
         }
     }
 

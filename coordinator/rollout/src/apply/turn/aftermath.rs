@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{GroupName, NodeId, RolloutId};
+use rollcall_ident::{Feature, GroupName, NodeId, RolloutId};
 
 use super::Owner;
 use crate::apply::Transition;
@@ -27,6 +27,16 @@ impl Transition<'_> {
             let verified: BTreeSet<GroupName> =
                 soaked.chain(step.neighbours.keys()).chain(&step.machine().verified).cloned().collect();
             self.step_mut(id, node).machine_mut().verified = verified.into_iter().collect();
+        }
+    }
+
+    /// A task does not watch a machine during a turn, and no change of the machine need follow the end of that turn.
+    pub(in crate::apply) fn note_if_unwell_after_turn(&mut self, id: RolloutId, node: NodeId) {
+        let is_unfinished =
+            self.state.has(Feature::DamageBetweenTurns) && self.step(id, node).phase != Phase::Succeeded;
+        let machine = self.state.nodes.get(&node).filter(|_| is_unfinished);
+        if machine.is_some_and(|it| worst_service(self.state, &self.state.tasks[&id], it).is_some()) {
+            self.unwell_after_turn.insert(node);
         }
     }
 
