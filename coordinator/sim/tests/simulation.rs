@@ -372,6 +372,18 @@ fn rollbacks_violate_nothing_and_reach_each_repair() {
     }
 }
 
+/// In the first seed, a patched machine breaks while it waits for its reboot, and then loses that turn. In the second, a
+/// person takes a failed installation back, and the package that has failed has no copy.
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn nights_with_rare_timing_violate_nothing() {
+    for (faults, seed) in [("scheduled-upgrades", "23"), ("rollbacks", "39")] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rollcall-sim"));
+        let output = command.args(["--faults", faults, "--seed", seed]).output().expect("our own program runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    }
+}
+
 /// The planner writes real files and archives.
 #[test]
 #[ignore = "needs an optimised simulator"]

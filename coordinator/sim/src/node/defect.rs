@@ -56,6 +56,14 @@ impl System {
         self.defect.as_ref().and_then(|defect| Some((defect.update.harm, defect.caused_by?)))
     }
 
+    /// Whether the stored transaction has the version of this package whose installation fails here.
+    pub(super) fn cannot_install(&self, package: Package) -> bool {
+        self.defect.as_ref().is_some_and(|defect| {
+            let BadUpdate { package: bad, version, harm, .. } = defect.update;
+            defect.is_victim && harm == Harm::Installation && (package, self.transaction[package]) == (bad, version)
+        })
+    }
+
     /// The version of the package that a hold keeps from the machine.
     pub fn held_below(&self, package: Package) -> Option<u32> {
         let held = self.defect.as_ref().filter(|defect| defect.is_held && defect.update.package == package);

@@ -256,7 +256,7 @@ impl System {
             }
         }
         for package in self.installed.unlike(self.transaction) {
-            if is_complete || self.rng.random() {
+            if (is_complete || self.rng.random()) && !self.cannot_install(package) {
                 self.installed[package] = self.transaction[package];
                 self.half_configured.take_if(|unfinished| *unfinished == package);
             }
