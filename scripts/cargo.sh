@@ -68,9 +68,9 @@ cargo_with_progress() {
 # build_minutes PROFILE: the CPU time of a first build of the programs.
 build_minutes() {
     case $1 in
-        dev | edit) echo 11 ;;
-        light) echo 14 ;;
-        *) echo 34 ;;
+        dev | edit) echo 5 ;;
+        light) echo 11 ;;
+        *) echo 18 ;;
     esac
 }
 
