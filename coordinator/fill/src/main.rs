@@ -32,7 +32,7 @@ async fn main() -> anyhow::Result<()> {
         security: Default::default(),
     };
     let peer = Peer::start(config).await?;
-    peer.init_cluster(&[], Origin::coordinator("a benchmark")).await?;
+    rollcall_coordinator::init_bare_cluster(&peer, &[], Origin::coordinator("a benchmark")).await?;
     let consensus = peer.consensus().context("the peer did not start")?;
     // Each round creates all channels before it deletes them.
     let mut left = entries;

@@ -37,7 +37,7 @@ pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
 pub use derived::doctor::{
     CHECKS_OF_CONCERNS, Finding, LastingErrors, REFUSED_AGENT_RETRY, STATE_CHECKS, Severity, copy_advice, diagnose,
-    heartbeat_warning,
+    few, heartbeat_warning,
 };
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
@@ -124,7 +124,7 @@ pub use model::testing::planted::{Planted, is_planted};
 #[cfg(debug_assertions)]
 pub use model::testing::planted::{disable_linter, plant};
 pub use rules::access::{Identity, PendingCaller};
-pub use rules::cluster::level::{TooOld, check_level, first_of_level, known_level, next_level};
+pub use rules::cluster::level::{TooOld, check_level, first_of_level, known_level, level_to_propose, next_level};
 pub use rules::concerns::concerns;
 pub use rules::invariants::{Violation, check};
 pub use rules::releases::follow::{PromotionEffect, StayReason, promotion_effects};

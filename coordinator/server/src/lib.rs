@@ -14,6 +14,8 @@ pub use host::{environment, folder_owner, open_files, shared};
 /// The parsers of session messages, for fuzzing.
 #[doc(hidden)]
 pub use messages::convert::{greeting, node_report};
+#[doc(hidden)]
+pub use program::bare::init_bare_cluster;
 pub use program::{advertise, app, config, inspect, logging, refound, setup};
 
 /// This peer's keys and certificates.

@@ -195,8 +195,8 @@ impl Caller {
                 self.sent[place].1 = again.clone();
                 true
             }
-            // A peer looks up the nodes and checks the feature level before it proposes, so these never reached the log.
-            (Outcome::Refused(reason), _) if ["unknown_node", "no_machine", BELOW_LEVEL].contains(&reason.as_str()) => {
+            // A peer looks up the nodes before it proposes, so these never reached the log.
+            (Outcome::Refused(reason), _) if ["unknown_node", "no_machine"].contains(&reason.as_str()) => {
                 self.sent[place].1 = again.clone();
                 true
             }
@@ -440,25 +440,7 @@ fn is_refusal(status: &Status) -> bool {
     is_final && reason(status) != "not_initialized"
 }
 
-/// Tells the refusal of a field that needs a higher feature level from every other `invalid_argument`.
-const BELOW_LEVEL: &str = "below_feature_level";
-
 fn reason(status: &Status) -> String {
-    if status.code() == Code::InvalidArgument && status.message().contains("needs feature level") {
-        return BELOW_LEVEL.to_owned();
-    }
     let info = status.get_details_error_info();
     info.map_or_else(|| format!("{:?}", status.code()), |info| info.reason)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_refusal_for_the_feature_level_is_named_so() {
-        let refusal = |problem: &str| reason(&Status::invalid_argument(problem));
-        assert_eq!(refusal("node: needs feature level 7, and the cluster is at 6"), BELOW_LEVEL);
-        assert_ne!(refusal("node: is not a name"), BELOW_LEVEL);
-    }
 }

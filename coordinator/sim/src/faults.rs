@@ -47,8 +47,8 @@ pub(crate) fn inject(run: &mut Run<'_>, fault: Fault) {
             if kill(run, name.clone(), for_ms, is_silent, "nodes without power") {
                 run.nodes[node].borrow_mut().cut_power();
                 run.judge.agent_crashed(&name);
-                // The last report of an older agent counts. The log may not know the version of a new member's yet.
-                if node < run.setup.first_nodes() && !run.nodes[node].borrow().has_old_agent {
+                // The log may not know the version of a new member's yet.
+                if node < run.setup.first_nodes() {
                     run.judge.lost_power(&name);
                 }
             }

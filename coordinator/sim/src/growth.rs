@@ -17,18 +17,13 @@ pub(crate) const EXTRA_MS: u64 = 15_000;
 pub struct Growth {
     /// How many peers it starts with. They are a minority once it has grown.
     pub first_peers: usize,
-    /// How many nodes, counted from the first, run an agent that learns addresses only when a session opens.
-    pub released_agents: usize,
 }
 
 impl Growth {
     /// Draws the growth, if `kinds` has it.
-    pub(crate) fn draw(seed: u64, peers: usize, nodes: usize, kinds: &[Kind]) -> Option<Self> {
+    pub(crate) fn draw(seed: u64, peers: usize, kinds: &[Kind]) -> Option<Self> {
         let rng = &mut stream(seed, "growth");
-        kinds.contains(&Kind::Growth).then(|| Self {
-            first_peers: rng.random_range(1..=peers / 2),
-            released_agents: rng.random_range(0..=nodes),
-        })
+        kinds.contains(&Kind::Growth).then(|| Self { first_peers: rng.random_range(1..=peers / 2) })
     }
 }
 

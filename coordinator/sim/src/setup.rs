@@ -190,12 +190,12 @@ impl Setup {
         let has = |kind, by_seed| kinds.contains(&kind) || (is_drawn && !is_wide && by_seed);
         let has_dependents = has(Kind::Dependents, seed % 5 == 1);
         let has_packages = kinds.contains(&Kind::Packages) || (is_drawn && seed % 5 == 4);
-        let tasks = Tasks::draw(seed, nodes, &kinds);
+        let tasks = Tasks::draw(seed, &kinds);
         let takes_machines = kinds.contains(&Kind::Locks) || tasks.is_some();
         let mut setup = Self {
             seed,
             peers,
-            growth: Growth::draw(seed, peers, nodes, &kinds),
+            growth: Growth::draw(seed, peers, &kinds),
             tick_ms: match size {
                 Size::Full => 5,
                 Size::Quick => 25,

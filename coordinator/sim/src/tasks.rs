@@ -79,20 +79,14 @@ pub struct Tasks {
     pub has_last_patch: bool,
     /// Whether jobs fail and plans grow while the faults last.
     pub has_faults: bool,
-    /// The node whose agent is from before tasks.
-    pub old_agent: Option<usize>,
 }
 
 impl Tasks {
     /// Draws them, if `kinds` has any task.
-    pub(crate) fn draw(seed: u64, nodes: usize, kinds: &[Kind]) -> Option<Self> {
+    pub(crate) fn draw(seed: u64, kinds: &[Kind]) -> Option<Self> {
         Kind::TASKS.iter().any(|kind| kinds.contains(kind)).then_some(())?;
         let rng = &mut stream(seed, "tasks");
-        Some(Self {
-            has_last_patch: kinds.contains(&Kind::Patches),
-            has_faults: rng.random_bool(0.8),
-            old_agent: rng.random_bool(0.1).then(|| rng.random_range(0..nodes)),
-        })
+        Some(Self { has_last_patch: kinds.contains(&Kind::Patches), has_faults: rng.random_bool(0.8) })
     }
 }
 

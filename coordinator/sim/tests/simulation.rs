@@ -42,7 +42,7 @@ fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
         nodes: 3,
         depends_on_neighbours: false,
         has_dependents: false,
-        tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false, old_agent: None }),
+        tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false }),
         max_parallel: 1,
         max_unavailable: 1,
         rates: HookRates::default(),
@@ -103,7 +103,7 @@ fn growing_cluster(fault: (u64, Fault)) -> Report {
     let mut faults = commands.map(|(at_ms, verb)| (at_ms, Fault::Command(0, verb))).to_vec();
     faults.push(fault);
     faults.sort_by_key(|(at_ms, _)| *at_ms);
-    let growth = Some(Growth { first_peers: 1, released_agents: 1 });
+    let growth = Some(Growth { first_peers: 1 });
     run_with(Setup { peers: 3, growth, tick_ms: 10, groups: 1, plain_nodes: 0, ..Setup::draw(1) }, &faults)
 }
 

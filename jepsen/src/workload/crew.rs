@@ -104,9 +104,6 @@ impl Crew {
             repairers: Tasks::new(),
             goal: Arc::default(),
         };
-        tokio::time::timeout(BEGINS_WITHIN, wait_for_feature_level(hosts))
-            .await
-            .context("the feature level did not rise")?;
         let asked = |workload| settings.workloads.contains(&workload);
         let rest = Duration::from_micros(1_000_000 / settings.rate.max(1));
         let client = |number| {
@@ -247,16 +244,6 @@ impl Crew {
         self.goal.store(last_revision(&self.book), Ordering::SeqCst);
         self.followers.stop(CONVERGES_WITHIN).await?;
         Ok((runs, failed.map(|error| format!("{error:#}"))))
-    }
-}
-
-/// A new cluster starts at feature level 1, but the checks assume the rules of the level that its peers support.
-async fn wait_for_feature_level(hosts: &Hosts) {
-    while !hosts.lookout.latest().values().any(|status| {
-        status.peers.len() == hosts.peers.len()
-            && status.peers.iter().all(|peer| peer.feature_level == status.feature_level)
-    }) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 

@@ -45,7 +45,7 @@ fn the_level_rises_once_all_peers_know_it_and_an_older_release_is_refused_then()
     let writers = Writers::start(&former, &endpoints);
     go_on(&peers);
     let current = peers.status()["peers"][0]["feature_level"].as_u64().unwrap();
-    eventually("a new cluster reaches the level of its release", || (level(&peers) == current).then_some(()));
+    assert_eq!(level(&peers), current, "`cluster init` waits for the raises");
     let raised_before = happened(&peers, "feature_level_raised");
     // A downgrade is possible while the cluster is mixed.
     for release in [&next, &former] {

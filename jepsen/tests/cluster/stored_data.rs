@@ -12,8 +12,7 @@ use rollcall_jepsen::agent::{Agent, AgentConfig, ServiceConfig};
 use rollcall_jepsen::binaries::Binaries;
 use serde_json::{Value, json};
 
-use crate::support::{Peers, done, eventually};
-use crate::traced_cluster::TracedCluster;
+use crate::support::{Peers, done, eventually, fails, get};
 
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/stored");
 const RELEASES: &str = include_str!("../../../scripts/releases.txt");
@@ -21,6 +20,9 @@ const RELEASES: &str = include_str!("../../../scripts/releases.txt");
 /// The stored membership fixes these addresses. Only the tests of this file use this part of loopback.
 const PEERS: [&str; 3] = ["127.86.19.1:7400", "127.86.19.2:7400", "127.86.19.3:7400"];
 const ALONE: &str = "127.86.19.4:7400";
+
+/// Below this feature level, a peer serves nobody.
+const SERVING_LEVEL: u64 = 10;
 
 const NODES: [&str; 3] = ["web-1", "web-2", "web-3"];
 const GROUP: &str = "web.default";
@@ -39,16 +41,96 @@ fn stored_rollout_of_version_0_1_0_continues() {
     if let Some(programs) = std::env::var_os("RECORD_DATA") {
         return record(Binaries::in_folder(Path::new(&programs)).unwrap());
     }
-    // A group from before feature level 2 keeps its behaviour.
-    expect_stored_rollout_to_continue("0.1.0", "continue");
+    expect_stored_rollout_to_continue("0.1.0", start_all);
 }
 
 #[test]
 fn stored_rollout_of_each_later_version_continues() {
-    for version in released_versions().skip(1) {
-        println!("version {version}");
-        expect_stored_rollout_to_continue(version, "pause");
+    released_versions().skip(1).for_each(|version| expect_stored_rollout_to_continue(version, start_all));
+}
+
+#[test]
+fn stored_rollout_of_each_version_continues_with_a_dead_peer() {
+    released_versions().for_each(|version| expect_stored_rollout_to_continue(version, replace_dead_peer));
+}
+
+#[test]
+fn stored_rollout_of_each_version_continues_from_logs_of_unequal_length() {
+    released_versions().for_each(|version| expect_stored_rollout_to_continue(version, start_with_a_short_log));
+}
+
+fn start_all(peers: &mut Peers) {
+    (0..PEERS.len()).for_each(|index| peers.start(index));
+}
+
+/// The third peer never returns, so it holds the level back until it is removed.
+fn replace_dead_peer(peers: &mut Peers) {
+    peers.start(0);
+    peers.start(1);
+    let status = await_two_upgraded_peers(peers);
+    if status["feature_level"].as_u64().unwrap() < SERVING_LEVEL {
+        expect_standstill(peers, &status);
+    } else {
+        assert_eq!(status["condition"], "serving");
     }
+    let dead = status["peers"].as_array().unwrap().iter().find(|peer| peer["address"] == PEERS[2]).unwrap();
+    done(&peers.rollcall(&["--timeout", "60s", "cluster", "remove-peer", dead["peer_id"].as_str().unwrap()]));
+    peers.machines[2].lose_disk();
+    peers.start(2);
+    peers.await_leader();
+    done(&peers.rollcall(&["--timeout", "60s", "cluster", "add-peer", PEERS[2]]));
+}
+
+/// The third peer has lost the end of its log. It must get those old entries again before a majority can write.
+fn start_with_a_short_log(peers: &mut Peers) {
+    let files = fs::read_dir(peers.machines[2].dir.join("log")).unwrap().map(|file| file.unwrap().path());
+    let newest = files.filter(|file| file.extension().is_some_and(|extension| extension == "wal")).max().unwrap();
+    let bytes = fs::read(&newest).unwrap();
+    let written = bytes.iter().rposition(|byte| *byte != 0).unwrap();
+    fs::write(&newest, &bytes[..written * 2 / 3]).unwrap();
+    peers.start(2);
+    let short = local_status(peers)["revision"].as_u64().unwrap();
+    let recorded: Value = serde_json::from_slice(&fs::read(peers.path().join("group.json")).unwrap()).unwrap();
+    assert!(short < recorded["revision"].as_u64().unwrap(), "the log still reaches {short}");
+    peers.start(0);
+    await_two_upgraded_peers(peers);
+    peers.start(1);
+}
+
+/// The status of the first peer that answers, whatever its condition.
+fn local_status(peers: &Peers) -> Value {
+    eventually("a peer answers", || {
+        serde_json::from_slice(&peers.rollcall(&["-o", "json", "cluster", "status"]).stdout).ok()
+    })
+}
+
+/// Returns the status once the log says that two peers know today's level.
+fn await_two_upgraded_peers(peers: &Peers) -> Value {
+    eventually("two peers have logged their level", || {
+        let status = local_status(peers);
+        let upgraded = status["peers"].as_array()?.iter().filter(|peer| peer["feature_level"] == todays_level(peers));
+        (status["condition"] != "no_leader" && upgraded.count() == 2).then_some(status)
+    })
+}
+
+fn todays_level(peers: &Peers) -> u64 {
+    peers.ask(&["version"])["feature_level"].as_u64().unwrap()
+}
+
+/// A cluster below the serving level refuses calls with the remedy. Its log and its clock stand still, although the stored
+/// rollout has deadlines, and its agents are gone.
+fn expect_standstill(peers: &Peers, before: &Value) {
+    assert_eq!(before["condition"], "upgrading");
+    assert!(fails(&peers.rollcall(&["cluster", "status"]), 1).contains("rollcall cluster remove-peer"));
+    for call in [&["--timeout", "2s", "group", "list", "--stale"][..], &["--timeout", "2s", "channel", "create", "new"]]
+    {
+        let refusal = fails(&peers.rollcall(call), 3);
+        assert!(refusal.contains("this needs level 10"), "{refusal}");
+    }
+    assert!(get(&peers.machines[0], "/readyz").starts_with("HTTP/1.0 503"));
+    let after = local_status(peers);
+    assert_eq!(after["now_at_cluster_ms"], before["now_at_cluster_ms"], "{after}");
+    assert!(after["now_at_cluster_ms"].is_u64(), "{after}");
 }
 
 /// The oldest comes first.
@@ -56,20 +138,23 @@ fn released_versions() -> impl Iterator<Item = &'static str> {
     RELEASES.lines().filter(|row| !row.starts_with('#')).filter_map(|row| row.split_whitespace().next())
 }
 
-fn expect_stored_rollout_to_continue(version: &str, kill_action: &str) {
+fn expect_stored_rollout_to_continue(version: &str, start_peers: fn(&mut Peers)) {
+    println!("version {version}");
     let (_addresses, mut peers) = stored_peers(version);
+    start_peers(&mut peers);
     let recorded = |name: &str| -> Value {
         serde_json::from_slice(&fs::read(peers.path().join(format!("{name}.json"))).unwrap()).unwrap()
     };
     let [group, events, status] = QUERIES.map(|(name, _)| recorded(name));
-    for index in 0..PEERS.len() {
-        peers.start(index);
-    }
-    peers.await_leader();
+    await_todays_level(&peers);
     assert_same_policy(&group, &peers.ask(&["group", "get", GROUP]));
     assert_begins_with(&peers.ask(&["events", "--limit", "1000"]), &events);
     let id = status["rollout_id"].as_str().unwrap();
     assert_eq!(peers.ask(&["rollout", "status", GROUP])["rollout_id"], id);
+
+    let named = old_agents(&peers);
+    let is_supported = released_versions().last() == Some(version);
+    assert_eq!(named.is_some_and(|text| text.contains("web-1, web-2, web-3")), !is_supported);
 
     // web-2 had finished `install` and was running `init`.
     let _agents = NODES.map(|name| {
@@ -90,30 +175,23 @@ fn expect_stored_rollout_to_continue(version: &str, kill_action: &str) {
         assert_eq!(installs, format!("{FIRST}\n{SECOND}\n"), "{name}");
     }
     assert_eq!(peers.ask(&["audit", "--verify"])["verified"], true);
+    // A group from before feature level 2 keeps its behaviour.
+    let kill_action = if version == "0.1.0" { "continue" } else { "pause" };
     assert_eq!(peers.ask(&["group", "get", GROUP])["policy"]["kill_action"], kill_action);
+    assert_eq!(old_agents(&peers), None);
 }
 
-#[test]
-fn facts_that_an_agent_reported_at_a_low_level_arrive_when_the_level_rises() {
-    let (_addresses, mut peers) = stored_peers("0.1.0");
-    // The third peer is down, and holds the level back.
-    peers.start(0);
-    peers.start(1);
+fn await_todays_level(peers: &Peers) {
     peers.await_leader();
-    let mut cluster = TracedCluster::at_any_level(peers, false);
-    for node in NODES {
-        cluster.cli(&format!("node remove {node} --force"));
-    }
-    cluster.group("db", "");
-    cluster.release("db", 1, "", &[("health-check", "echo status cannot_drain=it has no replica")]);
-    // On a peer's machine, its step would wait for the third peer.
-    cluster.add_node_with(&["db"], |config| config.machine_id = Some("apart".to_owned()));
-    cluster.roll("db", 1);
-    let knows_the_fact = |cluster: &TracedCluster| cluster.cli("-o json group get db.default").contains("no replica");
-    assert!(!knows_the_fact(&cluster));
+    let level = todays_level(peers);
+    eventually("the cluster has today's level", || (peers.status()["feature_level"] == level).then_some(()));
+}
 
-    cluster.peers.start(2);
-    cluster.until("the cluster knows the fact", knows_the_fact);
+/// What `doctor` says about agents that are too old.
+fn old_agents(peers: &Peers) -> Option<String> {
+    let diagnosis: Value = serde_json::from_slice(&peers.rollcall(&["-o", "json", "doctor"]).stdout).unwrap();
+    let findings = diagnosis["findings"].as_array().unwrap();
+    findings.iter().find(|finding| finding["check"] == "agent_too_old").map(Value::to_string)
 }
 
 /// The stored peers, switched off. The folder's lock keeps other tests off their addresses.
@@ -141,8 +219,21 @@ fn expect_snapshot_to_be_restored(version: &str) {
     fs::remove_dir_all(&peers.machines[0].dir).unwrap();
     restore(&peers, 0);
     peers.start(0);
-    peers.await_leader();
+    await_todays_level(&peers);
     assert_same_policy(&group, &peers.ask(&["group", "get", GROUP]));
+}
+
+#[test]
+fn one_peer_of_each_version_is_recovered() {
+    for version in released_versions() {
+        let (_addresses, mut peers) = stored_peers(version);
+        let group: Value = serde_json::from_slice(&fs::read(peers.path().join("group.json")).unwrap()).unwrap();
+        let mut recover = Command::new(&peers.programs.coordinator);
+        run(recover.args(["cluster", "recover", "--force", "--data-dir"]).arg(&peers.machines[1].dir));
+        peers.start(1);
+        await_todays_level(&peers);
+        assert_same_policy(&group, &peers.ask(&["group", "get", GROUP]));
+    }
 }
 
 /// Ignores keys that later releases added.

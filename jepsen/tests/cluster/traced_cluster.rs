@@ -56,7 +56,7 @@ pub fn assert_mentions(text: &str, phrases: &[&str]) {
 }
 
 impl TracedCluster {
-    /// A cluster at its highest feature level, without nodes.
+    /// A cluster without nodes.
     pub fn new() -> Self {
         Self::with_peers(1)
     }
@@ -76,17 +76,6 @@ impl TracedCluster {
 
     /// Takes over peers that already form a cluster.
     pub fn on(peers: Peers, is_secure: bool) -> Self {
-        let cluster = Self::at_any_level(peers, is_secure);
-        eventually("the peer's highest feature level", || {
-            let status: Value =
-                serde_json::from_slice(&cluster.run(&["-o", "json", "cluster", "status"]).stdout).ok()?;
-            (status["feature_level"].as_u64()? == status["peers"][0]["feature_level"].as_u64()?).then_some(())
-        });
-        cluster
-    }
-
-    /// Like [`Self::on`], without a wait for the highest feature level.
-    pub fn at_any_level(peers: Peers, is_secure: bool) -> Self {
         let cluster = Self { agents: Vec::new(), peers, is_secure };
         // Hooks may run as another user.
         set_mode(cluster.peers.path(), 0o755);

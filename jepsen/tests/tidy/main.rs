@@ -1,6 +1,7 @@
 //! Source tree rules that the compiler does not check: allowed dependencies, purity, floors, file length and forbidden text.
 
 mod floors;
+mod gates;
 mod releases;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,12 @@
 //! The table of features. A rule asks for a feature by name, and only this table knows its level.
 
 macro_rules! features {
-    ($(level $level:literal { $($(#[$doc:meta])+ $name:ident,)+ })+) => {
+    ($(level $level:literal { $($(#[$doc:meta])+ $name:ident,)* })+) => {
         /// A change in behaviour that all peers make at the same log entry.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Feature {
-            $($($(#[$doc])+ $name,)+)+
+            $($($(#[$doc])+ $name,)*)+
         }
 
         impl Feature {
@@ -14,7 +14,7 @@ macro_rules! features {
             #[must_use]
             pub const fn level(self) -> u32 {
                 match self {
-                    $($(Self::$name)|+ => $level,)+
+                    $($(Self::$name => $level,)*)+
                 }
             }
         }
@@ -27,8 +27,10 @@ macro_rules! features {
     };
 }
 
-// Version 0.1.0 has level 1, 0.2.0 has level 5, 0.3.0 has level 6, 0.4.0 has level 7, 0.5.0 has level 8, and
-// 0.6.0 has level 9. A released level never changes.
+/// The level of the previous release. Below it, a peer only replays the log, replicates it and raises the level.
+pub const SERVING_LEVEL: u32 = 10;
+
+// `scripts/releases.txt` has the level of each release. A released level never changes.
 features! {
     level 2 {
         /// A soak ends with a health check that the cluster asks for.
@@ -288,6 +290,7 @@ features! {
         /// A patched machine that has broken during a further turn pauses its patch as soon as that turn is given back.
         DamageBetweenTurns,
     }
+    level 11 {}
 }
 
 impl Feature {

@@ -46,7 +46,7 @@ pub use calendar::{Day, Days, Length, StartTime, Week};
 pub use databases::is_database;
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;
-pub use feature::{FEATURE_LEVEL, Feature};
+pub use feature::{FEATURE_LEVEL, Feature, SERVING_LEVEL};
 pub use health_detail::NOT_CHECKED_YET;
 pub use hops::{Hop, HopBan, HopRules, series_of};
 pub use id::{
@@ -71,7 +71,7 @@ pub use setting_change::SettingChange;
 pub use sort::StableSort;
 pub use time::{ClusterTime, Millis, WallTime};
 pub use unit_name::UnitName;
-pub use version::version_text;
+pub use version::{PREVIOUS_RELEASE, is_before_previous_release, version_text};
 pub use written::refuse_shell_words;
 
 /// The last revision that all packs shared. [`pack_revision`] has that of each pack.

@@ -34,7 +34,7 @@ For a secure cluster, run `sudo rollcall-coordinator init` on the first peer ins
         #[command(flatten)]
         write: WriteArgs,
     },
-    /// Show the peers; exit code 3 without a leader, 1 without a cluster
+    /// Show the peers; exit code 3 without a leader, 1 without a cluster or while an upgrade keeps it from serving
     #[command(aliases = ["info", "members", "peers"], after_help = "Example:\n  rollcall cluster status")]
     Status {
         #[command(flatten)]
@@ -193,6 +193,14 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
         "no_leader" => {
             app.output.note("no leader: a majority of the peers must run and see each other");
             Exit::NoLeader
+        }
+        "upgrading" => {
+            app.output.note(&format!(
+                "the cluster is at feature level {}, and serves nobody until every peer runs version {}: upgrade and start \
+                 the others, or remove a dead one with `rollcall cluster remove-peer`. Services keep running",
+                view.item.feature_level, view.item.version
+            ));
+            Exit::ProblemFound
         }
         "uninitialized" if joins_locally => {
             app.output.note("no cluster yet: on this peer's machine, `sudo rollcall-coordinator init` creates one, and `sudo rollcall-coordinator join` joins one");

@@ -200,7 +200,7 @@ fn plan_exit_code_shows_whether_there_are_changes() {
 #[test]
 fn cluster_status_exit_code_shows_the_condition() {
     let fake = Fake::start();
-    for (condition, expected) in [("serving", 0), ("no_leader", 3), ("uninitialized", 1)] {
+    for (condition, expected) in [("serving", 0), ("no_leader", 3), ("upgrading", 1), ("uninitialized", 1)] {
         condition.clone_into(&mut fake.script().condition);
         assert_eq!(code(&run(&fake.endpoint(), "cluster status")), expected, "{condition}");
     }

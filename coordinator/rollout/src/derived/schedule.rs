@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, GroupName, Millis, NodeName, StableSort as _, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime};
 
 use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
 use crate::model::answer::NameList;
@@ -65,12 +65,11 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
         for (group, member) in state.groups_of(node).filter(|(_, member)| member.facts.safeguards.is_some()) {
             remarks.add(node, format!("{} is {}", group.name, effect(None, member)));
         }
-        if state.has(Feature::MachineGuards) && !node.knows(Feature::MachineGuards) {
-            remarks
-                .add(node, "its agent is older than 0.7, so it puts nothing off, and checks no container and no port");
-        }
-        if schedule.spec.patch.rules.rolls_back_on_failure && !node.knows(Feature::PatchRollbacks) {
-            remarks.add(node, "its agent is older than 0.7, so a failure there pauses the patch");
+        if node.has_refused_agent() {
+            remarks.add(
+                node,
+                "its agent is too old for the peers, so nothing patches it until you upgrade rollcall-node there",
+            );
         }
         if with_peer.contains(&node.id) {
             remarks

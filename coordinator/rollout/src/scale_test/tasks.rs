@@ -65,7 +65,7 @@ impl Fleet {
 
     /// Answers the order for the node's service.
     fn follow_sequence(&mut self, node: NodeId) {
-        let sequence = orders_for(&self.state, node).unwrap().machine.unwrap().sequence.unwrap();
+        let sequence = orders_for(&self.state, node).unwrap().machine.sequence;
         let order = &sequence.services[0];
         if let Some(asked) = order.confirm {
             return self.confirm(node, asked);

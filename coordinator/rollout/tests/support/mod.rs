@@ -14,13 +14,13 @@ pub mod shared_machines;
 use std::collections::BTreeMap;
 
 use rollcall_ident::{
-    BootId, ClusterId, ClusterTime, GroupName, Millis, NodeId, NodeName, PeerId, ReleaseIdent, Revision, SessionEpoch,
-    WallTime,
+    BootId, ClusterId, ClusterTime, Feature, GroupName, Millis, NodeId, NodeName, PeerId, ReleaseIdent, Revision,
+    SessionEpoch, WallTime,
 };
 use rollcall_rollout::{
-    Actor, Applied, Command, Go, GroupOrders, GroupPatch, Health, Hello, Instance, LogEntry, PeerFacts, Proof,
-    Proposal, Rejection, Reply, Report, RolloutKind, RolloutVerb, Stamp, State, StepEvent, StepReport, known_level,
-    next_leaders, orders_for, plan,
+    Actor, Applied, Command, Go, GroupOrders, GroupPatch, Health, Hello, Instance, LogEntry, Orders, PeerFacts, Proof,
+    Proposal, RebootLeave, Rejection, Reply, Report, RolloutKind, RolloutVerb, SequenceOrder, Stamp, State, StepEvent,
+    StepReport, known_level, next_leaders, orders_for, plan,
 };
 
 pub use self::machine::{Machine, Service};
@@ -201,7 +201,11 @@ impl World {
             machine_id: if machine.clone_at.is_some() { "template".to_owned() } else { format!("machine of {name}") },
             hosts_peer: machine.hosts_peer.clone(),
             boot_id: BootId([machine.boot; 16]),
-            agent_version: machine.agent.as_ref().map_or("0.1.0", |agent| agent.version.unwrap_or("0.5.0")).to_owned(),
+            agent_version: machine
+                .agent
+                .as_ref()
+                .map_or("0.1.0", |agent| agent.version.unwrap_or(env!("CARGO_PKG_VERSION")))
+                .to_owned(),
             address: machine.clone_at.clone().unwrap_or_else(|| format!("{name}:1")),
             labels: machine.zone.iter().map(|zone| ("zone".to_owned(), zone.clone())).collect(),
             services,
@@ -250,9 +254,27 @@ impl World {
             .map_or_else(|| self.machines.get(name).unwrap_or_else(|| panic!("no machine {name}")).id, |node| node.id)
     }
 
+    /// The machine's orders, without those that the peers of an earlier level did not give. The scenarios of those levels
+    /// thus write the logs that such clusters have.
+    pub fn all_orders(&self, name: &str) -> Option<Orders> {
+        let mut orders = orders_for(&self.state, self.machines.get(name)?.id)?;
+        if !self.state.has(Feature::Disruptions) {
+            orders.machine.sequence = SequenceOrder::default();
+        }
+        for group in &mut orders.groups {
+            if let Some(prefetch) = &mut group.prefetch {
+                prefetch.report_to.take_if(|_| !self.state.has(Feature::Facts));
+                prefetch.may_swap &= self.state.has(Feature::HookSwaps);
+            }
+            if let Some(step) = group.step.as_mut().filter(|_| !self.state.has(Feature::SharedReboots)) {
+                step.reboot = RebootLeave::NotNeeded;
+            }
+        }
+        Some(orders)
+    }
+
     pub fn orders(&self, name: &str) -> Option<GroupOrders> {
-        let id = self.machines.get(name)?.id;
-        orders_for(&self.state, id)?.groups.into_iter().find(|orders| orders.group == self.group)
+        self.all_orders(name)?.groups.into_iter().find(|orders| orders.group == self.group)
     }
 
     /// Reports `event` for the step that the machine is ordered to take.

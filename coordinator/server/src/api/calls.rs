@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rollcall_ident::{Feature, GroupName, NodeId, NodeName, RequestId, Revision};
+use rollcall_ident::{GroupName, NodeId, NodeName, RequestId, Revision};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AccessRejection, Actor, Command, JobKind, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
@@ -125,7 +125,7 @@ impl Caller {
         Stamp { wall_time: self.wall_time(), ..state.now() }
     }
 
-    /// The proof for an ordinary entry. Those of an open cluster carry none, so that older peers can read them.
+    /// The proof for an ordinary entry. Those of an open cluster carry none.
     fn proof_in(&self, state: &State) -> Proof {
         if state.access().mode == SecurityMode::Open { Proof::Claimed } else { self.proof() }
     }
@@ -283,31 +283,6 @@ impl Api {
         applied.await.map_err(|error| Status::internal(format!("the dry run failed: {error}")))?
     }
 
-    /// The cluster's feature level.
-    ///
-    /// # Errors
-    /// `not_initialized`, if the peer has no cluster.
-    pub fn feature_level(&self) -> Result<u32, Status> {
-        Ok(self.consensus()?.state().state.feature_level())
-    }
-
-    /// Refuses a field that needs a higher feature level, because older peers could not read it.
-    ///
-    /// # Errors
-    /// Names the field and what has to be done first.
-    pub fn expect_feature(&self, feature: Feature, field: &str) -> Result<(), Status> {
-        let level = self.feature_level()?;
-        if feature.is_in(level) { Ok(()) } else { Err(level_too_low(field, feature, level)) }
-    }
-
-    /// Refuses a monthly window while an older peer could not read it.
-    ///
-    /// # Errors
-    /// As for [`Self::expect_feature`].
-    pub fn expect_calendar(&self, window: &rollcall_rollout::Window) -> Result<(), Status> {
-        if window.is_monthly() { self.expect_feature(Feature::MonthlyCalendars, "window.days") } else { Ok(()) }
-    }
-
     /// Estimates the current cluster time, for displaying durations.
     pub fn now(&self, consensus: &Consensus, view: &View) -> Stamp {
         self.clock.now(consensus, view)
@@ -400,16 +375,6 @@ pub fn find_node_id(state: &State, subject: &str) -> Result<NodeId, Status> {
         let by_name = subject.parse().ok().and_then(|name| state.access().node_names.get(&name).copied());
         by_name.or_else(|| subject.parse().ok().filter(|id| state.access().nodes.contains_key(id))).ok_or(unknown)
     })
-}
-
-/// The refusal of a field that needs `feature`, in a cluster at `level`.
-pub fn level_too_low(field: &str, feature: Feature, level: u32) -> Status {
-    let problem = format!(
-        "needs feature level {}, and the cluster is at {level}; it rises by itself once every peer runs a release that \
-         knows it, see `rollcall cluster status`",
-        feature.level()
-    );
-    convert::FieldError::new(field, problem).into()
 }
 
 #[cfg(test)]

@@ -31,10 +31,10 @@ impl ClusterClock {
         *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((revision, Instant::now()));
     }
 
-    /// Returns the current time. It does not advance while no leader is known.
+    /// Returns the current time. It does not advance while no leader is known, or below the serving level.
     pub fn now(&self, consensus: &Consensus, view: &View) -> Stamp {
         let at = view.state.now();
-        let leadership = *consensus.leadership().borrow();
+        let leadership = consensus.leadership().borrow().filter(|_| view.state.is_at_serving_level());
         let passed = match leadership {
             None => Millis(0),
             Some(leadership) if leadership.is_me => consensus.cluster_time().since(at.cluster_time),

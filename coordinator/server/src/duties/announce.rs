@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_ident::{Feature, MachineId, NodeName};
+use rollcall_ident::{MachineId, NodeName};
 use rollcall_rollout::{Command, PeerFacts, Proposal};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -23,12 +23,9 @@ async fn keep_facts_current(consensus: &Consensus, machine: &MachineId, host: Op
     let mut applied = consensus.applied();
     let mut view = applied.current();
     loop {
-        // A single peer raises the level at once, so a new cluster never logs the unhashed machine id.
-        let level =
-            if view.state.peers().len() == 1 { rollcall_rollout::known_level() } else { view.state.feature_level() };
         // A peer that is not registered yet, or was removed, proposes nothing.
         let facts = PeerFacts {
-            machine_id: machine.told_at(level),
+            machine_id: machine.told_at(rollcall_rollout::known_level()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: rollcall_rollout::known_level(),
         };
@@ -37,7 +34,7 @@ async fn keep_facts_current(consensus: &Consensus, machine: &MachineId, host: Op
                 return Some(Command::DescribePeer { peer: me, facts });
             }
             let is_new = |host: &&NodeName| view.state.peer_names().get(&me) != Some(*host);
-            let host = host.as_ref().filter(is_new).filter(|_| Feature::PeerNames.is_in(view.state.feature_level()))?;
+            let host = host.as_ref().filter(is_new).filter(|_| view.state.is_at_serving_level())?;
             Some(Command::NamePeer { peer: me, host: host.clone() })
         });
         if let Some(command) = missing {

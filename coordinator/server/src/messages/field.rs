@@ -58,7 +58,7 @@ pub(super) fn clipped(text: String, limit: usize, keep: Keep) -> String {
     }
 }
 
-/// Like [`clipped`], for what a hook or a service has printed. Agents before 0.4 mask no secrets themselves.
+/// Like [`clipped`], for what a hook or a service has printed.
 pub(super) fn masked(text: &str, limit: usize, keep: Keep) -> String {
     clipped(rollcall_ident::mask_secrets(text), limit, keep)
 }

@@ -40,6 +40,7 @@ use crate::api::services::{Scheduler, Services, report_health};
 use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::raft::{Consensus, Peer, PeerConfig, StartError};
 use crate::duties::announce::announce;
+use crate::duties::doctor::Doctor;
 use crate::duties::metrics::Metrics;
 use crate::duties::sessions::{LeaderContact, Sessions};
 use crate::duties::{ca, leader, outbound, releases};
@@ -189,16 +190,17 @@ impl App {
         let contact = LeaderContact::default();
         let guard = Guard::start(peer.clone(), clock.clone(), contact.clone(), stopping.clone());
         let sessions = Sessions::start(peer.running(), contact, stopping.clone());
+        let doctor = Doctor { clock: clock.clone(), refused_agents: sessions.refused_agents().clone() };
         let scheduler = Scheduler { api: api.clone(), sessions: sessions.clone() };
         spawn(once_running(
             peer.running(),
             config.machine_id,
             config.host_name,
             stopping.clone(),
-            clock.clone(),
+            doctor.clone(),
             scheduler,
         ));
-        let services = Arc::new(Services::new(api, sessions.clone(), guard.clone()));
+        let services = Arc::new(Services::new(api, sessions.clone(), guard.clone(), doctor));
         let router = router(&peer, &guard, &services)?;
         let closed = closing.clone().cancelled_owned();
         let grpc_server = spawn(async move {
@@ -301,7 +303,7 @@ async fn once_running(
     machine: MachineId,
     host_name: Option<NodeName>,
     stopping: CancellationToken,
-    clock: ClusterClock,
+    doctor: Doctor,
     scheduler: Scheduler,
 ) {
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
@@ -309,9 +311,9 @@ async fn once_running(
         spawn(stopping.clone().run_until_cancelled_owned(ca::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(releases::keep_up(consensus.clone())));
         spawn(stopping.clone().run_until_cancelled_owned(outbound::keep_keys(consensus.clone())));
-        spawn(clock.clone().follow(consensus.clone()));
+        spawn(doctor.clock.clone().follow(consensus.clone()));
         spawn(announce(consensus.clone(), machine, host_name, stopping.clone()));
-        leader::lead(consensus, clock, move |consensus| Box::pin(scheduler.clone().run(consensus)), stopping).await;
+        leader::lead(consensus, doctor, move |consensus| Box::pin(scheduler.clone().run(consensus)), stopping).await;
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod advertise;
 pub mod app;
+pub mod bare;
 pub mod config;
 pub mod inspect;
 pub mod logging;

@@ -24,21 +24,16 @@ pub async fn next_query(session: &mut Session) -> v1::InventoryQuery {
 async fn each_node_gets_its_inventory_or_the_reason_why_it_has_none() {
     let cluster = Cluster::steady(2).await;
     let (asked, host) = (&cluster.peers[0], &cluster.peers[1]);
-    let has_level =
-        || async { (asked.status().await.feature_level >= 6 && host.status().await.feature_level >= 6).then_some(()) };
-    eventually("the cluster has level 6", has_level).await;
-    let open = async |number, version: &str| {
-        let hello = v1::Hello { agent_version: version.to_owned(), ..Identity::new(number, GROUP).hello() };
-        Session::open(&host.address, hello).await.unwrap()
-    };
-    let (mut answering, old, mut leaving) = (open(1, "0.3.0").await, open(2, "0.2.0").await, open(3, "0.3.0").await);
-    let unselected = open(4, "0.3.0").await;
+    let open = async |number| Session::open(&host.address, Identity::new(number, GROUP).hello()).await.unwrap();
+    let mut answering = open(1).await;
+    let mut leaving = open(2).await;
+    let unselected = open(3).await;
     // Heartbeats would keep a dropped session open.
-    [&answering, &old, &unselected].into_iter().for_each(Session::beat);
+    [&answering, &unselected].into_iter().for_each(Session::beat);
 
     let query =
         Some(v1::InventoryQuery { group: GROUP.to_owned(), packages: vec!["nginx".to_owned()], ..Default::default() });
-    let request = v1::InspectRequest { nodes: vec!["web-[1-3]".to_owned()], query, ..Default::default() };
+    let request = v1::InspectRequest { nodes: vec!["web-[1-2]".to_owned()], query, ..Default::default() };
     let mut stream = AssignmentServiceClient::new(asked.channel().await).inspect(request).await.unwrap().into_inner();
     let query = next_query(&mut answering).await;
     assert_eq!(query.packages, ["nginx"]);
@@ -52,11 +47,7 @@ async fn each_node_gets_its_inventory_or_the_reason_why_it_has_none() {
         let inventory = answer.inventory.unwrap();
         answers.insert(answer.node_name, (inventory.managed, inventory.problem));
     }
-    let expected = [
-        ("web-1", true, ""),
-        ("web-2", false, "its agent is too old; upgrade rollcall-node there"),
-        ("web-3", false, "its agent is not connected"),
-    ];
+    let expected = [("web-1", true, ""), ("web-2", false, "its agent is not connected")];
     assert_eq!(
         answers,
         expected.map(|(name, managed, problem)| (name.to_owned(), (managed, problem.to_owned()))).into()
@@ -67,8 +58,7 @@ async fn each_node_gets_its_inventory_or_the_reason_why_it_has_none() {
 async fn agent_that_reconnects_during_a_query_is_asked_again() {
     let cluster = Cluster::steady(1).await;
     let peer = &cluster.peers[0];
-    eventually("the cluster has level 6", || async { (peer.status().await.feature_level >= 6).then_some(()) }).await;
-    let hello = v1::Hello { agent_version: "0.3.0".to_owned(), ..Identity::new(1, GROUP).hello() };
+    let hello = Identity::new(1, GROUP).hello();
     let mut first = Session::open(&peer.address, hello.clone()).await.unwrap();
 
     let query = Some(v1::InventoryQuery { group: GROUP.to_owned(), ..Default::default() });

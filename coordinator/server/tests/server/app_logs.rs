@@ -10,13 +10,12 @@ use crate::app_support::cluster::{Cluster, declare, start_rollout};
 const GROUP: &str = "web.default";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_older_agent_has_its_reports_masked_and_is_named_as_too_old_for_logs() {
+async fn peer_masks_the_secrets_in_reports() {
     let cluster = Cluster::steady(1).await;
     let peer = &cluster.peers[0];
     declare(peer, GROUP).await;
     let identity = Identity::new(1, GROUP);
-    let hello = v1::Hello { agent_version: "0.3.0".to_owned(), ..identity.hello() };
-    let mut session = Session::open(&peer.address, hello).await.unwrap();
+    let mut session = Session::open(&peer.address, identity.hello()).await.unwrap();
     session.beat();
 
     let leak = |place: &str| format!("{place}: postgres://app:sesame@db");
@@ -40,13 +39,4 @@ async fn an_older_agent_has_its_reports_masked_and_is_named_as_too_old_for_logs(
         assert!(stored.contains(&format!("{place}: postgres://app:***@db")), "{place}: {stored}");
     }
     assert!(!stored.contains("sesame"), "{stored}");
-
-    let source = Some(log_selection::Source::Service(v1::ServiceLog {}));
-    let selection = v1::LogSelection { group: GROUP.to_owned(), source, follow: true, ..Default::default() };
-    let request = v1::ReadLogsRequest { selection: Some(selection), ..Default::default() };
-    let mut logs = LogServiceClient::new(peer.channel().await).read(request).await.unwrap().into_inner();
-    let too_old = "its agent has version 0.3.0, and logs need 0.4; upgrade rollcall-node there";
-    let entries = logs.message().await.unwrap().unwrap().entries;
-    assert_eq!(entries[0].kind, Some(log_entry::Kind::Problem(too_old.to_owned())));
-    assert_eq!(logs.message().await.unwrap(), None);
 }

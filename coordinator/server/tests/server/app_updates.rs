@@ -14,10 +14,6 @@ use crate::app_support::cluster::{Cluster, TestPeer};
 use crate::app_support::{eventually, in_time};
 use crate::app_task_views::{expect, members};
 
-async fn await_level_8(peer: &TestPeer) {
-    eventually("the cluster has level 8", || async { (peer.status().await.feature_level >= 8).then_some(()) }).await;
-}
-
 fn patched() -> v1::PendingUpdates {
     v1::PendingUpdates { lists_refreshed_at: Some(in_time(Duration::ZERO)), ..Default::default() }
 }
@@ -33,8 +29,6 @@ async fn answer(session: &mut Session, updates: Option<v1::UpdateList>) -> v1::I
 async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
     let cluster = Cluster::steady(2).await;
     let (asked, host) = (&cluster.peers[0], &cluster.peers[1]);
-    await_level_8(asked).await;
-    await_level_8(host).await;
     let mut sessions = members(host, 3).await;
     let unmanaged = Session::open(&host.address, Identity::new(4, "web.default").hello()).await.unwrap();
     unmanaged.beat();
@@ -64,7 +58,6 @@ async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
 async fn page_says_none_only_if_no_update_is_held_and_no_machine_is_away() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
-    await_level_8(peer).await;
     let mut sessions = members(peer, 1).await;
     let of_group = v1::PendingUpdates { package_groups: vec!["web.default".to_owned()], ..patched() };
     sessions[0].report(report::Kind::Pending(of_group.clone())).await;
@@ -101,7 +94,6 @@ async fn page_says_none_only_if_no_update_is_held_and_no_machine_is_away() {
 async fn installation_enters_the_history_once_and_does_not_make_its_machine_patched() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
-    await_level_8(peer).await;
     let mut sessions = members(peer, 1).await;
     let change = v1::PatchChange { name: "libssl3".into(), from: "1".into(), to: "2".into(), class: String::new() };
     let part = |id: u64, part| v1::Installation {

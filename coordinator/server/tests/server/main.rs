@@ -4,6 +4,7 @@
 mod app_support;
 mod peer_admission;
 mod process;
+mod raft_snapshots;
 mod raft_support;
 mod storage_support;
 
@@ -33,6 +34,7 @@ mod raft_joint_consensus;
 mod raft_messages;
 mod raft_peers;
 mod session_end;
+mod session_old_agents;
 mod session_peers;
 mod session_sets;
 mod storage_audit;

@@ -39,7 +39,9 @@ fn voter_sets(consensus: &Consensus) -> Vec<BTreeSet<u64>> {
 async fn new_leader_finishes_an_interrupted_voter_change() {
     let disks = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let (first, second) = (start(disks[0].path()).await, start(disks[1].path()).await);
-    first.init_cluster(&[second.address().to_owned()], Origin::coordinator("a test")).await.unwrap();
+    rollcall_coordinator::init_bare_cluster(&first, &[second.address().to_owned()], Origin::coordinator("a test"))
+        .await
+        .unwrap();
     let (first, second) = (first.consensus().unwrap(), second.consensus().unwrap());
     let both = BTreeSet::from([first.peer_id().0, second.peer_id().0]);
     assert_eq!(voter_sets(&first), std::slice::from_ref(&both));

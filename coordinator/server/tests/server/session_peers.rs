@@ -31,17 +31,3 @@ async fn agent_gets_the_new_peers_in_its_session() {
     let Kind::Welcome(welcome) = news else { panic!("{news:?}") };
     assert_eq!((welcome.epoch, welcome.endpoints), (session.welcome.epoch, cluster.addresses()));
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_agent_is_asked_for_a_hello_and_stays_present() {
-    let hello = Identity::new(1, "web.default").hello();
-    let (cluster, session, news) = first_news_of_a_new_peer(hello.clone()).await;
-    let Kind::Refused(refused) = news else { panic!("{news:?}") };
-    let epoch = session.welcome.epoch;
-    assert!(refused.retry && refused.revision > epoch, "{refused:?}");
-    drop(session);
-    assert_eq!(cluster.peers[0].node("web-1").await.session_epoch, epoch);
-    let again = v1::Hello { last_epoch: refused.revision, ..hello };
-    let session = Session::open_once(&cluster.peers[0].address, again).await.unwrap();
-    assert_eq!(session.welcome.endpoints, cluster.addresses());
-}

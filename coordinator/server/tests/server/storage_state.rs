@@ -92,6 +92,30 @@ async fn restart_loads_the_snapshot_and_replays_the_log() {
     assert_eq!(peer.revisions_from(1).await, (1..=150).collect::<Vec<_>>());
 }
 
+#[tokio::test]
+async fn optional_snapshot_waits_until_a_start_has_restored_the_history() {
+    async fn take_optional_snapshot(peer: &mut Peer) -> bool {
+        let builder = peer.storage.state_machine.get_snapshot_builder().await;
+        let build = move || builder.build_if_history_is_whole(Sizes::default().history_revisions).unwrap();
+        tokio::task::spawn_blocking(build).await.unwrap()
+    }
+    let (mut peer, folder) = Peer::with_entries(100).await;
+    // The history begins anew, as after a failure of its files.
+    peer.storage.history.reset(Revision(100), peer.applied().state.audit_head()).await;
+    peer.append_and_apply(101, 150).await;
+    assert!(!take_optional_snapshot(&mut peer).await);
+    assert_eq!(snapshots(folder.path()), 0);
+    drop(peer);
+
+    let mut peer = Peer::open(folder.path());
+    apply_committed(&mut peer.storage).await.unwrap();
+    assert!(take_optional_snapshot(&mut peer).await);
+    drop(peer);
+    let peer = Peer::open(folder.path());
+    assert_eq!(peer.applied().revision(), Revision(150));
+    assert_eq!(peer.revisions_from(1).await, (1..=150).collect::<Vec<_>>());
+}
+
 /// Copies a snapshot at entry 12 into a peer's folder. Entries 11 and 12 are from term 2.
 async fn add_snapshot_of_term_2(folder: &Path) {
     let (mut other, other_folder) = Peer::with_entries(10).await;

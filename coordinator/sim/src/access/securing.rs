@@ -53,7 +53,7 @@ pub async fn secure_cluster(mut running: watch::Receiver<Option<Consensus>>, sec
         return None;
     }
     let mut applied = consensus.applied();
-    while !applied.current().state.has(rollcall_ident::Feature::Access) {
+    while !applied.current().state.is_at_serving_level() {
         applied.changed().await?;
     }
     for command in enrolments(&consensus.state().state) {

@@ -35,10 +35,6 @@ pub struct Machine {
     pub system: Option<System>,
     /// In a run with a bad upgrade: whether that breaks this machine.
     pub(super) is_victim_of_upgrade: Option<bool>,
-    /// Its agent is from before tasks.
-    pub has_old_agent: bool,
-    /// Its agent takes new addresses within a session. Released agents don't.
-    pub follows_peers: bool,
     /// The addresses in its agent's config.
     pub configured_peers: Vec<String>,
     /// The addresses that its agent has last received and stored.
@@ -93,7 +89,6 @@ impl Machine {
             setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults, defect));
         let upgrades = setup.nights.as_ref().and_then(|nights| nights.upgrades.as_ref());
         let victims = upgrades.map(|upgrades| &upgrades.victims).filter(|victims| !victims.is_empty());
-        let has_old_agent = setup.tasks.is_some_and(|tasks| tasks.old_agent == Some(number - 1));
         Self {
             name: format!("n{number}"),
             id: format!("00000000-0000-4000-8000-{number:012x}"),
@@ -101,8 +96,6 @@ impl Machine {
             packages: setup.has_packages.then(|| Packages::new(stream(setup.seed, &format!("packages {number}")))),
             system,
             is_victim_of_upgrade: victims.map(|victims| victims.contains(&(number - 1))),
-            has_old_agent,
-            follows_peers: !has_old_agent && setup.growth.is_none_or(|growth| number > growth.released_agents),
             configured_peers: addresses_of(0..setup.first_peers()),
             learnt_peers: Vec::new(),
             has_joined: joiner.is_none(),

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use rollcall_ident::{Feature, Fence, Revision};
+use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
@@ -115,7 +115,7 @@ async fn session(
                     {
                         agent.repeat_reports.notify_one();
                     }
-                    if allows_tasks(&message) && std::mem::take(&mut owes_support) {
+                    if matches!(message.kind, Some(In::Orders(_))) && std::mem::take(&mut owes_support) {
                         let support = TaskSupport { is_managed: true, platform: PLATFORM.to_owned() };
                         agent.report(Report::TaskSupport(support), None);
                     }
@@ -130,7 +130,7 @@ async fn session(
                 let unsent = agent.outbox.borrow_mut().take_unsent();
                 let mut is_open = true;
                 for (number, report) in unsent {
-                    is_open &= outgoing.send(to_wire(agent, number, report)).await.is_ok();
+                    is_open &= outgoing.send(rollcall_wire::report(number, report)).await.is_ok();
                 }
                 is_open
             }
@@ -142,24 +142,8 @@ async fn session(
     }
 }
 
-/// An older agent does not say which feature level it knows.
-fn to_wire(agent: &Agent, number: u64, report: Report) -> v1::AgentMessage {
-    let mut message = rollcall_wire::report(number, report);
-    if let Some(Out::Report(v1::Report { kind: Some(v1::report::Kind::Machine(machine)), .. })) = &mut message.kind
-        && agent.machine.borrow().has_old_agent
-    {
-        machine.sequence.iter_mut().for_each(|sequence| sequence.agent_level = 0);
-    }
-    message
-}
-
 fn takes_tasks(agent: &Agent) -> bool {
-    let machine = agent.machine.borrow();
-    machine.system.is_some() && !machine.has_old_agent
-}
-
-fn allows_tasks(message: &v1::PeerMessage) -> bool {
-    matches!(&message.kind, Some(In::Orders(orders)) if Feature::Tasks.is_in(orders.feature_level))
+    agent.machine.borrow().system.is_some()
 }
 
 fn to_peer(kind: Out) -> v1::AgentMessage {
@@ -211,7 +195,7 @@ fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
         machine_id: format!("m-{}", machine.name),
         identity_locus: format!("disk-{}", machine.name),
         boot_id: machine.boot_id().to_string(),
-        agent_version: if machine.has_old_agent { "0.3.0" } else { "sim" }.to_owned(),
+        agent_version: "sim".to_owned(),
         services: services
             .iter()
             .map(|service| rollcall_wire::service_status(service.status.borrow().clone()))
@@ -220,7 +204,7 @@ fn hello(agent: &Agent, services: &[Rc<Service>]) -> v1::Hello {
         highest_fence: agent.highest_fence().0,
         cluster_id: machine.cluster_id.clone(),
         last_epoch: machine.last_epoch,
-        follows_peers: machine.follows_peers,
+        follows_peers: true,
         ..v1::Hello::default()
     }
 }
@@ -249,7 +233,7 @@ fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, re
             agent.judge.count("sessions ended by a refusal");
             return Some(receive_refusal(agent, &refused));
         }
-        Some(In::Welcome(welcome)) if agent.machine.borrow().follows_peers => {
+        Some(In::Welcome(welcome)) => {
             agent.judge.note(&agent.name, format_args!("learns the peers {:?}", welcome.endpoints));
             agent.judge.count("peers learnt within a session");
             agent.machine.borrow_mut().learnt_peers = welcome.endpoints;

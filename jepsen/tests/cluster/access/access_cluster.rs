@@ -72,7 +72,6 @@ impl AccessCluster {
         let request = v1::InitClusterRequest { peers: this.processes.endpoints()[1..].to_vec(), options: None };
         let answer: v1::InitClusterResponse = this.plain(0).call("Cluster/Init", request).await.unwrap();
         assert_eq!(answer.security_mode, "open");
-        until("the feature level rises", async || this.status().await.feature_level >= 4).await;
         this
     }
 

@@ -93,14 +93,8 @@ CONFIG
 start_peer() {
     rollcall-coordinator --data-dir peer --grpc "$1:7400" --http 127.0.0.1:7480 2>peer.log &
     rollcall --wait-for-peers cluster init >/dev/null
-    # A new cluster raises its feature level step by step, and refuses newer policy keys until then.
-    eventually is_at_highest_level
     printf '[group]\nname = "db.default"\npackage = "acme/db"\n[policy]\nmin_healthy_time = "3s"\n%s\n' "$2" >group.toml
     rollcall group apply -f group.toml >/dev/null
-}
-
-is_at_highest_level() {
-    rollcall -o json cluster status | jq -e '.feature_level == .peers[0].feature_level'
 }
 
 count_members() {

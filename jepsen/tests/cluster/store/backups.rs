@@ -4,12 +4,12 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::{cluster, findings, flip_bit};
-use crate::support::{done, fails, stderr};
+use super::{findings, flip_bit};
+use crate::support::{Peers, done, fails, stderr};
 
 #[test]
 fn restore_takes_the_saved_releases_and_an_upload_repairs_a_missing_one() {
-    let mut peers = cluster(1);
+    let mut peers = Peers::of(1);
     let root = peers.path().to_owned();
     let path = |name: &str| root.join(name).display().to_string();
     let [kept, damaged, absent] = ["kept", "damaged", "absent"].map(|name| {

@@ -27,19 +27,6 @@ fn ident(version: u32) -> String {
     format!("acme/app/{version}/20260101000000")
 }
 
-/// A cluster whose feature level has risen to that of its peers.
-fn cluster(count: usize) -> Peers {
-    ready(Peers::of(count))
-}
-
-fn ready(peers: Peers) -> Peers {
-    for machine in &peers.machines {
-        let level = || crate::support::status(&peers.programs, &machine.grpc)["feature_level"].as_u64();
-        eventually("the level rises", || level().filter(|level| *level >= 6));
-    }
-    peers
-}
-
 fn at(machine: &PeerMachine) -> Channel {
     api::channel(&machine.grpc, None).unwrap()
 }

@@ -2,12 +2,12 @@
 
 use rollcall_jepsen::store::{bytes_for, download, messages, offer, upload};
 
-use super::{MIB, OpenUpload, at, await_copy, cluster, file_count, file_of, findings, flip_bit, ident, reason};
-use crate::support::{done, eventually, fails};
+use super::{MIB, OpenUpload, at, await_copy, file_count, file_of, findings, flip_bit, ident, reason};
+use crate::support::{Peers, done, eventually, fails};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn upload_outlives_the_leader_and_other_peers_catch_up() {
-    let mut peers = cluster(3);
+    let mut peers = Peers::of(3);
     let leader = peers.await_leader();
     let (follower, third, bytes) = ((leader + 1) % 3, (leader + 2) % 3, bytes_for(1, MIB));
     let whole = messages(offer(&ident(1), &bytes), &bytes);
@@ -32,7 +32,7 @@ async fn upload_outlives_the_leader_and_other_peers_catch_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn removal_of_a_peer_copies_its_releases_or_names_them() {
-    let mut peers = cluster(3);
+    let mut peers = Peers::of(3);
     let [kept, lost] = [1, 2].map(|seed| bytes_for(seed, 1_000));
     for (version, bytes) in [(1, &kept), (2, &lost)] {
         upload(at(&peers.machines[0]), &ident(version), bytes).await.unwrap();

@@ -4,7 +4,7 @@ use rollcall_jepsen::store::{bytes_for, download, messages, offer, remove, set_l
 use rollcall_proto::v1;
 use rollcall_proto::v1::store_service_client::StoreServiceClient;
 
-use super::{MIB, OpenUpload, at, await_copy, cluster, file_count, file_of, flip_bit, ident, patient, ready, reason};
+use super::{MIB, OpenUpload, at, await_copy, file_count, file_of, flip_bit, ident, patient, reason};
 use crate::support::own_process::passes_in_own_process;
 use crate::support::{PeerMachine, Peers, done, eventually, metric};
 
@@ -20,7 +20,7 @@ fn await_files(peers: &Peers, count: usize) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn release_reaches_every_peer_and_keeps_its_bytes() {
-    let peers = cluster(3);
+    let peers = Peers::of(3);
     let (follower, bytes) = (&peers.machines[(peers.await_leader() + 1) % 3], bytes_for(1, 3 * MIB + 1));
     assert!(upload(at(follower), &ident(1), &bytes).await.unwrap().created);
     assert!(peers.machines.iter().filter(|machine| file_of(machine, &bytes).exists()).count() >= 2);
@@ -57,7 +57,7 @@ async fn release_reaches_every_peer_and_keeps_its_bytes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_upload_leaves_nothing_and_one_of_two_wins() {
-    let mut peers = cluster(3);
+    let mut peers = Peers::of(3);
     let (bytes, first) = (bytes_for(1, MIB), &peers.machines[0]);
     let whole = messages(offer(&ident(1), &bytes), &bytes);
     let cut = OpenUpload::begin(first, &whole[..3]).await;
@@ -109,7 +109,7 @@ async fn bad_upload_leaves_nothing_and_one_of_two_wins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_downloads_hold_up_nobody() {
-    let peers = cluster(1);
+    let peers = Peers::of(1);
     let (machine, bytes) = (&peers.machines[0], bytes_for(1, 12 * MIB));
     upload(at(machine), &ident(1), &bytes).await.unwrap();
     let mut stalled = Vec::new();
@@ -144,7 +144,6 @@ fn full_disks_refuse_releases_and_keep_room_for_the_log() {
         peers.start(index);
     }
     peers.init();
-    let peers = ready(peers);
     let (full, bytes) = (&peers.machines[0], bytes_for(1, 8 * MIB));
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         upload(at(full), &ident(1), &bytes).await.expect("a majority has room");

@@ -9,7 +9,7 @@ use super::common::{cluster_ms, empty_as_none, wall, zero_as_none};
 /// The cluster's status, as one peer sees it.
 #[derive(Debug, Serialize)]
 pub struct ClusterView {
-    /// `uninitialized`, `serving` or `no_leader`.
+    /// `uninitialized`, `serving`, `no_leader` or `upgrading`.
     pub condition: String,
     pub cluster_id: Option<String>,
     pub cluster_name: Option<String>,

@@ -1,6 +1,6 @@
 //! What an operator can do: each action with its arguments, its command line and its command for the log.
 
-use rollcall_ident::{Feature, FreezeId, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
+use rollcall_ident::{FreezeId, GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallTime};
 
 use super::Guarantee;
 use crate::model::answer::Time;
@@ -198,7 +198,7 @@ impl Action {
             Self::Promote { rollout } => steer(rollout, RolloutVerb::Promote { full: false }),
             Self::Next { rollout } => steer(rollout, RolloutVerb::Next),
             Self::Approve { rollout } => steer(rollout, RolloutVerb::Approve),
-            Self::Abort { update_of: Some(group), .. } | Self::Undo { group } if state.has(Feature::WayBack) => {
+            Self::Abort { update_of: Some(group), .. } | Self::Undo { group } => {
                 Command::TakeBack { group: group.clone(), update: None }
             }
             Self::Abort { rollout, .. } => steer(rollout, RolloutVerb::Abort),
@@ -217,7 +217,6 @@ impl Action {
                 digest: None,
                 kind: RolloutKind::Update,
             },
-            Self::Undo { group } => Command::UndoRollout { group: group.clone(), to: None },
             Self::ApproveAdoption { group } => Command::ApproveAssignment { group: group.clone() },
             Self::Release { node } => Command::ReleaseNode { node: id(node)? },
             Self::Out { node } => {

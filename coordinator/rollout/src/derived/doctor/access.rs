@@ -1,6 +1,6 @@
 //! Checks of security: the mode, the CA, keys and people.
 
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Millis;
 
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::{Advice, AdviceList};
@@ -27,7 +27,7 @@ fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
 pub(super) fn downloads_open(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     let has_roles = state.access().mode != SecurityMode::Open;
-    if has_roles && state.has(Feature::RestrictedDownloads) && !state.store.restricts_downloads {
+    if has_roles && !state.store.restricts_downloads {
         let text = "every viewer can download every stored release, with the secrets in it";
         of_cluster(found, Severity::Note, text, Advice::run_line("rollcall package limits --downloads groups"));
     }

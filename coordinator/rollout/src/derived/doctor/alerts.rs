@@ -1,6 +1,6 @@
 //! Checks of the connection to Alertmanager.
 
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Millis;
 
 use super::{Context, Findings, Severity, error_if_blocking, few};
 use crate::derived::advice::Advice;
@@ -72,7 +72,7 @@ pub(super) fn heartbeat_missing(context: &Context<'_>, found: &mut Findings) {
 #[must_use]
 pub fn heartbeat_warning(state: &State) -> Option<(String, Advice)> {
     let alerting = &state.alerting;
-    if alerting.connection.is_none() || !alerting.heartbeat.is_empty() || !state.has(Feature::AlertSources) {
+    if alerting.connection.is_none() || !alerting.heartbeat.is_empty() {
         return None;
     }
     let failing = state.groups.values().filter(|group| !group.policy.fail_on_alerts.is_empty());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{Feature, ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
+use rollcall_ident::{ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
 
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::Advice;
@@ -23,8 +23,8 @@ pub(super) fn not_taken_up(context: &Context<'_>, found: &mut Findings) {
         let outside = selected.filter(|node| !node.services.contains_key(&group.name));
         if let Some(names) = few(outside.map(|node| node.name.as_str())) {
             let text = format!("it selects {names}, but their agents have not taken the service up");
-            let advice = "the agent's log names the cause. A node needs version 0.3, an invitation that allows the group, \
-                          and `managed = true` unless it joined with that version";
+            let advice = "the agent's log names the cause. A node needs an invitation that allows the group, and \
+                          `managed = true` unless `rollcall-node join` has set it up";
             found.add(Severity::Warning, of_group(group), text, advice.to_owned());
         }
     }
@@ -47,8 +47,7 @@ pub(super) fn awaits_approval(context: &Context<'_>, found: &mut Findings) {
 /// Finds the groups that guard nothing, and only hold patches up.
 pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
-    // Below this level, the command of the advice is refused.
-    for group in state.groups.values().filter(|_| state.has(Feature::Schedules)) {
+    for group in state.groups.values() {
         let name = &group.name;
         let release = || {
             Advice::run_line(format!("rollcall group delete {name} --unassign"))

@@ -1,8 +1,6 @@
 //! Checks of locks and open disruptions.
 
-use rollcall_ident::Feature;
-
-use super::{Context, Findings, Severity, few, of_node};
+use super::{Context, Findings, Severity, of_node};
 use crate::derived::advice::Advice;
 use crate::derived::explain::{RepairCycle, recovery_advice};
 use crate::derived::status::lock_waits_for;
@@ -72,7 +70,7 @@ pub(super) fn not_recovered(context: &Context<'_>, found: &mut Findings) {
                 .get(name)
                 .is_none_or(|it| context.since(open.granted_at) > it.policy.healthy_deadline);
             // `drain_mismatch` reports a service that lacks only the proof.
-            let is_drained = service.is_drained && node.runs_sequences && !service.lacks_undrain_proof();
+            let is_drained = service.is_drained && !service.lacks_undrain_proof();
             service.undrain_fails || (has_ended && is_late && is_drained)
         });
         let reboot = open.waits_for(node).filter(|_| has_ended && open.awaits_reboot);
@@ -89,31 +87,5 @@ pub(super) fn repair_cycle(context: &Context<'_>, found: &mut Findings) {
         if let Some(cycle) = RepairCycle::through(context.state, node).filter(|cycle| cycle.first().id == node.id) {
             found.add(Severity::Error, of_node(node), cycle.text(), cycle.advice());
         }
-    }
-}
-
-/// Outdated agents give weaker guarantees. Severity: warning.
-///
-/// Agents that know locks and reboots, but not the sequence.
-pub(super) fn agent_lacks_guarantees(context: &Context<'_>, found: &mut Findings) {
-    let old = context.state.nodes_by_name(None).filter(|node| node.has_capable_agent() && !node.runs_sequences);
-    if let Some(names) = few(old.map(|node| node.name.as_str())).filter(|_| context.state.has(Feature::Disruptions)) {
-        let text = format!(
-            "the agents of {names} are older than 0.3. Their reboots don't ask ready-to-update of other services, and \
-             ignore a failed drain or undrain. A delayed reboot or the child of a killed command can outlast its turn. \
-             Their locks don't yield, and no repair can take one over. After a failed or replaced step, their soak ends \
-             without a final health check. They report no version, drift, voters, second primary or missing way back, \
-             and leave dependent units down"
-        );
-        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
-    }
-    let old = context.state.nodes_by_name(None).filter(|node| node.runs_sequences && !node.checks_past_hooks());
-    if let Some(names) = few(old.map(|node| node.name.as_str())).filter(|_| context.state.has(Feature::FreshCheck)) {
-        let text = format!(
-            "the agents of {names} are older than 0.4. They take no fresh health check before they stop a service, and \
-             --skip-drain also skips their preflight. A pack's grace can hide a fault of their own turn. They make a \
-             release's private files readable by all, and delete what a service has written into an old release"
-        );
-        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
     }
 }

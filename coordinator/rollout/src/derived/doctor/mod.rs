@@ -77,7 +77,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 91] = [
+const CHECKS: [(&str, Check); 89] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -127,8 +127,6 @@ const CHECKS: [(&str, Check); 91] = [
     ("node_out", placement::node_out),
     ("health_overridden", nodes::health_overridden),
     ("agent_versions", nodes::agent_versions),
-    ("health_not_confirmed", nodes::health_not_confirmed),
-    ("agent_lacks_guarantees", disruptions::agent_lacks_guarantees),
     ("service_left_behind", nodes::service_left_behind),
     ("service_remark", nodes::service_remark),
     ("stale_units", nodes::stale_units),
@@ -265,7 +263,8 @@ fn error_if_blocking(rollout: Option<&Rollout>) -> Severity {
 }
 
 /// Lists the first few names, or returns `None` if there are none.
-fn few<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
+#[must_use]
+pub fn few<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
     let names: Vec<&str> = names.into_iter().collect();
     let (named, more) = names.split_at(names.len().min(MAX_NAMED));
     match (named, more.len()) {

@@ -58,20 +58,6 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
-/// An outdated agent does not check health once more at the end of `min_healthy_time`. Severity: warning.
-///
-/// Agents of version 0.1.0.
-pub(super) fn health_not_confirmed(context: &Context<'_>, found: &mut Findings) {
-    let nodes = context.state.nodes.values().filter(|node| node.is_soak_unconfirmed);
-    if let Some(names) = few(nodes.map(|node| node.name.as_str())) {
-        let text = format!(
-            "the agents of {names} don't check a service once more at the end of min_healthy_time: a step there succeeds by the \
-             last sample before it"
-        );
-        found.add(Severity::Warning, "agents".to_owned(), text, "upgrade these agents".to_owned());
-    }
-}
-
 /// A service was unassigned or removed from its agent's config, but not retired. It may still run without checks or updates.
 /// Severity: warning.
 pub(super) fn service_left_behind(context: &Context<'_>, found: &mut Findings) {

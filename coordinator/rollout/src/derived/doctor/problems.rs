@@ -4,7 +4,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{ClusterTime, Feature, GroupName, Millis};
+use rollcall_ident::{ClusterTime, GroupName, Millis};
 
 use super::releases::lacks_guard_for_data;
 use super::{Finding, Severity, of_group};
@@ -129,12 +129,10 @@ impl LastingErrors {
     }
 }
 
-/// A schedule swaps no hooks, so only a person brings a new guard to a group. An older peer would take the problem for an error.
+/// A schedule swaps no hooks, so only a person brings a new guard to a group.
 fn names_missing_guard(state: &State, finding: &Finding) -> bool {
     let lacks_guard = |name: &GroupName| state.groups.get(name).is_some_and(|group| lacks_guard_for_data(state, group));
-    finding.check == OUTDATED_PACK_CHECK
-        && state.has(Feature::OutdatedDataGuards)
-        && groups_of(state, finding).iter().any(lacks_guard)
+    finding.check == OUTDATED_PACK_CHECK && groups_of(state, finding).iter().any(lacks_guard)
 }
 
 /// How long a finding lasts before it is a problem.
@@ -146,10 +144,6 @@ fn patience_for(state: &State, key: &ProblemKey) -> Millis {
 type Degradations<'a> = BTreeMap<ProblemKey, (&'a Group, Degradation)>;
 
 fn degradations(state: &State) -> Degradations<'_> {
-    // An older peer would take the problem for an error.
-    if !state.has(Feature::Schedules) {
-        return BTreeMap::new();
-    }
     let degraded = state.groups.values().filter_map(|group| Some((group, Degradation::of(state, group)?)));
     degraded.map(|(group, degradation)| (ProblemKey::of_degraded(&group.name), (group, degradation))).collect()
 }

@@ -1,6 +1,6 @@
 //! The reminder of machines that Rollcall has patched before, and that no schedule keeps patched.
 
-use rollcall_ident::{Feature, Millis, WallTime};
+use rollcall_ident::{Millis, WallTime};
 
 use super::{Context, Findings, Severity, few};
 use crate::derived::advice::Advice;
@@ -14,10 +14,6 @@ const OVERDUE_AFTER: Millis = Millis::from_secs(14 * 24 * 3_600);
 /// for 14 days. Severity: warning.
 pub(super) fn unpatched_without_schedule(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
-    // An older peer would take the reminder for an error.
-    if !state.has(Feature::Schedules) {
-        return;
-    }
     let nodes: Vec<&Node> = state.nodes_by_name(None).filter(|node| needs_patches_by_hand(state, node)).collect();
     let unpatched = nodes.iter().filter(|node| {
         node.security_pending_since.is_some_and(|since| is_old(context, since))

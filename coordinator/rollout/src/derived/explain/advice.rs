@@ -1,6 +1,6 @@
 //! What an operator can do, or has to wait for, to get a rollout moving.
 
-use rollcall_ident::{Feature, FreezeId, GroupName, NodeName, WallTime};
+use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
@@ -109,15 +109,12 @@ pub(super) fn freeze_advice(freeze: FreezeId, until: Option<WallTime>) -> Advice
 }
 
 /// What to do about a member that can't be drained, or lacks its hooks.
-pub(super) fn make_drainable(state: &State, on: &WaitingOn) -> AdviceList {
-    let WaitingOn::HooksMissing { node, .. } = on else {
-        return Advice::manual("remove that cause on the service").into();
-    };
-    if state.node_named(node).is_some_and(|node| node.knows(Feature::DrainFacts)) {
+pub(super) fn make_drainable(on: &WaitingOn) -> AdviceList {
+    if matches!(on, WaitingOn::HooksMissing { .. }) {
         Advice::wait("wait until its agent has fetched that release")
             .or(Advice::manual("remove the cause that its log names"))
     } else {
-        Advice::manual("upgrade its agent, or roll a release out to it").into()
+        Advice::manual("remove that cause on the service").into()
     }
 }
 
@@ -217,7 +214,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::MembersBehind { .. } => Advice::manual("repair these members, or bring them back").or(stop(rollout)),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
             let skip_drain = Action::SkipDrain { rollout: id, node: node.clone() };
-            make_drainable(state, on).or(skip(node)).or(Advice::run(skip_drain))
+            make_drainable(on).or(skip(node)).or(Advice::run(skip_drain))
         }
         WaitingOn::MemberKept { .. } => wait("wait until the rollout skips it"),
         WaitingOn::NodeOut { node } if state.node_named(node).is_some_and(Node::is_returning) => {

@@ -31,9 +31,8 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
         _ if node.session().is_none() => away_advice(state, node, None),
         _ if open.awaits_reboot => Advice::wait("wait for the reboot").into(),
         Some(group) => {
-            let under_lock = if node.runs_sequences { " with `rollcall-node lock`" } else { "" };
-            let takes_over = node.runs_sequences && group.active_rollout.is_none() && !node.is_down(&group.name);
-            repair(group, node, under_lock)
+            let takes_over = group.active_rollout.is_none() && !node.is_down(&group.name);
+            repair(group, node, " with `rollcall-node lock`")
                 .or(Advice::wait("wait for healthy services"))
                 .or(takes_over.then(|| Advice::new("roll out a good release with", any_release(group))))
                 .or(start_advice(state, group, node))
@@ -71,7 +70,7 @@ fn grant_advice(state: &State, on: &WaitingOn) -> AdviceList {
         WaitingOn::Alerts(wait) => alert_advice(wait, None),
         WaitingOn::NodeHeld { node, .. } => release(node).into(),
         WaitingOn::NodeOut { node } => out_advice(state, node),
-        WaitingOn::CannotDrain { .. } | WaitingOn::HooksMissing { .. } => make_drainable(state, on)
+        WaitingOn::CannotDrain { .. } | WaitingOn::HooksMissing { .. } => make_drainable(on)
             .or(Advice::manual("ask for the lock again with `--skip-drain`").giving_up(Guarantee::Drain)),
         _ => wait_for_turn(),
     }

@@ -1,6 +1,6 @@
 //! What an operator can do about one member that is away, unhealthy or down.
 
-use rollcall_ident::{Feature, NodeName, PeerId};
+use rollcall_ident::{NodeName, PeerId};
 
 use super::drain::return_advice;
 use super::logs::log_advice;
@@ -25,9 +25,7 @@ fn removal(state: &State, node: &Node) -> Advice {
 fn offer_out(state: &State, node: &Node) -> Option<Advice> {
     // An update has ended the effect of an earlier `node out`.
     let counts_again = || state.groups_of(node).any(|(group, _)| group.updated_while_out.contains_key(&node.id));
-    let helps = state.has(Feature::NodesOut)
-        && (node.out.is_none() || counts_again())
-        && !state.disruptions.contains_key(&node.id);
+    let helps = (node.out.is_none() || counts_again()) && !state.disruptions.contains_key(&node.id);
     if !helps || node.services.is_empty() {
         return None;
     }
@@ -53,7 +51,10 @@ pub(crate) fn away_advice(state: &State, node: &Node, rollout: Option<&Rollout>)
     let open = state.disruptions.get(&node.id).filter(|_| !node.is_departed());
     let may_reboot = open.is_some_and(|open| open.scope == Scope::Machine && open.stage == Stage::Act);
     let skip = rollout.map(|it| Advice::run(Action::Skip { rollout: it.id, node: name.clone() }).when(IF_LOST));
-    AdviceList::from(may_reboot.then(|| Advice::wait("wait for its reboot")))
+    let upgrade =
+        || Advice::manual(format!("upgrade rollcall-node on {name} by hand, because the peers refuse its version"));
+    AdviceList::from(node.has_refused_agent().then(upgrade))
+        .or(may_reboot.then(|| Advice::wait("wait for its reboot")))
         .or(Advice::new(format!("start the agent of {name}"), Action::StartAgent { node: name.clone() }))
         .or(offer_out(state, node))
         .or(skip)

@@ -41,7 +41,7 @@ use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
 pub(crate) use remains::{remains_in_words, shown_status, suspects_advice};
 pub(crate) use revert::revert_advice;
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, StableSort as _};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
 
@@ -108,7 +108,7 @@ pub(crate) fn undo_of_last_rollout(state: &State, group: &Group) -> Option<Advic
 
 /// Offers `rollback`, if that takes this rollout back and the group's earlier target may start.
 fn undo_advice(state: &State, group: &Group, rollout: &Rollout) -> Option<Advice> {
-    let is_taken_back = !state.has(Feature::WayBack) || state.is_taken_back_by_rollback(rollout);
+    let is_taken_back = state.is_taken_back_by_rollback(rollout);
     let target = state.undo_target(&group.name).filter(|_| is_taken_back)?;
     Some(kept::marking_downgrade(state, group, target, Advice::run(Action::Undo { group: group.name.clone() })))
 }

@@ -1,6 +1,6 @@
 //! Explains a task and its steps, and says what gets them moving.
 
-use rollcall_ident::{Feature, NodeId, NodeName, StableSort as _};
+use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use super::advice::{
     AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
@@ -121,7 +121,7 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         WaitingOn::Rechecks { .. } => recheck_wait(),
         WaitingOn::UnitChecks { .. } => wait("wait for the check; a machine that does not answer pauses the patch"),
         WaitingOn::CannotDrain { node, .. } | WaitingOn::HooksMissing { node, .. } => {
-            make_drainable(state, on).or(skip(node)).or(skip_drain(node))
+            make_drainable(on).or(skip(node)).or(skip_drain(node))
         }
         WaitingOn::RightsMissing { node, .. } | WaitingOn::AdminMissing { node } => {
             skip(node).or(Advice::run(Action::Stop { rollout }).remark(", and let an admin start it again"))
@@ -183,17 +183,13 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
 
 /// The command that takes the patch back on its first broken machine.
 fn rollback_advice(state: &State, task: &Task) -> Option<Advice> {
-    let can_go_back = |node: &&Node| node.session().is_some() && node.knows(Feature::PatchRollbacks);
+    let can_go_back = |node: &&Node| node.session().is_some();
     let broken = task.machines_to_repair().filter(|node| task.has_broken(*node) && task.target.rollback().is_none());
     let has_any_left = |node: &NodeId| {
         let (step, withdrawn) = (&task.steps[node], &task.steps[node].machine().withdrawn);
         withdrawn.is_empty() || task.versions_received_by(step).iter().any(|version| !withdrawn.contains(version))
     };
-    let node = broken
-        .filter(has_any_left)
-        .filter_map(|id| state.nodes.get(&id))
-        .find(can_go_back)
-        .filter(|_| state.has(Feature::PatchRollbacks))?;
+    let node = broken.filter(has_any_left).filter_map(|id| state.nodes.get(&id)).find(can_go_back)?;
     let line = format!("rollcall rollback {} --nodes {}", task.id, node.name);
     Some(Advice::run_line(line).when("to take the updates back,"))
 }

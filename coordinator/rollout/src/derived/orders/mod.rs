@@ -7,9 +7,7 @@ mod task;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use rollcall_ident::{
-    Digest, Feature, Fence, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId,
-};
+use rollcall_ident::{Digest, Fence, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
@@ -19,7 +17,6 @@ use crate::rules::gates::gate::admit_swap;
 use crate::rules::gates::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::schedule::exclusive::blocks_updaters;
 use crate::rules::work::candidate::Candidate;
-use crate::rules::work::turn_rules::{TurnRule, WorkKind};
 pub use changes::{orders_changed, sessions_opened};
 pub use task::{KeepGoingOrder, TaskOrder, TaskTurn};
 
@@ -32,10 +29,10 @@ pub struct Orders {
     pub groups: Box<[GroupOrders]>,
     /// The highest fence that the node has reported. An agent that has a lower one has lost data.
     pub highest_fence: Fence,
-    /// Present from feature level 5 on.
-    pub machine: Option<MachineOrders>,
-    /// Present with [`Feature::Assignments`].
-    pub assignments: Option<Box<[AssignedService]>>,
+    /// The lock and the stages of its turn.
+    pub machine: MachineOrders,
+    /// The services that groups assign to it.
+    pub assignments: Box<[AssignedService]>,
     /// The cluster's feature level.
     pub feature_level: u32,
     /// The node's open steps in tasks, oldest first.
@@ -49,8 +46,8 @@ pub struct Orders {
 pub struct MachineOrders {
     /// The lock that the node holds or waits for. Boxed, because peers keep the orders of every session.
     pub lock: Option<Box<LockOrder>>,
-    /// Present with [`Feature::Disruptions`].
-    pub sequence: Option<SequenceOrder>,
+    /// The stage of each service.
+    pub sequence: SequenceOrder,
 }
 
 /// What it should be doing for one group.
@@ -89,12 +86,12 @@ pub struct PrefetchOrder {
     pub digest: Option<Digest>,
     /// The release's group configuration as TOML, if it has one that is still kept.
     pub config: Option<String>,
-    /// With [`Feature::Facts`]: the rollout, and the longest time between two reports on a download's progress.
+    /// For the target of a rollout: that rollout, and the longest time between two reports on a download's progress.
     pub report_to: Option<(RolloutId, Millis)>,
     /// The rollout is not approved yet, so no hook of the release may run.
     pub awaits_approval: bool,
-    /// With [`Feature::HookSwaps`]: whether the agent may take the release now, if that changes only the hooks.
-    pub may_swap: Option<bool>,
+    /// Whether the agent may take the release now, if that changes only the hooks.
+    pub may_swap: bool,
 }
 
 /// The step that it holds the token for.
@@ -139,7 +136,7 @@ pub struct StepOrder {
 /// Whether a step may reboot its machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RebootLeave {
-    /// No permission is needed: the cluster is below feature level 2, or was when the reboot began.
+    /// No permission is needed: the cluster was below feature level 2 when the reboot began.
     NotNeeded,
     /// It has to ask first.
     ToBeAsked,
@@ -169,15 +166,13 @@ pub enum Go {
 pub fn orders_for(state: &State, node: NodeId) -> Option<Orders> {
     let node = state.nodes.get(&node)?;
     let groups = node.services.keys().map(|group| group_orders(state, node.id, group)).collect();
-    let sequence = state.has(Feature::Disruptions).then(|| SequenceOrder::of(state, node));
     let machine =
-        state.has(Feature::Locks).then(|| MachineOrders { lock: lock::order_for(state, node).map(Box::new), sequence });
-    let assignments = state.has(Feature::Assignments).then(|| state.assigned_services(node));
+        MachineOrders { lock: lock::order_for(state, node).map(Box::new), sequence: SequenceOrder::of(state, node) };
     Some(Orders {
         revision: state.revision,
         groups,
         machine,
-        assignments,
+        assignments: state.assigned_services(node),
         highest_fence: node.highest_fence,
         feature_level: state.feature_level,
         tasks: task::task_orders(state, node),
@@ -196,37 +191,30 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         .and_then(|rollout| Some(step_order(state, rollout, rollout.steps.get(&node)?, policy.max_reboots)));
     let prefetch = state.active_update(name).and_then(|rollout| {
         let step = rollout.steps.get(&node).filter(|step| !step.phase.is_settled())?;
+        // INVARIANT I-36: no hook runs with an unapproved release or configuration.
         let awaits_approval = rollout.awaits_own_approval();
-        // INVARIANT I-36: no hook runs with an unapproved release or configuration. An older agent would run `preflight`.
-        if awaits_approval && !state.nodes[&node].runs_sequences {
-            return None;
-        }
         let release = rollout.target_of(step).clone();
         let (digest, config) = (digest_of(state, rollout, step), config_of(state, name, &release));
-        let report_to =
-            state.has(Feature::Facts).then(|| (rollout.id, Millis((policy.progress_deadline.0 / 4).max(1))));
-        let is_admitted = || {
-            let node = &state.nodes[&node];
-            let service = &node.services[name];
-            group.is_some_and(|group| admit_swap(&Candidate { state, group, rollout, step, node, service }).is_ok())
-        };
-        let may_swap = state.has(Feature::HookSwaps).then(is_admitted);
+        let report_to = Some((rollout.id, Millis((policy.progress_deadline.0 / 4).max(1))));
+        let node = &state.nodes[&node];
+        let service = &node.services[name];
+        let may_swap =
+            group.is_some_and(|group| admit_swap(&Candidate { state, group, rollout, step, node, service }).is_ok());
         Some(PrefetchOrder { release, digest, config, report_to, awaits_approval, may_swap })
     });
     let (member, service) = (&state.nodes[&node], &state.nodes[&node].services[name]);
-    let hooks_from =
-        group.filter(|_| member.knows(Feature::DrainFacts) && lacks_hooks(member, service)).and_then(|group| {
-            let release = release_with_hooks(state, group)?.clone();
-            let (digest, config) = (state.digest_to_return(group, &release), config_of(state, name, &release));
-            Some(Box::new(PrefetchOrder {
-                release,
-                digest,
-                config,
-                report_to: None,
-                awaits_approval: false,
-                may_swap: None,
-            }))
-        });
+    let hooks_from = group.filter(|_| lacks_hooks(member, service)).and_then(|group| {
+        let release = release_with_hooks(state, group)?.clone();
+        let (digest, config) = (state.digest_to_return(group, &release), config_of(state, name, &release));
+        Some(Box::new(PrefetchOrder {
+            release,
+            digest,
+            config,
+            report_to: None,
+            awaits_approval: false,
+            may_swap: false,
+        }))
+    });
     let resoak_request = state.resoaks_of_member(node, name).into_iter().map(|(_, resoak)| resoak.request).max();
     GroupOrders {
         recheck_request: service.recheck_request(),
@@ -299,9 +287,7 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         reboot: match step.reboot {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,
             Some(RebootAnswer::Refused) => RebootLeave::Refused,
-            None if !state.follows(WorkKind::Step, TurnRule::AsksBeforeReboot) || step.phase == Phase::Rebooting => {
-                RebootLeave::NotNeeded
-            }
+            None if step.phase == Phase::Rebooting => RebootLeave::NotNeeded,
             None => RebootLeave::ToBeAsked,
         },
     }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, Fence, Revision, RolloutId};
+use rollcall_ident::{Fence, Revision, RolloutId};
 
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
-use crate::model::task::{Job, MachineRepair, Task};
+use crate::model::task::{Job, MachineRepair};
 use crate::rules::gates::task_step::TaskStep;
 use crate::rules::work::suspects::{BarredVersions, barred_versions, versions_to_confirm};
 use crate::rules::work::turn_rules::TurnRule;
@@ -46,8 +46,6 @@ pub struct TaskOrder {
 pub struct KeepGoingOrder {
     /// The suspect versions.
     pub barred: BarredVersions,
-    /// The agent can only leave out whole packages.
-    pub has_older_agent: bool,
     /// A package that the patch does not list takes its newest version.
     pub takes_unlisted: bool,
     /// The agent puts off what would not come back.
@@ -70,13 +68,7 @@ pub struct TaskTurn {
 }
 
 pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
-    // An older agent would not understand the job.
-    let is_known = |task: &&Task| {
-        (task.kind.takes_turns() || node.runs_commands_now())
-            && (task.target.rollback().is_none() || node.knows(Feature::PatchRollbacks))
-    };
-    let known = state.open_tasks().filter(is_known);
-    let steps = known.filter_map(|task| TaskStep::new(state, task, node.id));
+    let steps = state.open_tasks().filter_map(|task| TaskStep::new(state, task, node.id));
     let is_open = |it: &TaskStep<'_>| {
         it.step.phase.holds_token()
             || (it.task.is_active() && !it.step.phase.is_settled())
@@ -89,10 +81,9 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
         retries: it.step.machine().retries,
         wants_plan: it.wants_plan() && node.out.is_none(),
         leaves_out_phased: it.task.machines.like.is_none(),
-        checks_units: state.follows(it.task.kind.into(), TurnRule::ChecksUnits) && node.knows(Feature::UnitChecks),
+        checks_units: state.follows(it.task.kind.into(), TurnRule::ChecksUnits),
         keep_going: it.task.machines.terms.keeps_going.then(|| KeepGoingOrder {
             barred: barred_versions(state, it.task, node),
-            has_older_agent: !node.knows(Feature::KeepGoing),
             puts_off_risks: it.task.machines.terms.puts_off_risks,
             // An approver has seen only the listed versions.
             takes_unlisted: it.step.machine().was_unplanned

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{Feature, GroupName, NodeName, ReleaseIdent, RolloutId, StableSort as _, natural_key};
+use rollcall_ident::{GroupName, NodeName, ReleaseIdent, RolloutId, StableSort as _, natural_key};
 
 use super::simulation::propose;
-use crate::model::answer::{MaintenanceRejection, NameList, Rejection};
+use crate::model::answer::{NameList, Rejection};
 use crate::model::log::Command;
 use crate::model::state::{Group, Rollout, State, Step, Way};
 use crate::model::task::{JobKind, Task};
@@ -45,9 +45,6 @@ pub struct Move {
 /// The rejection that the rollback would get.
 pub fn preview_rollback(real: &State, name: &GroupName, to: Option<RolloutId>) -> Result<RollbackPreview, Rejection> {
     let (mut state, group) = (real.clone(), name.clone());
-    if to.is_none() && !real.has(Feature::WayBack) {
-        return Err(MaintenanceRejection::LevelTooLow.into());
-    }
     let way = to.is_none().then(|| WayBack::of(real, name)).transpose()?;
     let command =
         if to.is_some() { Command::UndoRollout { group, to } } else { Command::TakeBack { group, update: None } };

@@ -1,6 +1,6 @@
 //! What agents are told about a disruption.
 
-use rollcall_ident::{ClusterTime, Feature, Fence, GroupName, Millis, NodeId, Revision};
+use rollcall_ident::{ClusterTime, Fence, GroupName, Millis, NodeId, Revision};
 
 use crate::model::disruption::{Disruption, Soak, Stage};
 use crate::model::state::{Node, State};
@@ -37,7 +37,7 @@ pub struct ServiceOrder {
 impl SequenceOrder {
     pub(crate) fn of(state: &State, node: &Node) -> Self {
         let order = state.disruptions.get(&node.id).map_or_else(|| Self::at_rest(node), |open| open.order(state, node));
-        Self { restored_at: state.restored_at().filter(|_| state.has(Feature::DrainFacts)), ..order }
+        Self { restored_at: state.restored_at(), ..order }
     }
 
     /// The orders of a node without a disruption. Only one that `node drain` has taken out has any.

@@ -183,15 +183,16 @@ impl Node {
         }
     }
 
-    /// Whether its agent has version 0.1 or 0.2.
+    /// Whether its last session had an agent that today's peers refuse. The answer changes with each release, so no rule
+    /// may ask.
     #[must_use]
-    pub fn has_old_agent(&self) -> bool {
-        is_old_agent(&self.agent_version)
+    pub fn has_refused_agent(&self) -> bool {
+        rollcall_ident::is_before_previous_release(&self.agent_version)
     }
 
     /// Whether its agent ends a hook on an order to skip it, and checks its services before commit point B.
     pub(crate) fn checks_past_hooks(&self) -> bool {
-        !self.has_old_agent() && !self.agent_version.starts_with("0.3.")
+        !is_old_agent(&self.agent_version) && !self.agent_version.starts_with("0.3.")
     }
 
     /// Whether its agent knows `run --now`.
@@ -203,12 +204,6 @@ impl Node {
     #[must_use]
     pub fn knows(&self, feature: Feature) -> bool {
         feature.is_in(self.agent_level)
-    }
-
-    /// Whether its agent answers queries for logs. That came in the same version as those checks.
-    #[must_use]
-    pub fn serves_logs(&self) -> bool {
-        self.checks_past_hooks()
     }
 
     /// Whether `node drain` has taken it out, so that its services stay drained.

@@ -4,9 +4,12 @@
 //! by one ([`next_level`]) once every peer knows the next. Versions can therefore be mixed during an upgrade. An older
 //! peer that starts after the raise stops at the first entry or snapshot that it doesn't know, and never skips one.
 //!
+//! Below [`SERVING_LEVEL`], a peer proposes only what the next raise needs ([`level_to_propose`]). The rules of earlier
+//! levels therefore serve only the replay of old logs.
+//!
 //! [`rollcall_ident::Feature`] lists what each level brings.
 
-use rollcall_ident::{FEATURE_LEVEL, Feature};
+use rollcall_ident::{FEATURE_LEVEL, Feature, SERVING_LEVEL};
 
 use crate::model::log::{Command, LogEntry, Report};
 use crate::model::schedule::ScheduleVerb;
@@ -55,6 +58,29 @@ impl LogEntry {
             Command::RaiseFeatureLevel { level } => check_level(level),
             _ => Ok(()),
         }
+    }
+}
+
+impl State {
+    /// Whether the cluster's level is high enough for this build to serve it.
+    #[must_use]
+    pub fn is_at_serving_level(&self) -> bool {
+        self.feature_level >= SERVING_LEVEL
+    }
+}
+
+/// The lowest level at which a peer may propose this command.
+#[must_use]
+pub fn level_to_propose(command: &Command) -> u32 {
+    match command.without_proof() {
+        // A raise needs the word of every peer, so a peer that has moved or is dead must not block it for good.
+        Command::InitCluster { .. }
+        | Command::AddPeer { .. }
+        | Command::MovePeer { .. }
+        | Command::RemovePeer { .. }
+        | Command::DescribePeer { .. }
+        | Command::RaiseFeatureLevel { .. } => 0,
+        _ => SERVING_LEVEL,
     }
 }
 

@@ -81,7 +81,7 @@ impl Witness {
     /// After a command or a reboot, each service stays healthy for its own `min_healthy_time` before it may undrain.
     fn soak_violation(&mut self, before: &World, after: &World, name: &String) -> Option<String> {
         let (was, machine) = (&before.machines[name], &after.machines[name]);
-        let orders = orders_for(&after.state, machine.id)?.machine?.sequence?.services;
+        let orders = orders_for(&after.state, machine.id)?.machine.sequence.services;
         for (group, service) in &machine.services {
             let key = (name.clone(), group.clone());
             if is_at_work(machine) && was.services[group].instance.is_some() && !self.crashed.contains(name) {

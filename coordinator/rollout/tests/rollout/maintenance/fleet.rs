@@ -337,7 +337,7 @@ impl Fleet {
     }
 
     fn order(&self, name: &str) -> Option<Box<LockOrder>> {
-        orders_for(&self.world.state, self.world.id(name))?.machine?.lock
+        orders_for(&self.world.state, self.world.id(name))?.machine.lock
     }
 
     fn report_claim(&mut self, name: &str) -> Result<(), Rejection> {

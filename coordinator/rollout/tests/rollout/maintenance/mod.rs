@@ -401,14 +401,13 @@ fn request() -> Report {
 }
 
 #[test]
-fn nothing_new_is_accepted_or_ordered_below_level_5() {
+fn nothing_new_is_accepted_below_level_5() {
     let mut world = World::at_level(4);
     world.connect("a");
     assert_eq!(script::run(&mut world, "rollout restart").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(world.report("a", request()).unwrap_err().name(), "level_too_low");
     assert_eq!(script::run(&mut world, "node-out a").outcome.unwrap_err().name(), "level_too_low");
     assert_eq!(script::run(&mut world, "receiver ops").outcome.unwrap_err().name(), "level_too_low");
-    assert_eq!(orders_for(&world.state, world.id("a")).unwrap().machine, None);
     let before = world.state.clone();
     world.raise_level();
     assert!(orders_changed(&before, &world.state).contains(&world.id("a")));

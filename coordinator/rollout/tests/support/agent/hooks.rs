@@ -57,7 +57,7 @@ fn orders(world: &World, name: &str) -> (Fence, Vec<ServiceOrder>) {
     let caller = world.machines[name].agent.as_ref().unwrap().caller;
     let held = orders.lock.filter(|lock| lock.phase.is_held());
     let skips = held.is_some_and(|lock| caller.is_none_or(|it| it.id != Some(lock.id) || it.skips_drain));
-    let sequence = orders.sequence.unwrap_or_default();
+    let sequence = orders.sequence;
     // An agent before 0.5 does not read the cluster's record of a drain.
     let is_older = world.machines[name].agent.as_ref().unwrap().version.is_some();
     let services = sequence.services.into_iter().map(|order| ServiceOrder {
@@ -123,7 +123,7 @@ pub(super) fn undrain_without_orders(world: &mut World, name: &str) -> bool {
 
 /// The grant of a drain from before a restore that the orders don't know, or zero.
 pub(super) fn unrecorded_drain(world: &World, name: &str) -> Fence {
-    let sequence = machine_orders(world, name).and_then(|orders| orders.sequence).unwrap_or_default();
+    let sequence = machine_orders(world, name).map(|orders| orders.sequence).unwrap_or_default();
     let Some(restored_at) = sequence.restored_at else { return Fence(0) };
     let recorded = sequence.services.iter().map(|order| order.drained_under).max().unwrap_or_default();
     let drains = world.machines[name].services.values().filter(|it| it.is_drained).filter_map(|it| it.passed);

@@ -7,7 +7,7 @@ mod step;
 mod turn;
 
 use rollcall_ident::{Feature, Fence, GroupName, SessionEpoch};
-use rollcall_rollout::{GroupOrders, Health, MachineOrders, Rejection, Report, SequenceReport, orders_for};
+use rollcall_rollout::{GroupOrders, Health, MachineOrders, Rejection, Report, SequenceReport};
 
 pub use self::hooks::Setback;
 pub use self::rechecks::answer_rechecks;
@@ -142,7 +142,7 @@ fn current_report(world: &World, name: &str) -> SequenceReport {
 }
 
 fn machine_orders(world: &World, name: &str) -> Option<MachineOrders> {
-    orders_for(&world.state, world.machines[name].id)?.machine
+    Some(world.all_orders(name)?.machine)
 }
 
 fn groups_of(world: &World, name: &str) -> Vec<GroupName> {
@@ -189,10 +189,10 @@ fn true_health(world: &World, name: &str, of: &GroupName, service: &Service) -> 
 
 /// Answers the open requests for a health check.
 fn answer_requests(world: &mut World, name: &str) -> bool {
-    let Some(orders) = orders_for(&world.state, world.machines[name].id) else { return false };
+    let Some(orders) = world.all_orders(name) else { return false };
     let request = |orders: &GroupOrders| orders.check_request.or(orders.step.as_ref().and_then(|step| step.confirm));
     let own = orders.groups.into_iter().filter_map(|orders| request(&orders).map(|asked| (orders.group, asked)));
-    let passive = orders.machine.and_then(|machine| machine.sequence).unwrap_or_default().services;
+    let passive = orders.machine.sequence.services;
     let mut has_answered = false;
     for (group, asked) in own.chain(passive.into_iter().filter_map(|order| Some((order.group, order.confirm?)))) {
         has_answered |= world.within(&group, |world| {

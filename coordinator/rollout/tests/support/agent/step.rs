@@ -1,14 +1,14 @@
 //! The node's own step. It runs each hook after the passive services, and may reboot the machine.
 
 use rollcall_ident::{BootId, GroupName};
-use rollcall_rollout::{Go, Phase, RebootLeave, RolloutKind, Stage, StepEvent, StepOrder, orders_for};
+use rollcall_rollout::{Go, Phase, RebootLeave, RolloutKind, Stage, StepEvent, StepOrder};
 
 use super::super::shared_machines::REBOOTS;
 use super::super::{World, release};
 use super::{Setback, groups_of, hooks, of, report_change};
 
 fn order(world: &World, name: &str) -> Option<(GroupName, StepOrder)> {
-    let groups = orders_for(&world.state, world.machines[name].id)?.groups;
+    let groups = world.all_orders(name)?.groups;
     groups.into_iter().find_map(|orders| Some((orders.group, orders.step?)))
 }
 
@@ -17,7 +17,7 @@ fn awaits_passive_hook(world: &World, name: &str) -> bool {
 }
 
 pub(super) fn stays_drained(world: &World, name: &str) -> bool {
-    let orders = orders_for(&world.state, world.machines[name].id);
+    let orders = world.all_orders(name);
     orders.is_some_and(|orders| orders.groups.iter().any(|group| group.stays_drained))
 }
 
@@ -65,7 +65,7 @@ pub(super) fn act(world: &mut World, name: &str) -> bool {
 
 /// Takes a fetched release that changes only the hooks, and keeps the process.
 fn swap_hooks(world: &mut World, name: &str) -> bool {
-    let order = world.orders(name).and_then(|orders| orders.prefetch).filter(|order| order.may_swap == Some(true));
+    let order = world.orders(name).and_then(|orders| orders.prefetch).filter(|order| order.may_swap);
     let Some(order) = order else { return false };
     let service = world.service(name);
     let is_due = service.fetches.is_swap && service.release.as_ref() != Some(&order.release);

@@ -18,9 +18,11 @@ use tonic::service::Routes;
 use tower::{Layer, Service, ServiceExt as _};
 
 use super::revocation::Admitted;
-use super::table::{Audience, grpc_rule};
+use super::table::{Audience, grpc_rule, works_at_any_level};
 use super::{CallerKind, Guard, Permission};
+use crate::consensus::serving::expect_serving_level;
 use crate::consensus::tls::ConnectionInfo;
+use crate::messages::convert;
 
 /// BOUND: the body of a call that needs no key. An enrolment takes a few hundred bytes.
 pub const MAX_UNAUTHENTICATED_BYTES: usize = 4 << 10;
@@ -78,6 +80,7 @@ async fn serve(guard: &Guard, routes: Routes, mut request: Request<Body>) -> Res
         Audience::Anyone if guard.mode() != SecurityMode::Open => {
             connection.mark_active();
             let slot = (!connection.is_authenticated()).then(|| guard.0.slots.take(connection.id())).transpose()?;
+            check_level(guard, path).await?;
             let request = request.map(|body| Body::new(Limited::new(body, MAX_UNAUTHENTICATED_BYTES)));
             let Ok(response) = routes.oneshot(request).await;
             let holding_slot = move |frame| {
@@ -88,6 +91,7 @@ async fn serve(guard: &Guard, routes: Routes, mut request: Request<Body>) -> Res
         }
         _ => {
             let caller = guard.admit(CallerKind::User, rule, connection, request.headers()).await?;
+            check_level(guard, path).await?;
             let (proof, checked_at) = (caller.credential.proof, Some(guard.wall_time()));
             request.extensions_mut().insert(Permission { proof, rule: Some(rule), checked_at });
             let Ok(mut response) = routes.oneshot(request).await;
@@ -106,6 +110,12 @@ async fn serve(guard: &Guard, routes: Routes, mut request: Request<Body>) -> Res
             Ok(response.map(|body| Body::new(RevocableBody { body, caller, ended: None })))
         }
     }
+}
+
+/// INVARIANT: below the serving level, a peer serves nobody. No service therefore asks for a feature up to that level.
+async fn check_level(guard: &Guard, path: &str) -> Result<(), Status> {
+    let Some(consensus) = guard.0.peer.consensus().filter(|_| !works_at_any_level(path)) else { return Ok(()) };
+    expect_serving_level(&consensus).await.map_err(|too_low| convert::retry_later("level_too_low", too_low.to_string()))
 }
 
 /// A response that ends with the reason when its caller loses access. What is ready is still sent, so an admin who

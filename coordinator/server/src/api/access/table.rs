@@ -78,7 +78,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Channel", "List" | "ListQuarantine") => (Viewer, UntilFinished),
         ("Channel", "Create" | "Delete" | "Promote" | "Demote") => (Operator, UntilFinished),
         ("Channel", "AddQuarantine" | "RemoveQuarantine" | "FreeSuspects") => (Operator, UntilFinished),
-        // Agents read the feature level from the status.
+        // Agents of 0.7 read the feature level from the status.
         ("Cluster", "Status") => (AnyKey, UntilFinished),
         ("Cluster", "Doctor") => (Viewer, UntilFinished),
         ("Cluster", "TransferLeader" | "SaveSnapshot") => (Admin, UntilFinished),
@@ -122,6 +122,14 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Window", "Add" | "Remove" | "CreateFreeze" | "LiftFreeze") => (Operator, UntilFinished),
         _ => return None,
     })
+}
+
+/// Whether a peer answers this method below the serving level. These calls show and remove what holds the level back, or
+/// finish the creation of a cluster.
+pub fn works_at_any_level(path: &str) -> bool {
+    let Some(method) = path.strip_prefix("/rollcall.v1.") else { return true };
+    ["ClusterService/Status", "ClusterService/RemovePeer", "ClusterService/Init", "AuthorityService/Init"]
+        .contains(&method)
 }
 
 /// The rule for a path of the HTTP port.

@@ -4,7 +4,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 
 use super::Page;
-use crate::consensus::serving::serves;
+use crate::consensus::serving::Condition;
 
 /// Succeeds whenever the process answers.
 pub async fn healthz() -> &'static str {
@@ -17,8 +17,9 @@ pub async fn readyz(State(page): State<Page>) -> (StatusCode, String) {
     let Some(consensus) = page.peer.consensus() else {
         return not_ready("this peer belongs to no cluster yet");
     };
-    if !serves(&consensus).await {
-        return not_ready("no leader answers with a majority behind it, or this peer is behind");
+    match Condition::confirmed(&consensus).await {
+        Condition::Serving => (StatusCode::OK, "ok\n".to_owned()),
+        Condition::NoLeader => not_ready("no leader answers with a majority behind it, or this peer is behind"),
+        Condition::Upgrading(too_low) => not_ready(&too_low.to_string()),
     }
-    (StatusCode::OK, "ok\n".to_owned())
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use rollcall_ident::{Feature, KeyId, Millis, SecretHash, StableSort as _, UserName, WallTime};
+use rollcall_ident::{KeyId, Millis, SecretHash, StableSort as _, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::access_service_server::AccessService;
 use rollcall_proto::v1::view_service_server::ViewService;
@@ -11,9 +11,9 @@ use tonic::{Request, Response, Status};
 
 use super::{Services, certificates, security_status};
 use crate::api::access::refuse;
-use crate::api::calls::{Caller, Written, find_node_id, level_too_low};
+use crate::api::calls::{Caller, Written, find_node_id};
 use crate::consensus::raft::View;
-use crate::messages::convert::access::{parse_hash, parse_id_token, parse_patterns};
+use crate::messages::convert::access::{parse_grant, parse_hash, parse_id_token, parse_patterns};
 use crate::messages::convert::{self, FieldError};
 
 /// How long an invitation is valid by default.
@@ -77,9 +77,8 @@ impl AccessService for Services {
         let ttl = if request.ttl_ms == 0 { DEFAULT_TTL } else { Millis(request.ttl_ms) };
         let invitee = invitee(&view.state, &request)?;
         let user = if let Invitee::User { name, .. } = &invitee { Some(name.clone()) } else { None };
-        user.iter().try_for_each(|user| expect_keys_to_lapse(&view.state, user))?;
         let uses = request.uses.max(1);
-        let command = if caller.proof() == Proof::Local && view.state.has(Feature::LapsingCredentials) {
+        let command = if caller.proof() == Proof::Local {
             AccessCommand::InviteAtPeer { peer: self.api.consensus()?.peer_id(), secret, invitee, uses, ttl }
         } else {
             AccessCommand::Invite { secret, invitee, uses, ttl }
@@ -115,7 +114,7 @@ impl AccessService for Services {
         let (caller, view, v1::CreateKeyRequest { name, secret_hash, grant, ttl_ms, options }) =
             self.begin(request).await?;
         let id = KeyId(parse_hash("secret_hash", &secret_hash)?);
-        let (name, grant) = (convert::required("name", &name)?, parse_grant(&view.state, grant)?);
+        let (name, grant) = (convert::required("name", &name)?, parse_grant(grant)?);
         let command = AccessCommand::CreateKey { key: id, name, grant, ttl: (ttl_ms > 0).then_some(Millis(ttl_ms)) };
         let written = self.api.write(&caller, options, command.into()).await?;
         let access = written.view.state.access();
@@ -148,10 +147,7 @@ impl AccessService for Services {
 
     async fn set_roles(&self, request: Request<v1::SetRolesRequest>) -> Changed {
         let (caller, view, v1::SetRolesRequest { name, grant, options }) = self.begin(request).await?;
-        let command = AccessCommand::SetRoles {
-            user: convert::required("name", &name)?,
-            grant: parse_grant(&view.state, grant)?,
-        };
+        let command = AccessCommand::SetRoles { user: convert::required("name", &name)?, grant: parse_grant(grant)? };
         self.change_access(&caller, options, command).await
     }
 
@@ -166,13 +162,9 @@ impl AccessService for Services {
     async fn confirm_user(&self, request: Request<v1::UserRequest>) -> Changed {
         let (caller, view, v1::UserRequest { name, options, keep_keys }) = self.begin(request).await?;
         let user: UserName = convert::required("name", &name)?;
-        expect_keys_to_lapse(&view.state, &user)?;
         let keys: Result<_, _> = keep_keys.iter().map(|id| view.state.access().find_key(id)).collect();
         let keys = keys.map_err(|rejection| convert::refused(&rejection))?;
-        let command = match view.state.has(Feature::LapsingCredentials) {
-            true => AccessCommand::ConfirmUserKeeping { user: user.clone(), keys },
-            false => AccessCommand::ConfirmUser(user.clone()),
-        };
+        let command = AccessCommand::ConfirmUserKeeping { user: user.clone(), keys };
         let written = self.api.write(&caller, options, command.into()).await?;
         let revoked_key_ids = revoked_keys(&view, &written, &user);
         Ok(Response::new(v1::AccessChanged { revision: written.revision.0, revoked_key_ids }))
@@ -267,20 +259,9 @@ impl Services {
     }
 }
 
-/// Parses a grant that every peer of the cluster can read.
-fn parse_grant(state: &State, grant: Option<v1::Grant>) -> Result<Grant, Status> {
-    let grant = convert::access::parse_grant(grant)?;
-    for (role, feature) in [(Role::Publisher, Feature::ReleaseStore), (Role::Patcher, Feature::Tasks)] {
-        if grant.roles.contains(&role) && !state.has(feature) {
-            return Err(level_too_low(&format!("the role {role}"), feature, state.feature_level()));
-        }
-    }
-    Ok(grant)
-}
-
 fn invitee(state: &State, request: &v1::InviteRequest) -> Result<Invitee, Status> {
     let v1::InviteRequest { kind, names, user, grant, replaces, .. } = request;
-    let grant = parse_grant(state, grant.clone())?;
+    let grant = parse_grant(grant.clone())?;
     let given = [
         ("names", !names.is_empty()),
         ("user", !user.is_empty()),
@@ -297,9 +278,6 @@ fn invitee(state: &State, request: &v1::InviteRequest) -> Result<Invitee, Status
             (Invitee::Replacement { node, groups: grant.groups }, &["replaces", "groups"])
         }
         "peer" if replaces.is_empty() => (Invitee::Peer, &[]),
-        "peer" if !state.has(Feature::SingleReplacement) => {
-            return Err(level_too_low("`replaces` for a peer", Feature::SingleReplacement, state.feature_level()));
-        }
         "peer" => (Invitee::PeerOfReplacement(find_node_id(state, replaces)?), &["replaces"]),
         "user" => {
             let grant = Some(grant).filter(|grant| *grant != Grant::default());
@@ -312,21 +290,6 @@ fn invitee(state: &State, request: &v1::InviteRequest) -> Result<Invitee, Status
         Some((field, _)) => Err(FieldError::new(field, format!("doesn't apply to {invitee}; leave it out")).into()),
         None => Ok(invitee),
     }
-}
-
-/// Below level 6, the end of a suspension would revive every key. A restored peer raises the level just after its start.
-fn expect_keys_to_lapse(state: &State, name: &UserName) -> Result<(), Status> {
-    let has_suspended_keys =
-        state.access().users.get(name).is_some_and(|user| user.is_suspended && !user.keys.is_empty());
-    if state.has(Feature::LapsingCredentials) || !has_suspended_keys {
-        return Ok(());
-    }
-    let message = format!(
-        "at feature level {}, all keys of {name} would work again; upgrade every peer, or first revoke them with \
-         `rollcall --local key revoke ID`",
-        state.feature_level()
-    );
-    Err(convert::retry_later("level_too_low", message))
 }
 
 /// The keys that a person had `before` a write, and that it has revoked.

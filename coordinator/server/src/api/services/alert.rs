@@ -1,6 +1,6 @@
 //! `AlertService`.
 
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Millis;
 use rollcall_proto::v1;
 use rollcall_proto::v1::alert_service_server::AlertService;
 use rollcall_rollout::{
@@ -31,14 +31,6 @@ impl AlertService for Services {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         let view = self.api.read(&caller, None).await?;
-        self.api.expect_feature(Feature::Alerts, "alertmanager")?;
-        // An older leader could not read these credentials.
-        if !request.headers.is_empty() {
-            self.api.expect_feature(Feature::AlertSources, "headers")?;
-        }
-        if !request.client_certificate.is_empty() {
-            self.api.expect_feature(Feature::AlertSources, "client_certificate")?;
-        }
         let connection = make_connection(&self.api.consensus()?, &view, &request).await?;
         self.change_alerts(&caller, request.options, AlertCommand::Connect(connection)).await
     }
@@ -62,7 +54,6 @@ impl AlertService for Services {
         };
         let command = match heartbeat.as_deref().map(str::trim) {
             Some(heartbeat) => {
-                self.api.expect_feature(Feature::AlertSources, "heartbeat")?;
                 Heartbeat::parse(heartbeat).map_err(|problem| FieldError::new("heartbeat", problem))?;
                 AlertCommand::ConfigureWithHeartbeat(patch, heartbeat.to_owned())
             }
@@ -124,7 +115,6 @@ impl Services {
         options: Option<v1::WriteOptions>,
         command: Command,
     ) -> Changed {
-        self.api.expect_feature(Feature::Alerts, "alertmanager")?;
         let written = self.api.write(caller, options, command).await?;
         Ok(Response::new(v1::AlertsChanged { revision: written.revision.0 }))
     }

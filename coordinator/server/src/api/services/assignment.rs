@@ -1,6 +1,6 @@
 //! `AssignmentService`.
 
-use rollcall_ident::{Feature, GroupName, Revision};
+use rollcall_ident::{GroupName, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::assignment_service_server::AssignmentService;
 use rollcall_rollout::{Command, Rejection, State, catch_up_from};
@@ -16,9 +16,8 @@ impl AssignmentService for Services {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let request = request.into_inner();
-        self.api.expect_feature(Feature::Assignments, "members")?;
         let group: GroupName = convert::required("group", &request.group)?;
-        let patch = Box::new(convert::assignment_patch(&request, self.api.feature_level()?)?);
+        let patch = Box::new(convert::assignment_patch(&request)?);
         let command = Command::Assign { group: group.clone(), patch };
         if request.dry_run {
             let view = self.api.read(&caller, None).await?;
@@ -40,7 +39,6 @@ impl AssignmentService for Services {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::ApproveAssignmentRequest { group, options } = request.into_inner();
-        self.api.expect_feature(Feature::Assignments, "members")?;
         let group: GroupName = convert::required("group", &group)?;
         let written = self.api.write(&caller, options, Command::ApproveAssignment { group: group.clone() }).await?;
         answer(&written.view.state, written.revision, &group, limit)
@@ -54,7 +52,6 @@ impl AssignmentService for Services {
     ) -> Result<Response<ResponseStream<v1::InspectResponse>>, Status> {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        self.api.expect_feature(Feature::Assignments, "query")?;
         let view = self.api.read(&caller, None).await?;
         inspection::start(&self.api, &self.sessions, &caller, &view.state, request).map(Response::new)
     }

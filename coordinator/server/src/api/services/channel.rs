@@ -121,7 +121,6 @@ impl ChannelService for Services {
         let v1::FreeSuspectsRequest { rollout_id, packages, options } = request.into_inner();
         let rollout = convert::required("rollout_id", &rollout_id)?;
         let packages = convert::parse_package_names(&packages)?;
-        self.api.expect_feature(rollcall_ident::Feature::KeepGoing, "rollout_id")?;
         let written = self.api.write(&caller, options, Command::FreeSuspects { rollout, packages }).await?;
         Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0 }))
     }

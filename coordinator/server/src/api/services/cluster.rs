@@ -1,6 +1,6 @@
 //! `ClusterService`: membership, status, diagnosis and snapshots.
 
-use rollcall_ident::{Feature, PeerId};
+use rollcall_ident::PeerId;
 use rollcall_proto::v1;
 use rollcall_proto::v1::cluster_service_server::ClusterService;
 use rollcall_rollout::{Command, ProfilePatch, Proof};
@@ -9,7 +9,7 @@ use tonic::{Code, Request, Response, Status};
 use super::{ResponseStream, Services, peer_removal, snapshot_stream};
 use crate::api::calls::{Api, Caller};
 use crate::consensus::raft::{Consensus, MemberStatus};
-use crate::consensus::serving::serves;
+use crate::consensus::serving::Condition;
 use crate::duties::doctor;
 use crate::host::task::spawn;
 use crate::messages::convert;
@@ -61,15 +61,16 @@ impl ClusterService for Services {
             }));
         };
         let leadership = *consensus.leadership().borrow();
-        let (members, has_leader) = if stale {
-            (consensus.members_here(), consensus.active_leader().is_some())
+        let (members, condition) = if stale {
+            (consensus.members_here(), Condition::local(&consensus))
         } else {
-            tokio::join!(consensus.members(), serves(&consensus))
+            tokio::join!(consensus.members(), Condition::confirmed(&consensus))
         };
+        let has_leader = condition != Condition::NoLeader;
         let view = consensus.state();
         let raft = consensus.status();
         Ok(Response::new(v1::ClusterStatusResponse {
-            condition: if has_leader { "serving" } else { "no_leader" }.to_owned(),
+            condition: condition.name().to_owned(),
             cluster_id: consensus.cluster_id().to_string(),
             revision: view.revision.0,
             now: Some(convert::moment(self.api.now(&consensus, &view))),
@@ -96,7 +97,6 @@ impl ClusterService for Services {
         let v1::SetProfileRequest { name, page_url, options } = request.into_inner();
         let name = name.as_deref().map(convert::profile::name).transpose()?;
         let page_url = page_url.as_deref().map(convert::profile::page_url).transpose()?;
-        self.api.expect_feature(Feature::ClusterProfile, "cluster set")?;
         let command = Command::SetProfile(Box::new(ProfilePatch { name, page_url }));
         let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::SetProfileResponse { revision: written.revision.0 }))
@@ -170,7 +170,7 @@ impl ClusterService for Services {
 
     async fn doctor(&self, request: Request<v1::DoctorRequest>) -> Result<Response<v1::DoctorResponse>, Status> {
         let stale = request.into_inner().options.is_some_and(|options| options.stale);
-        let examined = doctor::examine(&self.api.consensus()?, self.api.clock(), stale).await;
+        let examined = self.doctor.examine(&self.api.consensus()?, stale).await;
         let diagnosis = examined.map_err(|error| Status::internal(format!("looking at the state failed: {error}")))?;
         Ok(Response::new(doctor::diagnosis(diagnosis)))
     }

@@ -1,13 +1,14 @@
 //! `GroupService`.
 
-use rollcall_ident::{Feature, GroupName, Revision, RolloutId};
+use rollcall_ident::{GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
-use rollcall_rollout::{Command, Rejection, State, hidden_alerts_warning};
+use rollcall_rollout::{Command, KeyTooNew, Rejection, State, hidden_alerts_warning};
 use tonic::{Request, Response, Status};
 
 use super::Services;
-use crate::api::calls::{Api, Caller, level_too_low};
+use crate::api::calls::{Api, Caller};
+use crate::consensus::raft::LevelTooLow;
 use crate::messages::convert::{self, AnswerLimit};
 
 /// BOUND: default and maximum page size. A group with 1,000 members takes a few hundred kilobytes.
@@ -101,9 +102,6 @@ impl GroupService for Services {
         let caller = Caller::of(&request);
         let v1::DeleteGroupRequest { name, options, unassign } = request.into_inner();
         let group = convert::required("name", &name)?;
-        if unassign {
-            self.api.expect_feature(Feature::Schedules, "unassign")?;
-        }
         let command = if unassign { Command::DeleteAdoptedGroup { group } } else { Command::DeleteGroup { group } };
         let written = self.api.write(&caller, options, command).await?;
         Ok(Response::new(v1::DeleteGroupResponse { revision: written.revision.0 }))
@@ -114,10 +112,12 @@ impl Services {
     /// Builds the command that applies `spec`.
     fn command(&self, spec: Option<v1::GroupSpec>) -> Result<(GroupName, Command), Status> {
         let patch = convert::group_patch(spec)?;
-        patch.windows.iter().flatten().try_for_each(|window| self.api.expect_calendar(window))?;
-        let (name, level) = (patch.name.clone(), self.api.feature_level()?);
-        let command = Command::declare_group(patch, level).map_err(|new| level_too_low(new.key, new.feature, level))?;
-        Ok((name, command))
+        let name = patch.name.clone();
+        let level = self.api.consensus()?.state().state.feature_level();
+        let too_new = |new: KeyTooNew| {
+            convert::FieldError::new(new.key, LevelTooLow { level, needed: new.feature.level() }.to_string())
+        };
+        Ok((name, Command::declare_group(patch, level).map_err(too_new)?))
     }
 }
 

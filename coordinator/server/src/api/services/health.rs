@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use rollcall_rollout::State;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
 
 use crate::consensus::raft::Consensus;
-use crate::consensus::serving::serves;
+use crate::consensus::serving::Condition;
 
 /// Catches a peer that hears the leader but falls behind. A check costs one round of heartbeats and no log entry.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -22,14 +23,18 @@ pub async fn report_health(
     report(&reporter, &services, ServingStatus::NotServing).await;
     let Ok(running) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else { return };
     let Some(consensus) = running else { return };
+    if !consensus.applied().wait_until(State::is_at_serving_level).await {
+        return;
+    }
     let (mut leadership, mut lost_term) = (consensus.leadership(), consensus.lost_term());
     loop {
         leadership.mark_unchanged();
-        let status = if consensus.active_leader().is_some() && serves(&consensus).await {
-            ServingStatus::Serving
-        } else {
-            ServingStatus::NotServing
-        };
+        let status =
+            if consensus.active_leader().is_some() && Condition::confirmed(&consensus).await == Condition::Serving {
+                ServingStatus::Serving
+            } else {
+                ServingStatus::NotServing
+            };
         report(&reporter, &services, status).await;
         let goes_on = tokio::select! {
             changed = leadership.changed() => changed.is_ok(),

@@ -201,10 +201,7 @@ fn nodes_to_ask<'a>(
 }
 
 fn obstacle(state: &State, node: &Node, group: Option<&GroupName>) -> Option<&'static str> {
-    if group.is_some_and(|group| !state.may_join(node.id, group)) {
-        return Some("its invitation does not allow this group");
-    }
-    node.has_old_agent().then_some("its agent is too old; upgrade rollcall-node there")
+    group.filter(|group| !state.may_join(node.id, group)).map(|_| "its invitation does not allow this group")
 }
 
 fn with_problem(answer: v1::InspectResponse, problem: &str) -> v1::InspectResponse {

@@ -25,15 +25,10 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 /// The lines that a follower gets again after an interruption. They show why a service has just ended or started.
 const RESUMED_LINES: u32 = 10;
 
-/// Why a log ends early.
-enum Break {
-    /// Another session may work.
-    Lost(String),
-    /// Somebody must upgrade a program first.
-    TooOld(String),
-}
+/// Why a log ends early. Another session may work.
+struct Lost(String);
 
-type Chunks = BoxStream<'static, Result<Vec<v1::LogEntry>, Break>>;
+type Chunks = BoxStream<'static, Result<Vec<v1::LogEntry>, Lost>>;
 
 /// One member's part of a call.
 pub(super) struct MemberLog {
@@ -65,8 +60,8 @@ impl MemberLog {
                 };
                 drop(chunks);
                 match interruption {
-                    Break::Lost(why) if self.is_relayed => yield Err(convert::retry_later("not_connected", why)),
-                    Break::Lost(why) if self.selection.follow => {
+                    Lost(why) if self.is_relayed => yield Err(convert::retry_later("not_connected", why)),
+                    Lost(why) if self.selection.follow => {
                         yield Ok(self.remark(Kind::Note(format!("{why}; waiting for it"))));
                         if self.await_session_after(session).await {
                             self.selection.lines = Some(RESUMED_LINES);
@@ -74,7 +69,7 @@ impl MemberLog {
                             continue;
                         }
                     }
-                    Break::Lost(why) | Break::TooOld(why) => yield Ok(self.remark(Kind::Problem(why))),
+                    Lost(why) => yield Ok(self.remark(Kind::Problem(why))),
                 }
                 return;
             }
@@ -91,16 +86,11 @@ impl MemberLog {
     }
 
     fn open(&self, state: &State) -> (Option<Session>, Chunks) {
-        let broken = |interruption| futures::stream::iter([Err(interruption)]).boxed();
         let session = self.session_in(state);
-        let chunks = match (state.nodes().get(&self.node.0), session) {
-            (Some(node), _) if !node.serves_logs() => broken(Break::TooOld(format!(
-                "its agent has version {}, and logs need 0.4; upgrade rollcall-node there",
-                node.agent_version
-            ))),
-            (_, Some(session)) if session.host == self.consensus.peer_id() => self.read_locally(session),
-            (_, Some(session)) if !self.is_relayed => self.relay(state, session.host),
-            _ => broken(Break::Lost(NOT_CONNECTED.to_owned())),
+        let chunks = match session {
+            Some(session) if session.host == self.consensus.peer_id() => self.read_locally(session),
+            Some(session) if !self.is_relayed => self.relay(state, session.host),
+            _ => futures::stream::iter([Err(Lost(NOT_CONNECTED.to_owned()))]).boxed(),
         };
         (session, chunks)
     }
@@ -123,7 +113,7 @@ impl MemberLog {
         let mut reader = self.sessions.log_reader((self.node.0, session.epoch), self.selection.clone());
         Box::pin(async_stream::try_stream! {
             loop {
-                let entries = reader.next().await.ok_or_else(|| Break::Lost(NOT_CONNECTED.to_owned()))?;
+                let entries = reader.next().await.ok_or_else(|| Lost(NOT_CONNECTED.to_owned()))?;
                 if entries.is_empty() {
                     break;
                 }
@@ -137,25 +127,19 @@ impl MemberLog {
         let channel = state.peers().get(&host).and_then(|peer| security.channel(host, &peer.address).ok());
         let selection = Some(self.selection.clone());
         let request = v1::ReadLogsRequest { selection, node: self.node.0.to_string(), local_only: true };
-        let unreachable = move || Break::Lost(format!("its agent can't be reached through peer {host}"));
-        let interruption = move |status: tonic::Status| match status.code() {
-            Code::Unimplemented => Break::TooOld(format!(
-                "its agent is connected to peer {host}, which is too old for logs; upgrade that peer"
-            )),
-            _ => unreachable(),
-        };
+        let unreachable = move || Lost(format!("its agent can't be reached through peer {host}"));
         let mut applied = self.consensus.applied();
         let node = self.node.0;
         Box::pin(async_stream::try_stream! {
             let mut client = LogServiceClient::new(channel.ok_or_else(unreachable)?);
             let opened = timeout(PEER_TIMEOUT, client.read(request)).await.map_err(|_| unreachable())?;
-            let mut responses = opened.map_err(interruption)?.into_inner();
+            let mut responses = opened.map_err(|_| unreachable())?.into_inner();
             // A peer that has lost power ends no stream, but the cluster closes its sessions.
             let has_left = |state: &State| state.nodes().get(&node).and_then(|it| it.session()).is_none_or(|it| it.host != host);
             loop {
                 let next = tokio::select! {
                     biased;
-                    next = responses.message() => next.map_err(interruption),
+                    next = responses.message() => next.map_err(|_| unreachable()),
                     _ = applied.wait_until(has_left) => Err(unreachable()),
                 };
                 let Some(response) = next? else { break };

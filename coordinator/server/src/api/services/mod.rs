@@ -60,6 +60,7 @@ use tonic::Status;
 use crate::api::access::Guard;
 use crate::api::calls::Api;
 use crate::api::view::Sources;
+use crate::duties::doctor::Doctor;
 use crate::duties::sessions::Sessions;
 
 pub use health::report_health;
@@ -79,6 +80,7 @@ pub struct Services {
     sessions: Sessions,
     /// Counts refusals and logins, and knows who has recently called without a key.
     guard: Guard,
+    doctor: Doctor,
     /// What the views have computed.
     view_sources: Arc<Sources>,
     uploads: Semaphore,
@@ -88,13 +90,14 @@ pub struct Services {
 }
 
 impl Services {
-    pub fn new(api: Api, sessions: Sessions, guard: Guard) -> Self {
+    pub fn new(api: Api, sessions: Sessions, guard: Guard, doctor: Doctor) -> Self {
         let uploads = Semaphore::new(store::MAX_UPLOADS);
         Self {
             api,
             sessions,
             guard,
-            view_sources: Arc::default(),
+            view_sources: Arc::new(Sources::new(doctor.clone())),
+            doctor,
             uploads,
             upgrade_plans: Arc::new(Semaphore::new(upgrade::MAX_PLANS)),
             changing_authority: Arc::default(),

@@ -1,6 +1,6 @@
 //! `NodeService`.
 
-use rollcall_ident::{Feature, GroupName, NodeId, NodeName};
+use rollcall_ident::{GroupName, NodeId, NodeName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::node_service_server::NodeService;
 use rollcall_rollout::{AccessCommand, Command, redundancy_without};
@@ -100,7 +100,6 @@ impl NodeService for Services {
     ) -> Result<Response<v1::TakeNodeOutResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::TakeNodeOutRequest { node, until, waive_majority, options } = request.into_inner();
-        self.api.expect_feature(Feature::NodesOut, "node out")?;
         let until = convert::wall_time("until", until)?;
         let id = find_node(&self.api.read(&caller, None).await?.state, &node)?.id;
         let command = Command::TakeNodeOut { node: id, until, waives_majority: waive_majority };
@@ -120,9 +119,7 @@ impl NodeService for Services {
     async fn bring_in(&self, request: Request<v1::BringNodeInRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::BringNodeInRequest { node, options, force } = request.into_inner();
-        self.api.expect_feature(Feature::NodesOut, "node in")?;
         if force {
-            self.api.expect_feature(Feature::DrainFacts, "node in --force")?;
             return self.write_for_node(&caller, &node, options, |node| Command::ForceNodeIn { node }).await;
         }
         self.write_for_node(&caller, &node, options, |node| Command::BringNodeIn { node }).await
@@ -131,7 +128,6 @@ impl NodeService for Services {
     async fn let_node_go(&self, request: Request<v1::LetNodeGoRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::LetNodeGoRequest { node, options } = request.into_inner();
-        self.api.expect_feature(Feature::OrderedHealth, "node let-go")?;
         self.write_for_node(&caller, &node, options, |node| Command::LetNodeGo { node }).await
     }
 
@@ -153,7 +149,6 @@ impl NodeService for Services {
     async fn confirm_peer(&self, request: Request<v1::ConfirmPeerRequest>) -> Verb {
         let caller = Caller::of(&request);
         let v1::ConfirmPeerRequest { node, options } = request.into_inner();
-        self.api.expect_feature(Feature::ConfirmedHosts, "confirm-peer")?;
         self.write_for_node(&caller, &node, options, |node| Command::ConfirmPeerHost { node }).await
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollcall_ident::{Feature, Pattern, UserName};
+use rollcall_ident::{Pattern, UserName};
 use rollcall_proto::v1;
 use rollcall_proto::v1::notification_service_server::NotificationService;
 use rollcall_rollout::{
@@ -45,18 +45,14 @@ impl NotificationService for Services {
             mail_to,
         } = request.into_inner();
         let name = receiver::name(&name)?;
-        let format = self.parse_format(&format)?;
+        let format = receiver::format(&format)?;
         let groups = parse_groups(&groups)?;
         let header = Some(Secrets::parse_header(&header)?);
         let given =
             GivenSecrets { url: &url, signing_key: &signing_key, header, mail_from: &mail_from, mail_to: &mail_to };
         let secrets = Secrets::parse(format, given, None)?;
         let view = self.api.read(&caller, None).await?;
-        self.api.expect_feature(Feature::Notifications, "notify")?;
         let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
-        if secrets.header_name().is_some() {
-            self.api.expect_feature(Feature::ReceiverChanges, "header")?;
-        }
         let stored = view.state.receivers().get(&name).map(|it| (it.subscription.key, &it.subscription.sealed[..]));
         let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name, stored).await?;
         let unmatched_groups = unmatched(&groups, &view.state);
@@ -71,7 +67,6 @@ impl NotificationService for Services {
         let name = receiver::name(&request.name)?;
         let groups = (!request.groups.is_empty()).then(|| parse_groups(&request.groups)).transpose()?;
         let view = self.api.read(&caller, None).await?;
-        self.api.expect_feature(Feature::ReceiverChanges, "notify change")?;
         let level = view.state.feature_level();
         let kinds = (!request.kinds.is_empty()).then(|| receiver::kinds(&request.kinds, level)).transpose()?;
         let secrets = self.changed_secrets(&view, &name, &request).await?;
@@ -84,7 +79,6 @@ impl NotificationService for Services {
     async fn remove(&self, request: Request<v1::RemoveReceiverRequest>) -> Changed {
         let caller = Caller::of(&request);
         let v1::RemoveReceiverRequest { name, options } = request.into_inner();
-        self.api.expect_feature(Feature::Notifications, "notify")?;
         self.change_receivers(&caller, options, NotifyCommand::Remove { name: receiver::name(&name)? }).await
     }
 
@@ -128,14 +122,6 @@ impl NotificationService for Services {
 }
 
 impl Services {
-    fn parse_format(&self, text: &str) -> Result<MessageFormat, Status> {
-        let format = receiver::format(text)?;
-        if format == MessageFormat::Mail {
-            self.api.expect_feature(Feature::MailAndPings, "format")?;
-        }
-        Ok(format)
-    }
-
     /// Merges the request into the stored secrets. Returns `None` if it names none of them.
     async fn changed_secrets(
         &self,
@@ -158,7 +144,7 @@ impl Services {
         };
         let consensus = self.api.consensus()?;
         let subscription = &find(&view.state, name)?.subscription;
-        let format = if format.is_empty() { subscription.format } else { self.parse_format(format)? };
+        let format = if format.is_empty() { subscription.format } else { receiver::format(format)? };
         let stored =
             Secrets::load(&consensus, name, subscription.key, &subscription.sealed).await.map_err(|problem| {
                 let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");

@@ -88,9 +88,6 @@ async fn ask_peer(
         let request = v1::ListPackagesRequest { local_only: true, ..request.clone() };
         match client.max_decoding_message_size(MAX_ANSWER_BYTES).list(request).await {
             Ok(response) => Ok(response.into_inner()),
-            Err(status) if status.code() == Code::Unimplemented => {
-                Err(format!("it is connected to peer {id}, which is too old to list releases"))
-            }
             // Only an error of the transport has a source.
             Err(status) if std::error::Error::source(&status).is_some() => Err(unreachable()),
             Err(status) => Err(format!("it is connected to peer {id}: {}", status.message())),

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, StableSort as _, WallTime};
+use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::rollout_service_server::RolloutService;
 use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, State, Subject, alerts_ahead, explain};
@@ -32,7 +32,7 @@ impl RolloutService for Services {
         let v1::PlanRolloutRequest { group, target, options, upgrade } = request.into_inner();
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
         let view = self.api.read(&caller, options).await?;
-        let upgrade = convert::upgrade(upgrade, &group, &target, None, view.state.feature_level())?;
+        let upgrade = convert::upgrade(upgrade, &group, &target, None)?;
         // The preview simulates the whole rollout, so it runs on a blocking thread.
         let planning = run_blocking(move || {
             let preview = match upgrade {
@@ -53,7 +53,7 @@ impl RolloutService for Services {
         let group = convert::required("group", &group)?;
         let target = convert::required("target", &target)?;
         let digest = convert::optional("digest", &digest)?;
-        let command = match convert::upgrade(upgrade, &group, &target, digest, self.api.feature_level()?)? {
+        let command = match convert::upgrade(upgrade, &group, &target, digest)? {
             Some(upgrade) => Command::StartUpgrade(Box::new(upgrade)),
             None => Command::StartRollout { group, target, digest, kind: RolloutKind::Update },
         };
@@ -64,7 +64,6 @@ impl RolloutService for Services {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::RestartRolloutRequest { group, reboot, options } = request.into_inner();
-        self.api.expect_feature(Feature::Restarts, if reboot { "reboot" } else { "restart" })?;
         let command = Command::StartRestart { group: convert::required("group", &group)?, reboots: reboot };
         start_with(&self.api, &caller, limit, options, command).await
     }
@@ -72,7 +71,6 @@ impl RolloutService for Services {
     async fn reload(&self, request: Request<v1::GroupWorkRequest>) -> Started {
         let (caller, limit) = (Caller::of(&request), AnswerLimit::of(&request));
         let v1::GroupWorkRequest { group, options } = request.into_inner();
-        self.api.expect_feature(Feature::Reloads, "reload")?;
         let command = Command::StartReload { group: convert::required("group", &group)? };
         start_with(&self.api, &caller, limit, options, command).await
     }
@@ -80,7 +78,6 @@ impl RolloutService for Services {
     async fn finalize(&self, request: Request<v1::GroupWorkRequest>) -> Started {
         let (caller, limit) = (Caller::of(&request), AnswerLimit::of(&request));
         let v1::GroupWorkRequest { group, options } = request.into_inner();
-        self.api.expect_feature(Feature::Finalization, "finalize")?;
         let command = Command::StartFinalize { group: convert::required("group", &group)?, is_due: false };
         start_with(&self.api, &caller, limit, options, command).await
     }
@@ -117,7 +114,6 @@ impl RolloutService for Services {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::RollBackRequest { group, rollout_id, options } = request.into_inner();
-        self.api.expect_feature(Feature::WayBack, "rollback")?;
         let command = Command::TakeBack {
             group: convert::required("group", &group)?,
             update: convert::optional("rollout_id", &rollout_id)?,
@@ -268,9 +264,6 @@ impl Services {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
         let v1::RolloutVerbRequest { rollout_id, options, node, until, full, skip_drain, kill } = request.into_inner();
-        if skip_drain || kill {
-            self.api.expect_feature(Feature::RetryPastHooks, if kill { "kill" } else { "skip_drain" })?;
-        }
         let rollout = convert::required("rollout_id", &rollout_id)?;
         let node = if node.is_empty() {
             None

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, KeyId, UserName, WallTime};
+use rollcall_ident::{KeyId, UserName, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_server::ScheduleService;
 use rollcall_rollout::{
@@ -65,7 +65,7 @@ impl ScheduleService for Services {
     async fn set(&self, request: Request<v1::SetScheduleRequest>) -> Changed {
         let caller = Caller::of(&request);
         let request = request.into_inner();
-        let spec = parse_spec(&self.api, &request)?;
+        let spec = parse_spec(&request)?;
         let verb = if request.ping_url.is_empty() {
             verb_of(spec, &request)
         } else {
@@ -93,7 +93,6 @@ impl ScheduleService for Services {
 
 async fn change(api: &Api, caller: Caller, request: v1::ScheduleRequest, verb: ScheduleVerb) -> Changed {
     let name = convert::required("name", &request.name)?;
-    api.expect_feature(Feature::Schedules, "schedule")?;
     let is_set = matches!(verb, ScheduleVerb::Set(_) | ScheduleVerb::SetWithPing(..));
     let written = api.write(&caller, request.options, verb.on(&name)).await?;
     let schedule = schedule::named(&written.view.state, &name, caller.wall_time(), 1);
@@ -105,23 +104,10 @@ async fn change(api: &Api, caller: Caller, request: v1::ScheduleRequest, verb: S
     Ok(Response::new(v1::ScheduleResponse { revision: written.revision.0, schedule, warnings }))
 }
 
-fn parse_spec(api: &Api, request: &v1::SetScheduleRequest) -> Result<Arc<ScheduleSpec>, Status> {
+fn parse_spec(request: &v1::SetScheduleRequest) -> Result<Arc<ScheduleSpec>, Status> {
     let spec = schedule::parse_spec(request.spec.clone())?;
-    api.expect_feature(Feature::Schedules, "schedule")?;
-    api.expect_calendar(&spec.window)?;
-    if !spec.patch.rules.accepted_risks.is_empty() {
-        api.expect_feature(Feature::MachineGuards, "accept")?;
-    }
-    if spec.patch.rules.rolls_back_on_failure {
-        api.expect_feature(Feature::PatchRollbacks, "on_failure")?;
-    }
-    if spec.patch.rules.ungrouped_parallel > 0 {
-        api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")?;
-    }
-    match (request.ping_url.is_empty(), request.remove_ping) {
-        (true, false) => {}
-        (false, true) => return Err(FieldError::new("remove_ping", "can't be used with `ping_url`").into()),
-        _ => api.expect_feature(Feature::MailAndPings, "ping_url")?,
+    if request.remove_ping && !request.ping_url.is_empty() {
+        return Err(FieldError::new("remove_ping", "can't be used with `ping_url`").into());
     }
     Ok(Arc::new(spec))
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use rollcall_ident::{Feature, NodeId, StableSort as _, natural_key};
+use rollcall_ident::{NodeId, StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_rollout::{Node, PutOff, Schedule, State, sentences_about};
 use tokio::time::{Instant, timeout_at};
@@ -32,11 +32,8 @@ pub(super) async fn risks_of_machines(
     schedule: &Schedule,
     deadline: Instant,
 ) -> Result<Vec<String>, Status> {
-    if !Feature::MachineGuards.is_in(state.feature_level()) {
-        return Ok(Vec::new());
-    }
-    // The schedule's other effects name the machines that it skips, and the older agents.
-    let can_tell = |node: &&Node| node.knows(Feature::MachineGuards) && state.inability_of(node).is_none();
+    // The schedule's other effects name the machines that it skips.
+    let can_tell = |node: &&Node| state.inability_of(node).is_none();
     let (mut nodes, away): (Vec<&Node>, Vec<&Node>) =
         schedule.machines_in(state).filter(can_tell).partition(|node| node.session().is_some());
     let unasked = nodes.split_off(nodes.len().min(MAX_ASKED));

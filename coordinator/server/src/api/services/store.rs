@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use futures::future::ready;
 use futures::{FutureExt as _, StreamExt as _, stream};
-use rollcall_ident::{Feature, NodeId, PackageName, ReleaseIdent};
+use rollcall_ident::{NodeId, PackageName, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_proto::v1::download_response::Kind;
 use rollcall_proto::v1::store_service_server::StoreService;
@@ -123,7 +123,6 @@ impl StoreService for Services {
     ) -> Result<Response<v1::RemoveStoredResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::RemoveStoredRequest { ident, options } = request.into_inner();
-        self.api.expect_feature(Feature::ReleaseStore, "the release store")?;
         let command = StoreCommand::Remove { release: convert::required("ident", &ident)? };
         let written = self.api.write(&caller, options, Command::Store(Box::new(command))).await?;
         Ok(Response::new(v1::RemoveStoredResponse { revision: written.revision.0 }))
@@ -136,7 +135,6 @@ impl StoreService for Services {
         let caller = Caller::of(&request);
         let v1::SetStoreLimitsRequest { limits: given, options } = request.into_inner();
         let v1::StoreLimits { max_release_bytes, quota_bytes, keep_count } = given.unwrap_or_default();
-        self.api.expect_feature(Feature::ReleaseStore, "the release store")?;
         let command = StoreCommand::SetLimits { max_release_bytes, quota_bytes, keep_count };
         let written = self.api.write(&caller, options, Command::Store(Box::new(command))).await?;
         let limits = Some(limits(written.view.state.store().limits()));
@@ -149,7 +147,6 @@ impl StoreService for Services {
     ) -> Result<Response<v1::RestrictDownloadsResponse>, Status> {
         let caller = Caller::of(&request);
         let v1::RestrictDownloadsRequest { restricted, options } = request.into_inner();
-        self.api.expect_feature(Feature::RestrictedDownloads, "restricting downloads")?;
         let command = StoreCommand::RestrictDownloads { is_restricted: restricted };
         let written = self.api.write(&caller, options, Command::Store(Box::new(command))).await?;
         Ok(Response::new(v1::RestrictDownloadsResponse { revision: written.revision.0 }))

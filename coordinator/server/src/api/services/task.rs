@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use prost::Message as _;
-use rollcall_ident::{Feature, NodeId, RolloutId, WallTime};
+use rollcall_ident::{NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
 use rollcall_rollout::{Command, Job, PatchJob, PatchTerms, StartTask, State, TaskRejection};
@@ -48,7 +48,6 @@ impl TaskService for Services {
         let request = request.into_inner();
         // A retry gets the first outcome, whatever has happened to the machines since.
         if caller.has_tried_before(&self.api.read(&caller, None).await?.state, request.options.as_ref())? {
-            self.api.expect_feature(Feature::Tasks, "task")?;
             let retry = Command::StartTask(Box::new(StartTask::retry_of(hash_of(&request)?)));
             return start_with(&self.api, &caller, limit, request.options, retry).await;
         }
@@ -77,10 +76,7 @@ impl Services {
             return Err(FieldError::new("strict", "is only for a patch").into());
         }
         let view = self.api.read(caller, None).await?;
-        if terms.are_set() {
-            self.api.expect_feature(Feature::KeepGoing, if terms.keeps_going { "keep_going" } else { "until" })?;
-        }
-        self.expect_support_for(&job)?;
+        refuse_schedule_options(&job)?;
         let state: &State = &view.state;
         let mut nodes: BTreeSet<NodeId> = select_machines(state, request, &job)?;
         if let Job::Patch(PatchJob { rollback: Some(rollback), timeout, .. }) = &job {
@@ -107,25 +103,15 @@ impl Services {
         let request = Some(hash_of(request)?);
         Ok((view, StartTask { job: Arc::new(job), nodes, parallel, like, request, terms, unplanned_nodes }))
     }
+}
 
-    fn expect_support_for(&self, job: &Job) -> Result<(), Status> {
-        if matches!(job, Job::Patch(patch) if !patch.rules.accepted_risks.is_empty()) {
-            Err(FieldError::new("accept", "is only for a schedule; a patch puts nothing off").into())
-        } else if job.rolls_back_on_failure() {
-            Err(FieldError::new("on_failure", "is only for a schedule; a person takes a patch back by its id").into())
-        } else if job.rollback().is_some() {
-            self.api.expect_feature(Feature::PatchRollbacks, "rollback")
-        } else if job.ungrouped_parallel() > 1 {
-            self.api.expect_feature(Feature::UngroupedParallel, "ungrouped_parallel")
-        } else if job.removes_old_kernels() {
-            self.api.expect_feature(Feature::PatchRemovals, "remove_old_kernels")
-        } else if job.reloads() {
-            self.api.expect_feature(Feature::Reloads, "reload")
-        } else if job.kind().takes_turns() {
-            self.api.expect_feature(Feature::Tasks, &job.kind().to_string())
-        } else {
-            self.api.expect_feature(Feature::RunNow, "run_now")
-        }
+fn refuse_schedule_options(job: &Job) -> Result<(), FieldError> {
+    if matches!(job, Job::Patch(patch) if !patch.rules.accepted_risks.is_empty()) {
+        Err(FieldError::new("accept", "is only for a schedule; a patch puts nothing off"))
+    } else if job.rolls_back_on_failure() {
+        Err(FieldError::new("on_failure", "is only for a schedule; a person takes a patch back by its id"))
+    } else {
+        Ok(())
     }
 }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
-use rollcall_ident::Feature;
 use rollcall_planning::LockWait;
 use rollcall_planning::patch::{has_work, survey_of};
 use rollcall_proto::v1;
@@ -73,7 +72,7 @@ pub(super) async fn ask(
 fn able_to_plan_later(state: &State, start: &StartTask) -> BTreeMap<String, String> {
     let is_able = |node: &&Node| {
         let mut groups = node.services.keys().filter_map(|name| state.groups().get(name));
-        node.knows(Feature::KeepGoing) && groups.all(|group| !group.policy.approval_required)
+        groups.all(|group| !group.policy.approval_required)
     };
     let nodes = start.nodes.iter().filter(|_| start.terms.keeps_going).filter_map(|id| state.nodes().get(id));
     nodes.filter(is_able).map(|node| (node.id.to_string(), node.name.to_string())).collect()

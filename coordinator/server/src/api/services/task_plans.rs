@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use rollcall_ident::{Feature, GroupName, NodeId};
+use rollcall_ident::{GroupName, NodeId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Job, KeepGoingOrder, MachineRepair, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop,
@@ -27,8 +27,7 @@ pub(super) fn machine_plans(
 ) -> Result<ResponseStream<v1::MachinePlan>, Status> {
     let (mut known, mut to_ask) = (Vec::new(), Vec::new());
     for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
-        let is_too_old = start.job.rollback().is_some() && !node.knows(Feature::PatchRollbacks);
-        let absence = state.absence_of(node, start.job.kind()).or(is_too_old.then_some(SkipCause::AgentTooOld));
+        let absence = state.absence_of(node, start.job.kind());
         match (absence, &*start.job) {
             (Some(cause), _) => known.push(v1::MachinePlan { skipped: cause.to_string(), ..outline(state, node) }),
             (None, Job::Patch(_)) => to_ask.push(node),
@@ -130,10 +129,8 @@ async fn limits_of(
 }
 
 fn keep_going_order(state: &State, node: &Node, start: &StartTask) -> KeepGoingOrder {
-    let has_older_agent = !node.knows(Feature::KeepGoing);
     KeepGoingOrder {
         barred: state.barred_versions_on(node),
-        has_older_agent,
         takes_unlisted: false,
         puts_off_risks: start.terms.puts_off_risks,
     }

@@ -12,9 +12,6 @@ use crate::api::calls::Caller;
 use crate::duties::sessions::NOT_CONNECTED;
 use crate::messages::convert;
 
-const TOO_OLD: &str = "its agent is too old to name updates; upgrade rollcall-node there";
-const LEVEL_TOO_LOW: &str = "the names need feature level 8; upgrade every peer";
-
 impl Services {
     /// One answer for each selected node, in the order in which they become known.
     pub(super) async fn node_updates(
@@ -27,8 +24,6 @@ impl Services {
         let selector = convert::selector(&request.nodes, &request.labels)?;
         let view = self.api.read(caller, None).await?;
         let state: &State = &view.state;
-        // An older peer can't relay the query.
-        let has_names = self.api.expect_feature(Feature::UpdateEvidence, "updates").is_ok();
         let (mut known, mut to_ask) = (Vec::new(), Vec::new());
         for node in select_among(state, None, &selector)?.iter().map(|id| &state.nodes()[id]) {
             let is_managed = node.task_support.as_ref().is_some_and(|support| support.is_managed);
@@ -38,10 +33,8 @@ impl Services {
                 known.push(last_reported(node, "unanswered", NOT_CONNECTED));
             } else if request.counts_only || caller.authorize_task(state, JobKind::Patch, [&node.id]).is_err() {
                 known.push(last_reported(node, if node.pending.is_some() { "counted" } else { "silent" }, ""));
-            } else if has_names {
-                to_ask.push(node);
             } else {
-                known.push(last_reported(node, "unanswered", LEVEL_TOO_LOW));
+                to_ask.push(node);
             }
         }
         let inspection = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
@@ -73,7 +66,6 @@ fn answered(state: &State, answer: v1::InspectResponse) -> Option<v1::NodeUpdate
         Some(list) => {
             v1::NodeUpdates { list: Some(with_barred_versions(list, state, node)), ..last_reported(node, "named", "") }
         }
-        None if problem.is_empty() => last_reported(node, "unanswered", TOO_OLD),
         None => last_reported(node, "unanswered", &problem),
     })
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::ToSpan as _;
 use jiff::civil::DateTime;
-use rollcall_ident::{Feature, ReleaseIdent};
+use rollcall_ident::ReleaseIdent;
 use rollcall_proto::v1;
 use rollcall_proto::v1::upload_request::Kind;
 use rollcall_rollout::{Command, Size, Store, StoreCommand, StoreRejection, StoredFile};
@@ -101,8 +101,7 @@ async fn recorded_file(
     offer: &Offer,
     options: Option<v1::WriteOptions>,
 ) -> Result<Option<StoredFile>, Status> {
-    api.expect_feature(Feature::ReleaseStore, "the release store")?;
-    match Api::dry_run(caller, view, options, command(api, offer)?).await {
+    match Api::dry_run(caller, view, options, command(offer)).await {
         Ok(_) => Ok(None),
         Err(refusal) if refusal.code() == Code::AlreadyExists => {
             Ok(view.state.store().get(&offer.release).map(|stored| stored.archive.file))
@@ -111,21 +110,21 @@ async fn recorded_file(
     }
 }
 
-fn command(api: &Api, offer: &Offer) -> Result<Command, Status> {
+fn command(offer: &Offer) -> Command {
     let release = offer.release.clone();
-    let command = if !offer.hops.is_empty() && Feature::LoggedHops.is_in(api.feature_level()?) {
+    let command = if !offer.hops.is_empty() {
         StoreCommand::RecordWithHops {
             release,
             archive: offer.archive,
             settings: offer.settings.clone(),
             hops: offer.hops.clone(),
         }
-    } else if !offer.settings.is_empty() && Feature::PublicSettings.is_in(api.feature_level()?) {
+    } else if !offer.settings.is_empty() {
         StoreCommand::RecordWithSettings { release, archive: offer.archive, settings: offer.settings.clone() }
     } else {
         StoreCommand::Record { release, archive: offer.archive }
     };
-    Ok(Command::Store(Box::new(command)))
+    Command::Store(Box::new(command))
 }
 
 async fn transfer(
@@ -173,7 +172,7 @@ async fn record(
     let options = options.map(|options| v1::WriteOptions { request_id: String::new(), ..options });
     let mut unknown = None;
     loop {
-        match api.write(&caller, options.clone(), command(api, offer)?).await {
+        match api.write(&caller, options.clone(), command(offer)).await {
             Ok(written) => return Ok((written.view, true)),
             Err(error) if error.code() == Code::AlreadyExists => {
                 return Ok((api.read(&caller, None).await?, unknown.is_some()));

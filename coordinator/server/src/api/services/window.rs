@@ -36,7 +36,6 @@ impl WindowService for Services {
         let group = convert::required("group", &group)?;
         let window = window.ok_or_else(|| convert::FieldError::new("window", "is missing"))?;
         let window = convert::window(window)?;
-        self.api.expect_calendar(&window)?;
         let written = self.api.write(&caller, options, Command::AddWindow { group, window }).await?;
         match written.reply {
             Reply::WindowAdded(id) => {

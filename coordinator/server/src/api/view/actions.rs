@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use rollcall_ident::{Feature, NodeId, NodeName, RolloutId};
+use rollcall_ident::{NodeId, NodeName, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Command, Group, Node, Phase, Proposal, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task,
@@ -59,7 +59,7 @@ impl Offers {
         let skips = in_the_way(state, rollout).into_iter().map(|node| RolloutVerb::Skip { node });
         let verbs = verbs.into_iter().flatten().chain(skips).chain([RolloutVerb::Stop]);
         let steering = verbs.take_while(|_| rollout.is_active()).filter_map(|verb| match verb {
-            RolloutVerb::Abort if is_rollback(state, rollout) => self.abort_by_rollback(state, rollout),
+            RolloutVerb::Abort if state.is_taken_back_by_rollback(rollout) => self.abort_by_rollback(state, rollout),
             verb => self.steer(state, rollout, verb),
         });
         self.pause(state, rollout).into_iter().chain(steering).chain(self.undo(state, rollout)).collect()
@@ -122,8 +122,7 @@ impl Offers {
             None => ("out", Command::TakeNodeOut { node: id, until: None, waives_majority: false }),
             Some(_) => ("in", Command::BringNodeIn { node: id }),
         };
-        let own = [Some(hold), state.has(Feature::NodesOut).then_some(out)].into_iter().flatten();
-        let own = own.filter_map(|(name, command)| {
+        let own = [hold, out].into_iter().filter_map(|(name, command)| {
             let action = v1::Action { name: name.to_owned(), node: node.name.to_string(), ..Default::default() };
             self.offer(state, command, action, "")
         });
@@ -151,7 +150,7 @@ impl Offers {
         // After a restart or a repair, the button would take back the update before it.
         let target = (is_latest && !rollout.kind.is_restart() && !rollout.is_repair() && self.actor.is_some())
             .then(|| state.undo_target(&rollout.group))??;
-        let is_rollback = is_rollback(state, rollout);
+        let is_rollback = state.is_taken_back_by_rollback(rollout);
         let target = if is_rollback { state.rollback_target(rollout)? } else { target }.to_string();
         let action = v1::Action { name: "undo".to_owned(), target, is_rollback, ..about(state, rollout.id) };
         self.offer(state, Command::UndoRollout { group: rollout.group.clone(), to: None }, action, &pause_of(rollout))
@@ -177,11 +176,6 @@ impl Offers {
         let check = || (Instant::now(), state.authorize(&proposal, state.now()).is_ok());
         rights.entry(key).or_insert_with(check).1.then_some(proposal)
     }
-}
-
-/// Whether the way back from this rollout is that of `rollcall rollback`.
-fn is_rollback(state: &State, rollout: &Rollout) -> bool {
-    state.has(Feature::WayBack) && state.is_taken_back_by_rollback(rollout)
 }
 
 /// The rights to steer a rollout depend on its pause.

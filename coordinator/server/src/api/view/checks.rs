@@ -9,9 +9,8 @@ use rollcall_rollout::{CHECKS_OF_CONCERNS, Finding};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::raft::Consensus;
-use crate::duties::doctor;
+use crate::duties::doctor::{self, Doctor};
 use crate::host::task::spawn;
 
 /// The pause between two runs is this many times the duration of one, within the two limits.
@@ -36,31 +35,25 @@ struct Run {
 
 /// The latest run.
 pub struct Checks {
+    doctor: Doctor,
     latest: watch::Sender<Option<Run>>,
     is_running: Arc<Semaphore>,
 }
 
-impl Default for Checks {
-    fn default() -> Self {
-        Self { latest: watch::Sender::new(None), is_running: Arc::new(Semaphore::new(1)) }
-    }
-}
-
 impl Checks {
+    pub fn new(doctor: Doctor) -> Self {
+        Self { doctor, latest: watch::Sender::new(None), is_running: Arc::new(Semaphore::new(1)) }
+    }
+
     /// Starts a run if one is due, and returns the latest findings unless they are too old to show.
-    pub async fn latest(
-        &self,
-        consensus: &Consensus,
-        clock: &ClusterClock,
-        may_wait: bool,
-    ) -> Option<v1::DoctorResponse> {
+    pub async fn latest(&self, consensus: &Consensus, may_wait: bool) -> Option<v1::DoctorResponse> {
         let mut runs = self.latest.subscribe();
         let is_due =
             runs.borrow_and_update().as_ref().is_none_or(|run| run.is_outdated(consensus.applied().revision()));
         if is_due && let Ok(permit) = self.is_running.clone().try_acquire_owned() {
-            let (consensus, clock, latest) = (consensus.clone(), clock.clone(), self.latest.clone());
+            let (consensus, doctor, latest) = (consensus.clone(), self.doctor.clone(), self.latest.clone());
             spawn(async move {
-                latest.send_replace(Run::make(&consensus, &clock).await);
+                latest.send_replace(Run::make(&consensus, &doctor).await);
                 drop(permit);
             });
         }
@@ -72,9 +65,9 @@ impl Checks {
 }
 
 impl Run {
-    async fn make(consensus: &Consensus, clock: &ClusterClock) -> Option<Self> {
+    async fn make(consensus: &Consensus, doctor: &Doctor) -> Option<Self> {
         let began_at = Instant::now();
-        let mut diagnosis = doctor::examine(consensus, clock, false).await.ok()?;
+        let mut diagnosis = doctor.examine(consensus, false).await.ok()?;
         // The overview shows the concerns from its own revision, with buttons.
         let state = consensus.state().state;
         let is_problem =

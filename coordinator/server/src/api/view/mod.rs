@@ -32,6 +32,7 @@ use tonic::Status;
 
 use crate::api::calls::{Api, Caller};
 use crate::consensus::raft::Consensus;
+use crate::duties::doctor::Doctor;
 use crate::host::environment::run_blocking;
 use crate::messages::convert;
 use actions::Offers;
@@ -42,10 +43,15 @@ use pending::SampledTotals;
 use sample::Sample;
 
 /// What the readers of one peer share.
-#[derive(Default)]
 pub struct Sources {
     samples: sample::Sampler,
     checks: checks::Checks,
+}
+
+impl Sources {
+    pub fn new(doctor: Doctor) -> Self {
+        Self { samples: sample::Sampler::default(), checks: checks::Checks::new(doctor) }
+    }
 }
 
 /// Makes the successive answers to one request.
@@ -131,8 +137,7 @@ impl Reader {
         let (filter, found) = match (content, &self.query) {
             (Content::Overview(overview), _) => {
                 overview.peers = sample.peers.iter().map(|peer| convert::peer(peer, &sample.view.state)).collect();
-                overview.doctor =
-                    self.sources.checks.latest(&self.consensus, self.api.clock(), earlier.is_none()).await;
+                overview.doctor = self.sources.checks.latest(&self.consensus, earlier.is_none()).await;
                 return Ok(());
             }
             (Content::History(found), Query::History(filter)) => {

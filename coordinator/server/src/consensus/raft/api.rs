@@ -2,7 +2,7 @@
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterId, Millis, PeerId, Revision, WallTime};
-use rollcall_rollout::{Actor, Command, Proof, Proposal};
+use rollcall_rollout::{Actor, Command, Proof, Proposal, State};
 use tokio::time::Instant;
 
 use crate::consensus::storage::DiskSpace;
@@ -93,6 +93,34 @@ pub enum NotProposed {
     /// The peer that was asked is stopping.
     #[error("the peer is stopping")]
     Stopping,
+    /// The cluster has not reached the feature level that the write needs.
+    #[error(transparent)]
+    LevelTooLow(#[from] LevelTooLow),
+}
+
+/// The cluster has not reached a feature level.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, Encode, Decode)]
+#[error(
+    "the cluster is at feature level {level}, and this needs level {needed}. The level rises once every peer runs this \
+     release: `rollcall cluster status` shows their versions. Upgrade and start each one, or remove a dead one with \
+     `rollcall cluster remove-peer`"
+)]
+pub struct LevelTooLow {
+    /// The cluster's level.
+    pub level: u32,
+    /// The level that is needed.
+    pub needed: u32,
+}
+
+impl LevelTooLow {
+    /// Checks that `state` has reached the level `needed`.
+    ///
+    /// # Errors
+    /// It has not.
+    pub fn check(state: &State, needed: u32) -> Result<(), Self> {
+        let level = state.feature_level();
+        if level >= needed { Ok(()) } else { Err(Self { level, needed }) }
+    }
 }
 
 /// Why it isn't known whether a write took effect.

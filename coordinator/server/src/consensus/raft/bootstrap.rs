@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use openraft::errors::{InitializeError, RaftError};
 use rollcall_ident::{ClusterId, PeerId};
-use rollcall_rollout::{Command, Proof, Rejection, Reply};
+use rollcall_rollout::{Command, Proof, Rejection, Reply, State, known_level};
 use tokio::sync::MutexGuard;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::api::{MembershipError, Origin};
 use super::consensus::Consensus;
@@ -22,6 +22,9 @@ pub const FIRST_PEER: PeerId = PeerId(1);
 
 /// BOUND: for the first peer to elect itself and write.
 const FIRST_WRITES: Duration = Duration::from_secs(15);
+
+/// BOUND: for the raises to this build's level. Each takes a sync of the log.
+const RAISES: Duration = Duration::from_secs(30);
 
 impl Peer {
     /// Creates a cluster from this blank peer and the blank peers at `others`. Returns once all are voters.
@@ -49,6 +52,7 @@ impl Peer {
                 None => self.store_identity_and_run(identity).await.map_err(|error| unfinished(error.to_string()))?,
             };
             self.write_first(&consensus, &origin).await?;
+            await_raises(&consensus).await?;
             consensus
         };
         for address in others {
@@ -72,6 +76,9 @@ impl Peer {
         };
         if self.security().roster().is_provisional && unfinished_identity(&consensus).is_ok() {
             self.write_first(&consensus, origin).await?;
+        }
+        if self.security().roster().is_provisional {
+            await_raises(&consensus).await?;
         }
         Ok(consensus)
     }
@@ -131,6 +138,15 @@ impl Peer {
             Ok(other) => Err(refused(format!("the registry answers {other:?}"))),
             Err(rejection) => Err(refused(rejection.to_string())),
         }
+    }
+}
+
+/// A new cluster begins at level 1, as the logs of all releases do. Its first peer raises the level by itself.
+async fn await_raises(consensus: &Consensus) -> Result<(), MembershipError> {
+    let is_raised = |state: &State| state.feature_level() == known_level();
+    match timeout(RAISES, consensus.applied().wait_until(is_raised)).await {
+        Ok(true) => Ok(()),
+        Ok(false) | Err(_) => Err(unfinished(format!("the cluster has not reached feature level {}", known_level()))),
     }
 }
 

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{Feature, Millis, PeerId, WallTime};
+use rollcall_ident::{Millis, PeerId, WallTime};
 
 use super::api::{Capacity, Checkup, KeyReport, MemberStatus, PeerProblem};
 use super::consensus::Consensus;
 use super::wire::{BodyV1, Lane, ReplyV1};
-use crate::consensus::tls::SECURITY_LEVEL;
 use crate::host::environment::{run_blocking, wall_clock};
 use crate::host::open_files;
 
@@ -28,9 +27,9 @@ pub struct Examined {
     pub outcome: Result<Checkup, String>,
     /// The highest feature level that the peer has announced in the log.
     pub feature_level: Option<u32>,
-    /// `None` if the peer is unreachable or runs version 0.1.0.
+    /// `None` if the peer is unreachable.
     pub capacity: Option<Capacity>,
-    /// `None` if the peer is unreachable or runs a release without TLS.
+    /// `None` if the peer is unreachable.
     pub keys: Option<KeyReport>,
 }
 
@@ -108,7 +107,6 @@ impl Consensus {
         if peer == self.peer_id() {
             return Some(self.key_report().await);
         }
-        self.feature_level_of(peer).filter(|level| *level >= SECURITY_LEVEL)?;
         let ReplyV1::KeyReport(report) = self.ask(peer, BodyV1::KeyReport, QUERY_TIMEOUT).await? else { return None };
         Some(report)
     }
@@ -125,12 +123,8 @@ impl Consensus {
         if peer == self.peer_id() {
             return Some(self.capacity());
         }
-        // Version 0.1.0 rejects this message, and the rejection would be logged as an unreachable peer.
-        self.feature_level_of(peer).filter(|level| Feature::PeerCapacity.is_in(*level))?;
-        match self.inner.directory.client(peer).ok()?.call(Lane::Control, BodyV1::Capacity, QUERY_TIMEOUT).await {
-            Ok(ReplyV1::Capacity(capacity)) => Some(capacity),
-            _ => None,
-        }
+        let ReplyV1::Capacity(capacity) = self.ask(peer, BodyV1::Capacity, QUERY_TIMEOUT).await? else { return None };
+        Some(capacity)
     }
 
     async fn ask_checkup(&self, member: &MemberStatus) -> Result<Checkup, String> {

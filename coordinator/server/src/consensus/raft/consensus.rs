@@ -16,6 +16,7 @@ use super::api::{Leadership, MemberStatus, MembershipError, Origin, ProposeError
 use super::leadership::{ClusterClock, FailureDetector, watch_leadership};
 use super::membership::Membership;
 use super::reading::Reader;
+use super::short_replay::ShortReplay;
 use super::start_error::StartError;
 use super::tuning::Tuning;
 use super::wire::{Clients, Directory, Network};
@@ -63,6 +64,8 @@ pub(super) struct Inner {
     pub receiving: Arc<Mutex<()>>,
     /// Held while this peer exports a snapshot.
     pub exporting: Arc<Semaphore>,
+    /// See [`ShortReplay::writing`].
+    writing_snapshot: Arc<Mutex<()>>,
     clock: Arc<ClusterClock>,
     pub writer: Writer,
     pub reader: Reader,
@@ -146,6 +149,16 @@ impl Consensus {
             fatal: fatal.clone(),
         };
         tasks.push(spawn(membership.clone().resume_changes()));
+        let writing_snapshot = Arc::<Mutex<()>>::default();
+        let short_replay = ShortReplay {
+            raft: raft.clone(),
+            applied: applied.clone(),
+            history: history.clone(),
+            snapshots: snapshots.clone(),
+            tuning,
+            writing: writing_snapshot.clone(),
+        };
+        tasks.push(spawn(short_replay.run()));
         let inner = Inner {
             identity,
             raft,
@@ -158,6 +171,7 @@ impl Consensus {
             tuning,
             receiving: Arc::default(),
             exporting: Arc::new(Semaphore::new(1)),
+            writing_snapshot,
             clock,
             writer,
             reader,
@@ -308,7 +322,7 @@ impl Consensus {
             last_log: Revision(last.unwrap_or_default()),
             committed: index(metrics.local_committed),
             applied: self.state().revision,
-            snapshot: index(metrics.snapshot),
+            snapshot: self.inner.snapshots.coverage().revision,
             log_entries: last.map_or(0, |last| (last + 1).saturating_sub(first)),
             queued_proposals: self.inner.writer.backlog(),
         }
@@ -321,8 +335,12 @@ impl Consensus {
 
     /// The current cluster time on the leader; on a follower, the time of the last applied entry.
     pub fn cluster_time(&self) -> ClusterTime {
-        let applied = self.inner.applied.borrow().state.clock();
-        self.inner.clock.now(applied, environment::monotonic())
+        let state = &self.inner.applied.borrow().state;
+        if state.is_at_serving_level() {
+            self.inner.clock.now(state.clock(), environment::monotonic())
+        } else {
+            state.clock()
+        }
     }
 
     /// When the log last refused a cloned node, and the message.
@@ -390,6 +408,7 @@ impl Consensus {
             task.abort();
             let _ = task.await;
         }
+        let _ = timeout(SHUTDOWN_TIMEOUT, self.inner.writing_snapshot.lock()).await;
     }
 
     fn is_elected(&self) -> bool {

@@ -12,6 +12,7 @@
 //! | `leadership/` | the current leader, failure detection, cluster time |
 //! | `writing/`, `reading/` | batching and forwarding of writes; linearizable reads |
 //! | `membership/` | adding, removing and moving peers |
+//! | `short_replay` | the snapshots that keep a start short |
 //! | `consensus` | starts the parts above and is their public handle |
 //! | `peer`, `keys`, `checkup`, `export`, `releases` | the process's life cycle; moving the CA key; facts for `doctor`; saved snapshots; moving stored releases |
 //! | `bootstrap`, `inbound/` | creating a cluster; serving other peers |
@@ -39,14 +40,15 @@ mod membership;
 mod peer;
 mod reading;
 mod releases;
+mod short_replay;
 mod start_error;
 mod tuning;
 mod wire;
 mod writing;
 
 pub use api::{
-    Capacity, Checkup, KeyReport, Leadership, MemberStatus, MembershipError, NotProposed, Origin, PeerProblem,
-    ProposeError, RaftStatus, ReadError, Unknown,
+    Capacity, Checkup, KeyReport, Leadership, LevelTooLow, MemberStatus, MembershipError, NotProposed, Origin,
+    PeerProblem, ProposeError, RaftStatus, ReadError, Unknown,
 };
 pub use bootstrap::FIRST_PEER;
 pub use checkup::Examined;

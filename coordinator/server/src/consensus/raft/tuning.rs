@@ -17,9 +17,11 @@ pub struct Tuning {
     pub election_min_ms: u64,
     /// Also the time after which a leader without a majority refuses writes, and a follower's disk counts as stalled.
     pub election_max_ms: u64,
-    /// Entries between two snapshots. A snapshot copies the state and the event history, so it should be rare. The
-    /// default keeps the log near 40 MiB and bounds what a restart replays.
+    /// Entries between two snapshots that purge the log. A snapshot copies the state and the event history, so it should be rare. The
+    /// default keeps the log near 40 MiB.
     pub snapshot_every: u64,
+    /// BOUND: the time that a start spends on the entries after the newest snapshot. A further snapshot keeps it so.
+    pub longest_replay_ms: u64,
     /// Entries kept in the log after a snapshot, so that a briefly absent follower needs no snapshot.
     pub keep_entries: u64,
     /// Entries purged at once: each purge is a record in the log, and unlinks whole files only.
@@ -39,6 +41,7 @@ impl Default for Tuning {
             election_min_ms: 1_500,
             election_max_ms: 2_250,
             snapshot_every: 100_000,
+            longest_replay_ms: 1_000,
             keep_entries: 1_000,
             purge_batch: 256,
             history_revisions: RETAINED_REVISIONS,

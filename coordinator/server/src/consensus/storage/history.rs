@@ -187,7 +187,7 @@ impl History {
     }
 
     /// Discards everything and restarts after `floor`, with `anchor` as the audit chain's head.
-    pub(super) async fn reset(&self, floor: Revision, anchor: ChainHead) {
+    pub async fn reset(&self, floor: Revision, anchor: ChainHead) {
         self.send(Command::Reset { floor, anchor }).await;
     }
 

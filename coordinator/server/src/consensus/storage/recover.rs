@@ -12,6 +12,7 @@ use super::history_packs::Sealed;
 use super::identity::DataDir;
 use super::log_open;
 use super::log_store::LogStore;
+use super::snapshot_build::restorable_floor;
 use super::snapshot_file::{Loaded, SnapshotFile};
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::{AppliedState, StateMachine};
@@ -125,8 +126,7 @@ fn rebuild_history_if_needed(
     start: &AppliedState,
 ) -> Result<(), StorageError> {
     let HistoryBounds { floor, applied, .. } = history.bounds();
-    let snapshot_floor = loaded.map_or(Revision(0), |loaded| loaded.history_floor);
-    let expected_floor = snapshot_floor.max(Revision(applied.0.saturating_sub(retained)));
+    let expected_floor = restorable_floor(snapshots.coverage(), applied, retained);
     // Entries are committed before they are recorded, so a history that is ahead of the log is suspect.
     let (_, last) = log.bounds().map_err(|error| StorageError::io("read", "the Raft log", error))?;
     let log_end = Revision(last.map_or(0, |last| last.index)).max(start.revision());

@@ -322,16 +322,16 @@ impl Source {
         let begins = log_id(term, revision.0);
         let store = state.store().clone();
         let begun = AppliedState {
-            refused_clone: None,
             state: crate::host::shared::Shared::new(state),
             last_applied: Some(begins),
             membership: only_voter(peer, &address, begins),
+            ..AppliedState::default()
         };
         let identity = Identity { cluster: *cluster, peer };
         let dir = DataDir::lock(target)?;
         let (snapshots, _) = SnapshotStore::open(&target.join(SNAPSHOT_DIR))?;
         let Self { storage: Storage { history, snapshots: old_snapshots, .. }, start, remains, .. } = self;
-        SnapshotBuilder::new(start, history, old_snapshots).build_successor(&snapshots, &begun, records)?;
+        SnapshotBuilder::new(start, history, old_snapshots).build_successor(&snapshots, &begun, &records)?;
         begin_log(&target.join(LOG_DIR), begins, peer)?;
         dir.store_identity(identity)?;
         Ok(Refounded {

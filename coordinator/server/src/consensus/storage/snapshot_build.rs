@@ -8,7 +8,7 @@ use super::chain::ChainWalk;
 use super::error::StorageError;
 use super::history::{History, HistoryError, MAX_PAGE_RECORDS};
 use super::snapshot_file::{HeadV1, SnapshotFile, SnapshotWriter};
-use super::snapshot_store::SnapshotStore;
+use super::snapshot_store::{Coverage, SnapshotStore};
 use super::state_machine::AppliedState;
 use super::types::Snapshot;
 
@@ -31,12 +31,31 @@ impl SnapshotBuilder {
 
     /// Writes the snapshot and makes it the current one. Blocks.
     pub(super) fn build(&self) -> Result<Snapshot, StorageError> {
-        let (mut writer, path) = self.snapshots.create(head_of(&self.view), State::clone(&self.view.state))?;
-        let Copied { floor, anchor } = self.copy_history(&mut writer)?;
-        writer.finish(floor, anchor)?;
+        let written = self.write(&self.snapshots, &self.view, &[])?;
+        self.publish(&written)
+    }
+
+    /// Like [`build`](Self::build), unless the snapshot would lack history that a start could still restore from the current
+    /// one and the log. The history keeps `retained` revisions. Returns whether the snapshot was made. Blocks.
+    ///
+    /// # Errors
+    /// An I/O error. The current snapshot stays valid.
+    pub fn build_if_history_is_whole(&self, retained: u64) -> Result<bool, StorageError> {
+        let is_whole = |floor| floor <= restorable_floor(self.snapshots.coverage(), self.history.applied(), retained);
+        if !is_whole(self.history.bounds().floor) {
+            return Ok(false);
+        }
+        let written = self.write(&self.snapshots, &self.view, &[])?;
+        if !is_whole(written.coverage.history_floor) {
+            return Ok(false);
+        }
+        self.publish(&written).map(|_| true)
+    }
+
+    fn publish(&self, written: &Written) -> Result<Snapshot, StorageError> {
         // CRASH: the history's files must reach the snapshot, or a restart would have to rebuild them.
         block_on(self.history.flush());
-        self.snapshots.publish(self.view.meta(), &path)
+        self.snapshots.publish(self.view.meta(), written.coverage, written.file.path())
     }
 
     /// Writes the snapshot to a temporary file that is removed with its last handle. The current snapshot is unchanged.
@@ -45,12 +64,7 @@ impl SnapshotBuilder {
     /// # Errors
     /// An I/O error.
     pub fn export(&self) -> Result<SnapshotFile, StorageError> {
-        let path = self.snapshots.export_path();
-        let mut writer = SnapshotWriter::create(&path, head_of(&self.view), State::clone(&self.view.state))?;
-        let unfinished = SnapshotFile::open_unfinished(&path)?;
-        let Copied { floor, anchor } = self.copy_history(&mut writer)?;
-        writer.finish(floor, anchor)?;
-        unfinished.reopened()
+        self.write(&self.snapshots, &self.view, &[])?.file.reopened()
     }
 
     /// Writes a snapshot of a later state to `to`. `records` is the history between this view and that state. Blocks.
@@ -58,15 +72,34 @@ impl SnapshotBuilder {
         &self,
         to: &SnapshotStore,
         successor: &AppliedState,
-        records: Vec<ChainedRecord>,
+        records: &[ChainedRecord],
     ) -> Result<Snapshot, StorageError> {
-        let (mut writer, path) = to.create(head_of(successor), State::clone(&successor.state))?;
+        let written = self.write(to, successor, records)?;
+        to.publish(successor.meta(), written.coverage, written.file.path())
+    }
+
+    /// Writes `applied` to a temporary file of `to`, with the history up to this view and then `later_records`.
+    fn write(
+        &self,
+        to: &SnapshotStore,
+        applied: &AppliedState,
+        later_records: &[ChainedRecord],
+    ) -> Result<Written, StorageError> {
+        let path = to.temporary_path();
+        let mut writer = SnapshotWriter::create(&path, head_of(applied), State::clone(&applied.state))?;
+        let file = SnapshotFile::open_unfinished(&path)?;
         let Copied { floor, anchor } = self.copy_history(&mut writer)?;
-        for page in records.chunks(MAX_PAGE_RECORDS) {
+        for page in later_records.chunks(MAX_PAGE_RECORDS) {
             writer.page(page.to_vec())?;
         }
         writer.finish(floor, anchor)?;
-        to.publish(successor.meta(), &path)
+        let coverage = Coverage {
+            revision: applied.revision(),
+            feature_level: applied.state.feature_level(),
+            history_floor: floor,
+            apply_time: applied.apply_time,
+        };
+        Ok(Written { file, coverage })
     }
 
     /// Copies the history up to this view.
@@ -114,6 +147,17 @@ impl SnapshotBuilder {
 
 fn head_of(view: &AppliedState) -> HeadV1 {
     HeadV1 { last_log_id: view.last_applied.as_ref().map(Into::into), membership: (&view.membership).into() }
+}
+
+/// The revision after which a start restores the history from this snapshot and the log, if `applied` is the last entry.
+pub(super) fn restorable_floor(snapshot: Coverage, applied: Revision, retained: u64) -> Revision {
+    snapshot.history_floor.max(Revision(applied.0.saturating_sub(retained)))
+}
+
+/// A finished snapshot under a temporary name. Dropping it removes the file, unless that was published.
+struct Written {
+    file: SnapshotFile,
+    coverage: Coverage,
 }
 
 /// The revision after which the copied history is complete, and the audit head before its first record.

@@ -4,21 +4,21 @@
 //! - A file gets its final name only when it is durable: write and sync under a temporary name, rename, sync the
 //!   folder.
 //! - A received snapshot is used only after all its checksums have been verified.
-//! - Only the newest is kept. The log is purged up to it, so an older one would leave a gap.
+//! - Only the newest is kept. The log may be purged up to it, so an older one could leave a gap.
 
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
-use rollcall_ident::StableSort as _;
-use rollcall_rollout::State;
+use rollcall_ident::{Revision, StableSort as _};
 
 use super::disk::LogIdV1;
 use super::error::{IoContext as _, StorageError};
 use super::files::{create_dir_durable, remove_leftovers, rename_durable, sync_dir, temp_path};
-use super::snapshot_file::{HeadV1, Loaded, SnapshotFile, SnapshotWriter, SyncedFile};
+use super::snapshot_file::{Loaded, SnapshotFile, SyncedFile};
 use super::types::{Snapshot, SnapshotMeta};
 use crate::host::environment;
 
@@ -36,8 +36,34 @@ pub struct SnapshotStore {
 #[derive(Debug)]
 struct Shared {
     dir: PathBuf,
-    current: Mutex<Option<Snapshot>>,
-    received: AtomicU64,
+    current: Mutex<Option<(Snapshot, Coverage)>>,
+    /// Held from a snapshot's rename until the older files are removed, so that no writer removes another's file.
+    publishing: Mutex<()>,
+    temporary_count: AtomicU64,
+}
+
+/// What a snapshot spares the next start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Coverage {
+    /// Its last entry.
+    pub revision: Revision,
+    /// The feature level of its state.
+    pub feature_level: u32,
+    /// It has the history after this revision.
+    pub history_floor: Revision,
+    /// The [`AppliedState::apply_time`](super::AppliedState::apply_time) of its state.
+    pub apply_time: Duration,
+}
+
+impl Coverage {
+    fn of_loaded(contents: &Loaded) -> Self {
+        Self {
+            revision: Revision(contents.head.last_log_id.map_or(0, |last| last.index)),
+            feature_level: contents.state.feature_level(),
+            history_floor: contents.history_floor,
+            apply_time: Duration::ZERO,
+        }
+    }
 }
 
 impl SnapshotStore {
@@ -56,7 +82,8 @@ impl SnapshotStore {
             });
             match read {
                 Ok((snapshot, contents)) => {
-                    (current, loaded) = (Some(snapshot), Some(contents));
+                    current = Some((snapshot, Coverage::of_loaded(&contents)));
+                    loaded = Some(contents);
                     break;
                 }
                 Err(error @ StorageError::Damaged { .. }) => {
@@ -67,33 +94,56 @@ impl SnapshotStore {
                 Err(error) => return Err(error),
             }
         }
-        let shared = Shared { dir: dir.to_owned(), current: Mutex::new(current), received: AtomicU64::new(0) };
+        let shared = Shared {
+            dir: dir.to_owned(),
+            current: Mutex::new(current),
+            publishing: Mutex::default(),
+            temporary_count: AtomicU64::new(0),
+        };
         Ok((Self { shared: Arc::new(shared) }, loaded))
     }
 
     /// The newest snapshot.
     pub fn current(&self) -> Option<Snapshot> {
-        self.lock_current().clone()
+        self.lock_current().as_ref().map(|(snapshot, _)| snapshot.clone())
     }
 
-    /// Starts to write a snapshot of this peer's state, to be finished by [`publish`](Self::publish).
-    pub(super) fn create(&self, head: HeadV1, state: State) -> Result<(SnapshotWriter, PathBuf), StorageError> {
-        let path = self.path_of(head.last_log_id);
-        let writer = SnapshotWriter::create(&temp_path(&path), head, state)?;
-        Ok((writer, path))
+    /// What the newest snapshot covers. Without one, all is zero.
+    pub fn coverage(&self) -> Coverage {
+        self.lock_current().as_ref().map(|(_, coverage)| *coverage).unwrap_or_default()
     }
 
-    /// The path for an exported snapshot. A leftover file is removed at the next start.
-    pub(super) fn export_path(&self) -> PathBuf {
-        let number = self.shared.received.fetch_add(1, Ordering::Relaxed);
-        temp_path(&self.shared.dir.join(format!("export-{number}")))
+    /// A new path for a snapshot that is being written. A leftover file is removed at the next start.
+    pub(super) fn temporary_path(&self) -> PathBuf {
+        let number = self.shared.temporary_count.fetch_add(1, Ordering::Relaxed);
+        temp_path(&self.shared.dir.join(format!("unfinished-{number}")))
     }
 
-    /// Gives a finished snapshot its name and makes it the current one, unless a newer one came meanwhile.
-    pub(super) fn publish(&self, meta: SnapshotMeta, path: &Path) -> Result<Snapshot, StorageError> {
-        rename_durable(&temp_path(path), path)?;
-        let snapshot = Snapshot { meta, snapshot: SnapshotFile::open(path)? };
-        self.advance(snapshot.clone())?;
+    /// Gives the finished snapshot at `written` its name and makes it the current one, unless a newer one came meanwhile.
+    pub(super) fn publish(
+        &self,
+        meta: SnapshotMeta,
+        coverage: Coverage,
+        written: &Path,
+    ) -> Result<Snapshot, StorageError> {
+        let _one_at_a_time = self.shared.publishing.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = self.path_of(meta.last_log_id.as_ref().map(Into::into));
+        // CRASH: before the rename, a restart uses the old snapshot and log. After it, a restart uses the new snapshot.
+        if written != path {
+            rename_durable(written, &path)?;
+        }
+        let snapshot = Snapshot { meta, snapshot: SnapshotFile::open(&path)? };
+        {
+            let mut current = self.lock_current();
+            if current.as_ref().is_none_or(|(current, _)| current.meta.last_log_id <= snapshot.meta.last_log_id) {
+                *current = Some((snapshot.clone(), coverage));
+            }
+        }
+        // CRASH: the newest snapshot is durable by now. The next snapshot removes any older ones that remain.
+        for older in snapshot_files(&self.shared.dir)?.iter().skip(1) {
+            fs::remove_file(older).at("remove", older)?;
+        }
+        sync_dir(&self.shared.dir)?;
         Ok(snapshot)
     }
 
@@ -102,8 +152,7 @@ impl SnapshotStore {
     /// # Errors
     /// An I/O error.
     pub fn receive(&self) -> Result<SnapshotReceiver, StorageError> {
-        let number = self.shared.received.fetch_add(1, Ordering::Relaxed);
-        let path = temp_path(&self.shared.dir.join(format!("received-{number}")));
+        let path = self.temporary_path();
         let to = SyncedFile::create(&path)?;
         // Removed with the receiver if it is dropped half-way.
         Ok(SnapshotReceiver { to, file: SnapshotFile::open_unfinished(&path)?, bytes: 0 })
@@ -120,34 +169,13 @@ impl SnapshotStore {
             let what = format!("it covers {:?}, and {meta} was announced", contents.head.last_log_id);
             return Err(StorageError::damaged(file.path(), what));
         }
-        let path = self.path_of(contents.head.last_log_id);
-        if file.path() != path {
-            // CRASH: before the rename, a restart uses the old snapshot and log. After it, a restart uses the new
-            // snapshot, and openraft purges the log below it.
-            if file.path().parent() == Some(self.shared.dir.as_path()) {
-                rename_durable(file.path(), &path)?;
-            } else {
-                let temp = temp_path(&path);
-                file.copy_to(&temp).at("copy a snapshot to", &temp)?;
-                rename_durable(&temp, &path)?;
-            }
+        let mut written = file.path().to_owned();
+        if written.parent() != Some(self.shared.dir.as_path()) {
+            written = self.temporary_path();
+            file.copy_to(&written).at("copy a snapshot to", &written)?;
         }
-        let installed = SnapshotFile::open(&path)?;
-        self.advance(Snapshot { meta: meta.clone(), snapshot: installed.clone() })?;
-        Ok((contents, installed))
-    }
-
-    fn advance(&self, snapshot: Snapshot) -> Result<(), StorageError> {
-        let mut current = self.lock_current();
-        let is_newer = current.as_ref().is_none_or(|current| current.meta.last_log_id <= snapshot.meta.last_log_id);
-        if is_newer {
-            *current = Some(snapshot);
-        }
-        // CRASH: the newest snapshot is durable by now. The next snapshot removes any older ones that remain.
-        for path in snapshot_files(&self.shared.dir)?.iter().skip(1) {
-            fs::remove_file(path).at("remove", path)?;
-        }
-        sync_dir(&self.shared.dir)
+        let installed = self.publish(meta.clone(), Coverage::of_loaded(&contents), &written)?;
+        Ok((contents, installed.snapshot))
     }
 
     fn path_of(&self, last: Option<LogIdV1>) -> PathBuf {
@@ -156,7 +184,7 @@ impl SnapshotStore {
         self.shared.dir.join(format!("{index:020}-{term:020}.{EXTENSION}"))
     }
 
-    fn lock_current(&self) -> std::sync::MutexGuard<'_, Option<Snapshot>> {
+    fn lock_current(&self) -> std::sync::MutexGuard<'_, Option<(Snapshot, Coverage)>> {
         // The value under the lock is always replaced as a whole.
         self.shared.current.lock().unwrap_or_else(PoisonError::into_inner)
     }

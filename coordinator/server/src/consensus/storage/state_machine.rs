@@ -25,10 +25,14 @@ use super::snapshot_build::SnapshotBuilder;
 use super::snapshot_file::SnapshotFile;
 use super::snapshot_store::{SnapshotStore, run_blocking};
 use super::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, WriteOutcome};
+use crate::host::environment::simulated;
 use crate::host::shared::Shared;
 
 /// BOUND: entries that are published and answered together.
 const APPLY_BATCH: usize = 256;
+
+/// What an entry costs in a simulation, which must not depend on a real clock.
+const SIMULATED_APPLY_TIME: Duration = Duration::from_millis(2);
 
 /// This peer's applied state. It is cheap to clone.
 #[derive(Debug, Clone, Default)]
@@ -41,6 +45,8 @@ pub struct AppliedState {
     pub membership: StoredMembership,
     /// When the log last refused a cloned node, and the message. A rejection changes no state, so `doctor` reads it here.
     pub refused_clone: Option<(ClusterTime, Arc<str>)>,
+    /// The time that this process has spent on entries since it loaded a snapshot. Their replay takes about as long.
+    pub apply_time: Duration,
 }
 
 impl AppliedState {
@@ -55,6 +61,7 @@ impl AppliedState {
             last_applied: meta.last_log_id,
             membership: meta.last_membership.clone(),
             refused_clone: None,
+            apply_time: Duration::ZERO,
         }
     }
 
@@ -101,6 +108,8 @@ impl StateMachine {
         let last_applied = last.log_id;
         let (mut membership, mut records, mut answers) = (None, Vec::new(), Vec::new());
         let mut refused_clone = None;
+        let began_at = Instant::now();
+        let simulated_time = simulated().map(|_| batch.iter().map(|_| SIMULATED_APPLY_TIME).sum());
         for (entry, responder) in batch {
             let previous = self.state.audit_head();
             let applied = self.apply_entry(entry, &mut membership);
@@ -111,7 +120,7 @@ impl StateMachine {
                 }
                 if let Err(rejection @ Rejection::IdentityInUse { name, other_name, .. }) = &outcome
                     // The state follows a copy with another name itself.
-                    && (name == other_name || !self.state.has(rollcall_ident::Feature::NodeCopies))
+                    && name == other_name
                 {
                     refused_clone = Some((self.state.clock(), rejection.to_string().into()));
                 }
@@ -124,6 +133,7 @@ impl StateMachine {
         let state = Shared::new(self.state.clone());
         self.publish.send_modify(|published| {
             published.state = state;
+            published.apply_time += simulated_time.unwrap_or_else(|| began_at.elapsed());
             published.refused_clone = refused_clone.or(published.refused_clone.take());
             published.last_applied = Some(last_applied);
             if let Some(membership) = membership {

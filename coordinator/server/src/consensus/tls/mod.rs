@@ -23,6 +23,3 @@ pub use handle::{Adopt, Security, SecurityConfig};
 pub use rollcall_tls::KeyId;
 pub use sealing_key::SealingKey;
 pub use stream::Connection;
-
-/// The feature level from which a cluster can have a CA.
-pub(crate) const SECURITY_LEVEL: u32 = rollcall_ident::Feature::Access.level();

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::GroupName;
 use rollcall_rollout::{AlertCommand, AlertReport, AlertSurvey, Group, State, Watch};
 use tokio::time::{Instant, timeout};
 
 use super::answer::{Answer, Authorship, Question};
-use super::report::{by_name, is_news, within_bounds};
+use super::report::{is_news, within_bounds};
 use super::selection::{Selector, selectors_of, still_hold};
 use super::survey::{Round, Surveyor};
 use super::wanted::WantedSilences;
@@ -129,7 +129,6 @@ impl Memory {
             let report = match selectors {
                 Ok(selectors) => match self.surveyors.entry(name.clone()).or_default().survey(&round, selectors, watch)
                 {
-                    Ok(survey) if !state.has(Feature::AlertSources) => by_name(survey.alerts, watch),
                     Ok(survey) => report_of(survey, &round, state.groups().get(name)?, selectors, watch),
                     Err(unknown) => unknown,
                 },

@@ -46,35 +46,6 @@ pub(super) fn within_bounds(alerts: Entries, watch: &Watch) -> Entries {
     distinct
 }
 
-/// The report of level 7, which has one example for each name.
-pub(super) fn by_name(alerts: Entries, watch: &Watch) -> AlertReport {
-    let known = |name: &String| watch.alerts.as_ref().and_then(|alerts| alerts.get(name)).map(|(alert, _)| alert);
-    let weight = |alert: &Alert| {
-        let is_example = known(&alert.name).is_some_and(|known| known.labels == alert.labels);
-        (!alert.is_silenced, alert.fails, is_example)
-    };
-    let mut by_name: BTreeMap<String, Alert> = BTreeMap::new();
-    for (alert, _) in alerts.into_values() {
-        let alert = match known(&alert.name) {
-            Some(known) if alert.is_silenced => Alert { is_silenced: true, ..known.clone() },
-            // One that is silenced in the first answer is older than the rollout.
-            None if alert.is_silenced && watch.alerts.is_some() => continue,
-            // Each Prometheus of a pair sends its own link.
-            Some(known) if known.labels == alert.labels => Alert { link: known.link.clone(), ..alert },
-            _ => alert,
-        };
-        if by_name.get(&alert.name).is_none_or(|other| weight(&alert) > weight(other)) {
-            by_name.insert(alert.name.clone(), alert);
-        }
-    }
-    let mut alerts: Vec<Alert> = by_name.into_values().collect();
-    alerts.stable_sort_by_key(|alert| Reverse((!alert.is_silenced, alert.fails, known(&alert.name).is_some())));
-    let has_unlisted = alerts.get(MAX_LISTED_ALERTS).is_some_and(|alert| !alert.is_silenced);
-    alerts.truncate(MAX_LISTED_ALERTS);
-    alerts.stable_sort_by(|a, b| a.name.cmp(&b.name));
-    AlertReport::Answered { alerts, has_unlisted }
-}
-
 /// Whether the report would change the watch.
 pub(super) fn is_news(report: &AlertReport, watch: &Watch) -> bool {
     let is_known = match report {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{ClusterTime, Feature, Millis, StableSort as _, WallTime};
+use rollcall_ident::{ClusterTime, Millis, StableSort as _, WallTime};
 use rollcall_rollout::{AlertCommand, Map, Silence, SilenceStage, State};
 use tokio::time::{Instant, timeout_at};
 
@@ -253,7 +253,7 @@ impl<'a> Silencer<'a> {
         let is_unlogged = |(turn, list): &&(Turn, String)| !is_logged_as_expired(&view.state, turn, list);
         let unlogged: Vec<_> = self.expired.iter().filter(is_unlogged).take(PER_ROUND).cloned().collect();
         // It is a successor that expires the silences of a deposed leader.
-        if !unlogged.is_empty() && view.state.has(Feature::AlertSources) && self.read_as_leader().await.is_some() {
+        if !unlogged.is_empty() && self.read_as_leader().await.is_some() {
             log(self.consensus, AlertCommand::NoteExpired(unlogged)).await;
         }
     }

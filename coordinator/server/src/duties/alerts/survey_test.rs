@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::*;
 use crate::duties::alerts::answer::Receipt;
-use crate::duties::alerts::report::{by_name, is_news, within_bounds};
+use crate::duties::alerts::report::{is_news, within_bounds};
 use crate::messages::matcher::{Matcher, Matchers};
 
 /// As with Prometheus's defaults.
@@ -280,19 +280,4 @@ fn alerts_beyond_the_bound_are_summed_up_and_their_changes_log_nothing() {
     assert!(!is_news(&AlertReport::Surveyed(more), &leader.watch));
     assert_eq!(leader.round(["hangs", ""]), holding);
     assert_eq!(leader.round(["", ""]), "");
-}
-
-#[test]
-fn level_7_keeps_one_example_of_each_name_and_lists_a_silenced_alert_only_if_it_is_old() {
-    let mut leader = Leader::new(false);
-    let mut listed = |answer: &str| {
-        let survey = leader.survey([answer, ""]).unwrap();
-        let AlertReport::Answered { alerts, .. } = by_name(survey.alerts, &leader.watch) else { panic!("it is known") };
-        leader.watch.alerts =
-            Some(alerts.iter().map(|alert| (alert.name.clone(), (alert.clone(), Revision(1)))).collect());
-        alerts.iter().map(|alert| format!("{} {}", alert.labels, alert.is_silenced)).collect::<String>()
-    };
-    assert_eq!(listed("Slow/b~person"), r#"node="b" true"#);
-    assert_eq!(listed("Slow/a Slow/b Slow/c New/a~person"), r#"node="b" false"#);
-    assert_eq!(listed("Slow/a~ours"), r#"node="a" false"#);
 }

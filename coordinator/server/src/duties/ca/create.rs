@@ -1,14 +1,13 @@
 //! Creates a cluster's first CA: for a new cluster, or for an open one.
 
-use rollcall_rollout::{AccessCommand, Proof, State};
+use rollcall_rollout::{AccessCommand, Proof};
 use rollcall_tls::Authority;
-use tokio::time::timeout;
 use tonic::Status;
 
-use super::{STEP_TIMEOUT, check_clock, current, read, refusal, write};
+use super::{check_clock, current, read, refusal, write};
 use crate::consensus::raft::{Consensus, FIRST_PEER, Origin, Peer};
 use crate::consensus::storage::{KeyError, Roster, certificates_of, to_state};
-use crate::consensus::tls::{SECURITY_LEVEL, Security};
+use crate::consensus::tls::Security;
 use crate::messages::convert;
 
 /// Makes a blank peer the first of a secure cluster. On a peer of a secure cluster it changes nothing.
@@ -30,7 +29,6 @@ pub async fn init(peer: &Peer, origin: Origin) -> Result<Consensus, Status> {
     let consensus = started.map_err(|error| convert::not_changed(&error))?;
     drop(adoption);
     if read(&consensus).await?.state.access().ca.is_none() {
-        wait_for_level(&consensus).await?;
         register(&consensus, &*current(&consensus).await?, origin, true).await?;
     }
     Ok(consensus)
@@ -45,7 +43,6 @@ pub async fn secure(consensus: &Consensus, origin: Origin) -> Result<(), Status>
         return Err(refusal("unfinished", "`rollcall-coordinator init` was interrupted on this peer; run it again"));
     }
     check_clock()?;
-    wait_for_level(consensus).await?;
     register(consensus, &generate(consensus.security()).await?, origin, false).await
 }
 
@@ -60,22 +57,4 @@ async fn register(consensus: &Consensus, authority: &Authority, origin: Origin, 
     let command =
         AccessCommand::Secure { ca: certificates_of(authority), peer: consensus.peer_id(), peer_key, at_once };
     write(consensus, Origin { proof: Proof::Local, ..origin }.proposal(command.into())).await.map(drop)
-}
-
-/// Waits while the leader raises the feature level. Fails at once if a peer runs an older release.
-async fn wait_for_level(consensus: &Consensus) -> Result<(), Status> {
-    let has_old_peer = |state: &State| {
-        state.peers().values().flat_map(|peer| &peer.facts).any(|facts| facts.feature_level < SECURITY_LEVEL)
-    };
-    let is_decided = |state: &State| state.feature_level() >= SECURITY_LEVEL || has_old_peer(state);
-    let _ = timeout(STEP_TIMEOUT / 2, consensus.applied().wait_until(is_decided)).await;
-    let level = consensus.state().state.feature_level();
-    if level >= SECURITY_LEVEL {
-        return Ok(());
-    }
-    let message = format!(
-        "security needs feature level {SECURITY_LEVEL}, and the cluster is at {level}; upgrade and start every peer, and \
-         try again (see `rollcall cluster status`)"
-    );
-    Err(refusal("peer_too_old", message))
 }

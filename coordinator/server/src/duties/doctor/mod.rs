@@ -4,6 +4,7 @@
 //! - Any peer of a cluster answers, even without a majority. A failed query becomes a finding.
 //! - It changes nothing.
 
+mod agents;
 mod alerts;
 mod keys;
 mod peers;
@@ -19,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::raft::{Consensus, View};
+use crate::duties::sessions::RefusedAgents;
 use crate::host::environment::{run_blocking, wall_clock};
 use peers::{Evidence, Host};
 
@@ -42,78 +44,88 @@ pub struct Diagnosis {
     pub scan_time: std::time::Duration,
 }
 
-/// Runs all checks. With `stale`, uses the local state without asking a majority.
-///
-/// # Errors
-/// A check panicked.
-pub async fn examine(
-    consensus: &Consensus,
-    clock: &ClusterClock,
-    stale: bool,
-) -> Result<Diagnosis, tokio::task::JoinError> {
-    let (read, members) = tokio::join!(confirmed(consensus, stale), consensus.members());
-    let (view, is_confirmed) = read.map_or_else(|| (consensus.state(), stale), |view| (view, true));
-    let (peers, of_releases, of_receivers, of_alertmanager) = tokio::join!(
-        consensus.examine(&members),
-        releases::examine(consensus, view.state.store()),
-        receivers::examine(consensus, &view.state),
-        alerts::missing_keys(consensus, &view.state)
-    );
-    let peers_asked = peers.len();
-    let leader = if stale { consensus.active_leader() } else { *consensus.leadership().borrow() }
-        .map(|leadership| leadership.peer);
-    let now = Stamp { cluster_time: clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
-    let (revision, me) = (view.revision, consensus.peer_id());
-    let refused_clone = consensus.refused_clone().filter(|(at, _)| now.cluster_time.since(*at) < REFUSED_AGENT_RETRY);
-    let refused_clone = refused_clone.map(|(_, message)| (message.to_string(), copy_advice(&view.state)));
-    // ORDER: after the queries, whose refusals say it.
-    let is_removed = consensus.is_removed();
-    let has_moved = members.iter().any(|member| member.peer == me && member.address != consensus.advertised_address());
-    let unrecorded_address = has_moved.then(|| consensus.advertised_address().to_owned());
-    // The checks visit every node, so they must not block the runtime.
-    let began_at = Instant::now();
-    let looked = run_blocking(move || {
-        let sessions = sessions_by_host(&view.state, &members);
-        let hosts = members.iter().filter_map(|it| Some((it.peer, Host::of(&view.state, it.peer)?))).collect();
-        let evidence = Evidence {
-            me,
-            leader,
-            is_confirmed,
+/// What the checks need beside consensus.
+#[derive(Clone)]
+pub struct Doctor {
+    pub clock: ClusterClock,
+    pub refused_agents: RefusedAgents,
+}
+
+impl Doctor {
+    /// Runs all checks. With `stale`, uses the local state without asking a majority.
+    ///
+    /// # Errors
+    /// A check panicked.
+    pub async fn examine(&self, consensus: &Consensus, stale: bool) -> Result<Diagnosis, tokio::task::JoinError> {
+        let (read, members) = tokio::join!(confirmed(consensus, stale), consensus.members());
+        let (view, is_confirmed) = read.map_or_else(|| (consensus.state(), stale), |view| (view, true));
+        let (peers, of_releases, of_receivers, of_alertmanager) = tokio::join!(
+            consensus.examine(&members),
+            releases::examine(consensus, view.state.store()),
+            receivers::examine(consensus, &view.state),
+            alerts::missing_keys(consensus, &view.state)
+        );
+        let peers_asked = peers.len();
+        let leader = if stale { consensus.active_leader() } else { *consensus.leadership().borrow() }
+            .map(|leadership| leadership.peer);
+        let now = Stamp { cluster_time: self.clock.now(consensus, &view).cluster_time, wall_time: wall_clock() };
+        let (revision, me) = (view.revision, consensus.peer_id());
+        let refused_clone =
+            consensus.refused_clone().filter(|(at, _)| now.cluster_time.since(*at) < REFUSED_AGENT_RETRY);
+        let refused_clone = refused_clone.map(|(_, message)| (message.to_string(), copy_advice(&view.state)));
+        // ORDER: after the queries, whose refusals say it.
+        let is_removed = consensus.is_removed();
+        let has_moved =
+            members.iter().any(|member| member.peer == me && member.address != consensus.advertised_address());
+        let unrecorded_address = has_moved.then(|| consensus.advertised_address().to_owned());
+        let refused_agents = self.refused_agents.recent();
+        // The checks visit every node, so they must not block the runtime.
+        let began_at = Instant::now();
+        let looked = run_blocking(move || {
+            let sessions = sessions_by_host(&view.state, &members);
+            let hosts = members.iter().filter_map(|it| Some((it.peer, Host::of(&view.state, it.peer)?))).collect();
+            let evidence = Evidence {
+                me,
+                leader,
+                is_confirmed,
+                revision,
+                members,
+                peers,
+                sessions,
+                is_removed,
+                unrecorded_address,
+                refused_clone,
+                hosts,
+            };
+            let mut findings = evidence.findings();
+            if is_removed {
+                return findings;
+            }
+            let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
+            keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
+            findings.extend(of_releases);
+            findings.extend(of_receivers);
+            findings.extend(of_alertmanager);
+            findings.extend(alerts::incomplete_silences(&view.state));
+            findings.extend(agents::agent_too_old(&view.state, refused_agents));
+            findings.extend(diagnose(&view.state, now));
+            findings.stable_sort_by_key(|finding| finding.severity);
+            findings
+        });
+        Ok(Diagnosis {
             revision,
-            members,
-            peers,
-            sessions,
-            is_removed,
-            unrecorded_address,
-            refused_clone,
-            hosts,
-        };
-        let mut findings = evidence.findings();
-        if is_removed {
-            return findings;
-        }
-        let of_keys = keys::KeyEvidence { state: &view.state, members: &evidence.peers, now: now.wall_time };
-        keys::CHECKS.iter().for_each(|check| check(&of_keys, &mut findings));
-        findings.extend(of_releases);
-        findings.extend(of_receivers);
-        findings.extend(of_alertmanager);
-        findings.extend(alerts::incomplete_silences(&view.state));
-        findings.extend(diagnose(&view.state, now));
-        findings.stable_sort_by_key(|finding| finding.severity);
-        findings
-    });
-    Ok(Diagnosis {
-        revision,
-        findings: looked.await?,
-        checks: STATE_CHECKS
-            + keys::CHECKS.len()
-            + peers::CHECKS.len()
-            + releases::CHECK_COUNT
-            + alerts::CHECK_COUNT
-            + receivers::CHECK_COUNT,
-        peers_asked,
-        scan_time: began_at.elapsed(),
-    })
+            findings: looked.await?,
+            checks: STATE_CHECKS
+                + keys::CHECKS.len()
+                + peers::CHECKS.len()
+                + releases::CHECK_COUNT
+                + agents::CHECK_COUNT
+                + alerts::CHECK_COUNT
+                + receivers::CHECK_COUNT,
+            peers_asked,
+            scan_time: began_at.elapsed(),
+        })
+    }
 }
 
 /// A linearizable read, unless `stale` is set or the read fails.

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use rollcall_ident::Feature;
 use rollcall_rollout::{Command, LastingErrors, ProblemChanges};
 use tokio::time::{Instant, sleep};
 
-use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::proposals::propose;
 use crate::consensus::raft::Consensus;
-use crate::duties::doctor;
+use crate::duties::doctor::Doctor;
 
 /// The checks scan the whole state. The pause between two runs is this many times the duration of that scan, within the two
 /// limits.
@@ -18,19 +16,16 @@ const SHORTEST_PAUSE: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 
 /// Runs while this peer is the leader.
-pub(super) async fn run(consensus: Consensus, clock: ClusterClock) {
-    if !consensus.applied().wait_until(|state| state.has(Feature::Vigilance)).await {
-        return;
-    }
+pub(super) async fn run(consensus: Consensus, doctor: Doctor) {
     let mut errors = LastingErrors::default();
     let mut pause = SHORTEST_PAUSE;
     loop {
         sleep(pause).await;
-        let Ok(diagnosis) = doctor::examine(&consensus, &clock, true).await else { continue };
+        let Ok(diagnosis) = doctor.examine(&consensus, true).await else { continue };
         let began_at = Instant::now();
         let changes = {
             let view = consensus.state();
-            errors.follow(&view.state, clock.now(&consensus, &view).cluster_time, &diagnosis.findings)
+            errors.follow(&view.state, doctor.clock.now(&consensus, &view).cluster_time, &diagnosis.findings)
         };
         pause = ((diagnosis.scan_time + began_at.elapsed()) * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
         if changes != ProblemChanges::default() {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rollcall_ident::{Feature, Hop, ReleaseIdent};
+use rollcall_ident::{Hop, ReleaseIdent};
 use rollcall_release::recipes::{PACK_KEY, Pack};
 use rollcall_rollout::{Command, State, StoreCommand, StoredRelease};
 use tokio::time::sleep;
@@ -21,9 +21,6 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// Runs while this peer is the leader.
 pub(super) async fn run(consensus: Consensus) {
     let mut applied = consensus.applied();
-    if !applied.wait_until(|state| state.has(Feature::LoggedHops)).await {
-        return;
-    }
     let mut examined = BTreeSet::new();
     loop {
         let view = applied.current();

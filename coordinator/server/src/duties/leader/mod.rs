@@ -18,13 +18,14 @@
 //! # Invariants
 //! - These tasks only propose, and `apply` checks each proposal. A deposed leader that keeps running them can delay
 //!   progress but cannot break safety.
+//! - Below the serving level, only `level_watch` runs.
 //! - An idle cluster writes nothing. Proposals result from changes and deadlines; none is periodic.
 
 mod doctor_watch;
 mod hand_over;
 mod hop_watch;
 mod host_watch;
-mod level_watch;
+pub(crate) mod level_watch;
 mod peer_watch;
 mod planner;
 mod quorum_watch;
@@ -32,17 +33,18 @@ mod ticker;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use rollcall_rollout::State;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use crate::consensus::cluster_clock::ClusterClock;
 use crate::consensus::raft::Consensus;
 use crate::duties::ca::rotate_after_removals;
+use crate::duties::doctor::Doctor;
 
 /// Runs the leader's tasks whenever this peer is the leader, until `stopping` is cancelled.
 pub async fn lead(
     consensus: Consensus,
-    clock: ClusterClock,
+    doctor: Doctor,
     run_schedules: impl Fn(Consensus) -> BoxFuture<'static, ()>,
     stopping: CancellationToken,
 ) {
@@ -60,8 +62,7 @@ pub async fn lead(
                 ticker::run(consensus.clone()).boxed(),
                 host_watch::run(consensus.clone()).boxed(),
                 peer_watch::run(consensus.clone()).boxed(),
-                doctor_watch::run(consensus.clone(), clock.clone()).boxed(),
-                level_watch::run(consensus.clone()).boxed(),
+                doctor_watch::run(consensus.clone(), doctor.clone()).boxed(),
                 rotate_after_removals(consensus.clone()).boxed(),
                 hand_over::run(consensus.clone()).boxed(),
                 crate::duties::notify::send_all(consensus.clone()).boxed(),
@@ -70,8 +71,14 @@ pub async fn lead(
                 run_schedules(consensus.clone()),
             ];
             for task in tasks {
-                work.spawn(task);
+                let mut applied = consensus.applied();
+                work.spawn(async move {
+                    if applied.wait_until(State::is_at_serving_level).await {
+                        task.await;
+                    }
+                });
             }
+            work.spawn(level_watch::run(consensus.clone()));
         }
         let keep_running = tokio::select! {
             changed = leadership.changed() => changed.is_ok(),

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Millis;
 use rollcall_rollout::{Command, NotifyCommand};
 use tokio::time::{Instant, sleep};
 
@@ -77,10 +77,7 @@ async fn leads_once_quorum_is_back(consensus: &Consensus) -> bool {
 }
 
 async fn report(consensus: &Consensus, lasted: Option<Millis>) {
-    let is_wanted = || {
-        let state = consensus.state().state;
-        state.has(Feature::Concerns) && !state.receivers().is_empty()
-    };
+    let is_wanted = || !consensus.state().state.receivers().is_empty();
     let note = Command::Notify(Box::new(NotifyCommand::NoteQuorumLost { lasted }));
     while is_wanted() && propose(consensus, note.clone()).await.is_none() {}
 }

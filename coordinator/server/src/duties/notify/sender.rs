@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use reqwest::header::CONTENT_TYPE;
-use rollcall_ident::{Feature, Revision, UserName};
+use rollcall_ident::{Revision, UserName};
 use rollcall_rollout::{Command, Event, MessageId, NotifyCommand, Receiver, Refusal, State, Subscription};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -23,9 +23,6 @@ use crate::host::environment::{random_id, wall_clock};
 /// BOUND: the pause after a failed attempt. It doubles up to the second.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(500);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-
-/// BOUND: the pause for a receiver that wants no more requests, at a feature level that can't disable it.
-const PAUSE_IN_PLACE_OF_DISABLING: Duration = Duration::from_hours(24);
 
 /// BOUND: the read that confirms this peer's leadership.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -131,28 +128,26 @@ impl Sender {
         let is_repeated = earlier.is_some_and(|failures| failures.last_problem == problem);
         self.failures = Some(Failures { message, count, last_problem: problem.clone() });
 
-        let has_changes = view.state.has(Feature::ReceiverChanges);
         let refusal = Refusal { name: name.clone(), message, problem: problem.clone(), based_on: view.revision };
         let wait = match Reaction::to(failed, receiver.subscription.format, count, age) {
             Reaction::Retry => failed.retry_after,
             Reaction::Drop => {
                 tracing::warn!(receiver = %name, %message, problem, "dropping a message that a receiver does not take");
-                let missed = NotifyCommand::NoteMissed { name, message };
-                self.log(if has_changes { NotifyCommand::NoteDropped(refusal) } else { missed }).await?;
+                self.log(NotifyCommand::NoteDropped(refusal)).await?;
                 return if failed.retry_after.is_zero() { Ok(()) } else { Err(Instant::now() + failed.retry_after) };
             }
-            Reaction::Disable if has_changes => {
+            Reaction::Disable => {
                 tracing::warn!(receiver = %name, problem, "disabling a receiver that wants no more messages");
                 return self.log(NotifyCommand::NoteDisabled(refusal)).await;
             }
-            Reaction::Disable => PAUSE_IN_PLACE_OF_DISABLING,
         };
         let not_before = Instant::now() + wait;
         // An idle cluster with a dead receiver writes nothing. An answer's words may hold a request id, so new words
         // count only once they are repeated.
-        let is_news = receiver.failure.as_ref().is_none_or(|(_, known)| {
-            has_changes && *known != problem && (is_repeated || !known.starts_with(&failed.cause))
-        });
+        let is_news = receiver
+            .failure
+            .as_ref()
+            .is_none_or(|(_, known)| *known != problem && (is_repeated || !known.starts_with(&failed.cause)));
         if is_news {
             tracing::warn!(receiver = %name, problem, "a receiver takes no messages; retrying");
             self.log(NotifyCommand::NoteFailure { name, message, problem }).await.map_err(|_| not_before)?;

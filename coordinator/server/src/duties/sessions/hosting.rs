@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use rollcall_ident::{Millis, SessionEpoch};
-use rollcall_rollout::{Command, Proposal};
+use rollcall_rollout::{Command, Proposal, State};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -30,6 +30,9 @@ pub(super) async fn host_while_connected(
         let Ok(Some(consensus)) = running.wait_for(Option::is_some).await.map(|running| running.clone()) else {
             return;
         };
+        if !consensus.applied().wait_until(State::is_at_serving_level).await {
+            return;
+        }
         orphan_earlier_sessions(&consensus, || {}).await;
         let hub = Hub::start(consensus.clone(), &stopping);
         loop {

@@ -26,6 +26,7 @@ mod log_reader;
 mod observations;
 mod peer_list;
 mod queries;
+mod refused_agents;
 mod registry;
 mod renewal;
 mod reports;
@@ -52,6 +53,7 @@ pub use connectivity::LeaderContact;
 use hub::Hub;
 pub use peer_list::addresses_of_peers;
 pub use queries::NOT_CONNECTED;
+pub use refused_agents::RefusedAgents;
 use session::{AgentConnection, AgentSenders};
 
 /// How often an agent sends a heartbeat.
@@ -76,6 +78,7 @@ pub struct Sessions {
     /// One permit per session, including those that have not sent their hello yet.
     slots: Arc<Semaphore>,
     limit: usize,
+    refused_agents: RefusedAgents,
 }
 
 impl Sessions {
@@ -88,12 +91,17 @@ impl Sessions {
         let (publish, hub) = watch::channel(None);
         spawn(hosting::host_while_connected(running, publish, contact, stopping.clone()));
         let limit = FileBudget::of(open_files::limit()).sessions;
-        Self { hub, stopping, slots: Arc::new(Semaphore::new(limit)), limit }
+        Self { hub, stopping, slots: Arc::new(Semaphore::new(limit)), limit, refused_agents: RefusedAgents::default() }
     }
 
     /// The number of open sessions on this peer.
     pub fn count(&self) -> usize {
         self.hub.borrow().as_ref().map_or(0, |hub| hub.registry.count())
+    }
+
+    /// The agents that this peer has refused as too old.
+    pub fn refused_agents(&self) -> &RefusedAgents {
+        &self.refused_agents
     }
 
     /// Ends a watch with `UNAVAILABLE` once this peer is disconnected from its cluster, because it then gets no news.
@@ -138,7 +146,9 @@ impl Sessions {
         let (orders, latest) = watch::channel(None);
         let senders = AgentSenders { messages, orders };
         let connection = AgentConnection { info, proof, inbound };
-        spawn(session::run(self.hub.clone(), self.stopping.clone(), connection, senders).map(|()| drop(slot)));
+        let session =
+            session::run(self.hub.clone(), self.refused_agents.clone(), self.stopping.clone(), connection, senders);
+        spawn(session.map(|()| drop(slot)));
         Ok(outbound(to_send, latest))
     }
 }

@@ -1,22 +1,11 @@
 //! Tells connected agents when the peers change, so that they can reach the cluster without the peers that they began with.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use rollcall_rollout::{Planted, State, is_planted};
-use tokio::sync::{Mutex, watch};
-use tokio::time::sleep;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::consensus::raft::{Consensus, StateWatch};
 use crate::host::task::spawn;
-
-/// Agents before 0.6 must say hello again. Their hellos are spread over this time, within the limits below.
-const RECONNECT_SPREAD: Duration = Duration::from_secs(3);
-
-/// BOUND: the time between two of those hellos at one peer. Each costs a handshake and a log entry.
-const SHORTEST_GAP: Duration = Duration::from_millis(5);
-const LONGEST_GAP: Duration = Duration::from_millis(100);
 
 /// The addresses of all peers that have one.
 pub fn addresses_of_peers(state: &State) -> Vec<String> {
@@ -27,7 +16,6 @@ pub fn addresses_of_peers(state: &State) -> Vec<String> {
 #[derive(Clone)]
 pub(super) struct PeerList {
     addresses: watch::Receiver<Vec<String>>,
-    reconnect_queue: Arc<Mutex<()>>,
 }
 
 impl PeerList {
@@ -35,7 +23,7 @@ impl PeerList {
         let applied = consensus.applied();
         let (publish, addresses) = watch::channel(addresses_of_peers(&applied.current().state));
         spawn(stopping.clone().run_until_cancelled_owned(publish_changes(applied, publish)));
-        Self { addresses, reconnect_queue: Arc::default() }
+        Self { addresses }
     }
 
     /// The addresses now. [`Self::changed`] waits for other ones.
@@ -49,13 +37,6 @@ impl PeerList {
             std::future::pending::<()>().await;
         }
     }
-
-    /// Returns when the next agent may reconnect.
-    pub async fn pace_reconnect(&self, session_count: usize) {
-        let gap = RECONNECT_SPREAD / u32::try_from(session_count).unwrap_or(u32::MAX).max(1);
-        let _head_of_queue = self.reconnect_queue.lock().await;
-        sleep(gap.clamp(SHORTEST_GAP, LONGEST_GAP)).await;
-    }
 }
 
 async fn publish_changes(mut applied: StateWatch, publish: watch::Sender<Vec<String>>) {
@@ -64,24 +45,5 @@ async fn publish_changes(mut applied: StateWatch, publish: watch::Sender<Vec<Str
         if *publish.borrow() != addresses {
             publish.send_replace(addresses);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures::future::join_all;
-    use tokio::time::Instant;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn reconnects_follow_each_other() {
-        let peers = PeerList { addresses: watch::channel(Vec::new()).1, reconnect_queue: Arc::default() };
-        let reconnect = async |_| {
-            peers.pace_reconnect(10_000).await;
-            Instant::now()
-        };
-        let times = join_all((0..10).map(reconnect)).await;
-        assert!(times.windows(2).all(|pair| pair[1] - pair[0] >= SHORTEST_GAP), "{times:?}");
     }
 }

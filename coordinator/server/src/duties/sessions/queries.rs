@@ -16,7 +16,7 @@ use super::session::message;
 use super::{Sessions, ToAgent};
 use crate::host::task::spawn;
 
-/// BOUND: the wait for an answer. Agents of version 0.1 never send one.
+/// BOUND: the wait for an answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why an agent can't be asked.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
+use rollcall_ident::{
+    ClusterId, GroupName, NodeId, PREVIOUS_RELEASE, Revision, SessionEpoch, is_before_previous_release,
+};
 use rollcall_proto::v1;
 use rollcall_proto::v1::{agent_message, peer_message};
 use rollcall_rollout::{Command, Proof, Proposal, Rejection, Reply, Report, State};
@@ -13,6 +15,7 @@ use tonic::{Status, Streaming};
 
 use super::hub::Hub;
 use super::observations::{self, ClaimWatch};
+use super::refused_agents::RefusedAgents;
 use super::registry::{EndedBy, Hosted};
 use super::renewal::Renewal;
 use super::reports::PendingReport;
@@ -72,13 +75,14 @@ impl From<Status> for OpenError {
 /// Opens a session and serves it until it ends.
 pub(super) async fn run(
     hub: watch::Receiver<Option<Hub>>,
+    refused_agents: RefusedAgents,
     stopping: CancellationToken,
     mut connection: AgentConnection,
     senders: AgentSenders,
 ) {
     let AgentSenders { messages, orders } = senders;
     // Boxed, so that the memory of this large future is freed once the session is open.
-    let opening = Box::pin(open(hub, &mut connection, orders));
+    let opening = Box::pin(open(hub, refused_agents, &mut connection, orders));
     let opened = tokio::select! {
         opened = opening => opened,
         () = stopping.cancelled() => Err(stopping_status().into()),
@@ -106,6 +110,7 @@ pub(super) async fn run(
 /// Reads and validates the hello, opens the session in the log, and registers it.
 async fn open(
     mut hub: watch::Receiver<Option<Hub>>,
+    refused_agents: RefusedAgents,
     connection: &mut AgentConnection,
     orders: watch::Sender<Option<v1::Orders>>,
 ) -> Result<Session, OpenError> {
@@ -133,6 +138,16 @@ async fn open(
         );
         return Err(refused("other_cluster", &text, false));
     }
+    if is_before_previous_release(&greeting.hello.agent_version) {
+        let text = format!(
+            "this agent has version {}, and the peers ({}) work only with agents from {PREVIOUS_RELEASE} on. Upgrade \
+             rollcall-node on this machine by hand; its services keep running",
+            greeting.hello.agent_version,
+            env!("CARGO_PKG_VERSION")
+        );
+        refused_agents.note(greeting.hello.name);
+        return Err(refused("agent_too_old", &text, false));
+    }
     let node = greeting.hello.node;
     // The guard keeps the dispatcher from closing the session before it is registered.
     let registry = hub.registry.clone();
@@ -142,7 +157,7 @@ async fn open(
     let epoch = open_in_log(&hub, command.proved(connection.proof), greeting.last).await?;
     // ORDER: before the welcome, which replaces the agent's epoch.
     let is_ahead = greeting.cluster == Some(ours) && greeting.known_revision.0 > epoch.0;
-    if is_ahead && view.state.has(Feature::RevertedLog) {
+    if is_ahead {
         let reported = observations::report(&hub.consensus, node, epoch, Report::AheadOfLog(greeting.known_revision));
         reported.await.map_err(|error| convert::not_proposed(&error))?;
     }
@@ -151,7 +166,7 @@ async fn open(
     }
     let (end, ended) = oneshot::channel();
     registry.host(node, Hosted { epoch, orders, last: None, derived_at: Revision(0), end });
-    Ok(Session { hub, node, epoch, ended, follows_peers: greeting.follows_peers })
+    Ok(Session { hub, node, epoch, ended })
 }
 
 /// Proposes `OpenSession` and returns the new epoch.
@@ -182,9 +197,6 @@ async fn open_in_log(hub: &Hub, command: Command, last: SessionEpoch) -> Result<
 /// Reports services that were removed from the agent's config. Only `doctor` uses this, so a failure does not end the
 /// session.
 async fn report_left_behind(hub: &Hub, node: NodeId, epoch: SessionEpoch, groups: Vec<GroupName>) {
-    if !hub.consensus.state().state.has(Feature::LeftBehindServices) {
-        return;
-    }
     if let Err(error) = observations::report(&hub.consensus, node, epoch, Report::LeftBehind(groups)).await {
         tracing::warn!(%node, %error, "could not record the services that left the agent's config");
     }
@@ -223,7 +235,6 @@ struct Session {
     node: NodeId,
     epoch: SessionEpoch,
     ended: oneshot::Receiver<EndedBy>,
-    follows_peers: bool,
 }
 
 /// How a session ends.
@@ -260,23 +271,19 @@ impl Session {
             sets: SetChanges::default(),
             claims: ClaimWatch::default(),
         };
-        let needs_hello = async {
+        let tell_of_new_peers = async {
             loop {
                 peers.changed().await;
-                if !self.follows_peers {
-                    break;
-                }
                 // The reader notices a closed stream.
                 let _ = messages.send(welcome(&self.hub, self.epoch, peers.current(), None)).await;
             }
-            peers.pace_reconnect(self.hub.registry.count()).await;
         };
         let end = tokio::select! {
             status = reader.read(&self.hub, self.node, self.epoch) => End::Lost(status),
             ended = &mut self.ended => End::ByPeer(ended.unwrap_or(EndedBy::Closed)),
             () = stopping.cancelled() => End::Stopping,
             never = renewing => match never {},
-            () = needs_hello => self.ask_for_hello(&messages).await,
+            never = tell_of_new_peers => never,
         };
         self.hub.queries.unregister((self.node, self.epoch));
         self.hub.registry.forget(self.node, self.epoch);
@@ -302,23 +309,6 @@ impl Session {
         };
         // Do not wait: the agent may no longer be reading.
         let _ = messages.try_send(Err(status));
-    }
-
-    /// Asks the agent for a new hello, and returns why this session has ended. It stays open in the log meanwhile, so the
-    /// node is never away. Every released agent answers a refusal with a higher revision at once, and at the same peer.
-    async fn ask_for_hello(&mut self, messages: &mpsc::Sender<ToAgent>) -> End {
-        let refused = v1::Refused {
-            reason: "peers_changed".to_owned(),
-            message: "the peers have changed; a new session has their addresses".to_owned(),
-            retry: true,
-            revision: self.epoch.0 + 1,
-        };
-        let replaced = async {
-            let _ = messages.send(Ok(message(peer_message::Kind::Refused(refused)))).await;
-            (&mut self.ended).await.unwrap_or(EndedBy::Closed)
-        };
-        let silence = |_| End::Lost(Status::deadline_exceeded("the agent has not said hello again"));
-        timeout(HEARTBEAT_TIMEOUT, replaced).await.map_or_else(silence, End::ByPeer)
     }
 }
 
@@ -406,7 +396,7 @@ impl Reader {
         queue: mpsc::Permit<'_, PendingReport>,
     ) {
         let v1::Report { number, kind } = report;
-        match convert::node_report(node, epoch, kind, state.feature_level()) {
+        match convert::node_report(node, epoch, kind) {
             Ok(mut report) => {
                 self.sets.shorten(state, &mut report);
                 queue.send(PendingReport { number, report, answer, session_ended: self.session_ended.clone() })

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{ClusterId, Feature, GroupName, NodeId, Revision, SessionEpoch};
+use rollcall_ident::{ClusterId, GroupName, NodeId, Revision, SessionEpoch};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     CheckedStatus, Go, GroupOrders, Health, Hello, Instance, NodeReport, Orders, Phase, RebootLeave, Report,
@@ -41,8 +41,6 @@ pub struct Greeting {
     pub stops: Vec<(GroupName, u32)>,
     /// Services that were taken out of its config, but not retired.
     pub left_behind: Vec<GroupName>,
-    /// It takes a further welcome when the peers change.
-    pub follows_peers: bool,
     /// The highest revision that it has from its cluster: of a session, a grant or its orders.
     pub known_revision: Revision,
 }
@@ -66,7 +64,7 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         cluster_id,
         hosts_peer,
         left_behind,
-        follows_peers,
+        follows_peers: _,
         orders_revision,
     } = hello;
     at_most("labels", labels.len(), MAX_LABELS)?;
@@ -108,12 +106,11 @@ pub fn greeting(hello: v1::Hello, address: String) -> Result<Greeting, FieldErro
         hello,
         stops,
         left_behind,
-        follows_peers,
         known_revision,
     })
 }
 
-/// Converts a report to the form that the log accepts at the cluster's feature level.
+/// Converts a report to the form that the log has.
 ///
 /// # Errors
 /// Names the invalid field.
@@ -121,78 +118,31 @@ pub fn node_report(
     node: NodeId,
     epoch: SessionEpoch,
     kind: Option<v1::report::Kind>,
-    feature_level: u32,
 ) -> Result<NodeReport, FieldError> {
+    use v1::report::Kind;
     let report = match kind.ok_or_else(|| missing("kind"))? {
-        v1::report::Kind::Status(mut status) if Feature::ConfirmedSoak.is_in(feature_level) => {
+        Kind::Status(mut status) => {
             let confirmed = status.confirmed.map(Revision);
             let hook_says = masked(&status.hook_says, MAX_DETAIL_BYTES, Keep::Begin);
-            let facts = status.facts.take().filter(|_| Feature::Facts.is_in(feature_level));
+            let facts = status.facts.take();
             let checked = CheckedStatus { status: service_status(status)?, confirmed, hook_says };
             match facts {
-                Some(mut facts) => {
-                    facts.one_way &= Feature::DowngradeGuard.is_in(feature_level);
-                    if !Feature::UndrainableMembers.is_in(feature_level) {
-                        facts.cannot_drain.clear();
-                    }
-                    if !Feature::PackagePlans.is_in(feature_level) {
-                        facts.stale_units.clear();
-                    }
-                    if !Feature::LogTails.is_in(feature_level) {
-                        facts.log_tail.clear();
-                    }
-                    facts.failed_recheck &= Feature::Rechecks.is_in(feature_level);
-                    facts.borrowed_hooks &= Feature::DrainFacts.is_in(feature_level);
-                    facts.left_to_pacemaker &= Feature::PacemakerFacts.is_in(feature_level);
-                    facts.can_finalize &= Feature::Finalization.is_in(feature_level);
-                    facts.planned_stop_pid =
-                        facts.planned_stop_pid.filter(|_| Feature::PlannedStops.is_in(feature_level));
-                    if !Feature::RecoveryProgress.is_in(feature_level) {
-                        facts.progress.clear();
-                    }
-                    if !Feature::PackFacts.is_in(feature_level) {
-                        (facts.pack, facts.outage, facts.switches_in_place) = Default::default();
-                    }
-                    if !Feature::ServingFacts.is_in(feature_level) {
-                        (facts.cannot_serve, facts.forgets, facts.degraded, facts.verification) = Default::default();
-                    }
-                    Report::Described(checked, Box::new(service_facts(facts)?))
-                }
+                Some(facts) => Report::Described(checked, Box::new(service_facts(facts)?)),
                 None => Report::Checked(checked),
             }
         }
-        v1::report::Kind::Status(status) => Report::Status(service_status(status)?),
-        v1::report::Kind::Step(step) => Report::Step(step_report(step, feature_level)?),
-        v1::report::Kind::Prefetch(prefetch) => prefetch_report(prefetch, feature_level)?,
-        v1::report::Kind::Download(download) if Feature::Facts.is_in(feature_level) => download_report(download)?,
-        v1::report::Kind::Download(_) => return Err(FieldError::new("download", "needs feature level 6")),
-        v1::report::Kind::Machine(v1::MachineReport { lock, sequence: Some(mut sequence) })
-            if Feature::Disruptions.is_in(feature_level) =>
-        {
+        Kind::Step(step) => Report::Step(step_report(step)?),
+        Kind::Prefetch(prefetch) => prefetch_report(prefetch)?,
+        Kind::Download(download) => download_report(download)?,
+        Kind::Machine(v1::MachineReport { lock, sequence }) => {
+            let sequence = sequence.ok_or_else(|| missing("sequence"))?;
             at_most("services", sequence.services.len(), MAX_SERVICES)?;
-            if !Feature::DrainFacts.is_in(feature_level) {
-                (sequence.agent_level, sequence.unrecorded_drain) = (0, 0);
-            }
             Report::Sequence(Box::new(sequence_report(sequence, lock.map(lock_claim).transpose()?)?))
         }
-        v1::report::Kind::Machine(machine) if Feature::Locks.is_in(feature_level) => {
-            Report::Machine(machine.lock.map(lock_claim).transpose()?)
-        }
-        v1::report::Kind::Machine(_) => return Err(FieldError::new("machine", "needs feature level 5")),
-        v1::report::Kind::TaskSupport(support) if Feature::Tasks.is_in(feature_level) => {
-            Report::TaskSupport(task_support(support)?)
-        }
-        v1::report::Kind::Task(task) if Feature::Tasks.is_in(feature_level) => task_report(task, feature_level)?,
-        v1::report::Kind::Pending(pending) if Feature::PendingUpdates.is_in(feature_level) => {
-            Report::Pending(Arc::new(parse_pending(pending, feature_level)?))
-        }
-        v1::report::Kind::Installed(installed) if Feature::UpdateEvidence.is_in(feature_level) => {
-            Report::Installed(Box::new(parse_installation(installed)?))
-        }
-        v1::report::Kind::Installed(_) => return Err(FieldError::new("installed", "needs feature level 8")),
-        v1::report::Kind::TaskSupport(_) | v1::report::Kind::Task(_) | v1::report::Kind::Pending(_) => {
-            return Err(FieldError::new("kind", "needs feature level 7"));
-        }
+        Kind::TaskSupport(support) => Report::TaskSupport(task_support(support)?),
+        Kind::Task(task) => task_report(task)?,
+        Kind::Pending(pending) => Report::Pending(Arc::new(parse_pending(pending)?)),
+        Kind::Installed(installed) => Report::Installed(Box::new(parse_installation(installed)?)),
     };
     Ok(NodeReport { node, epoch, report })
 }
@@ -244,18 +194,18 @@ fn health(health: v1::Health) -> Result<Health, FieldError> {
     }
 }
 
-fn step_report(report: v1::StepReport, feature_level: u32) -> Result<StepReport, FieldError> {
+fn step_report(report: v1::StepReport) -> Result<StepReport, FieldError> {
     let v1::StepReport { group, rollout_id, fence, attempt, event } = report;
     Ok(StepReport {
         group: required("group", &group)?,
         rollout: required("rollout_id", &rollout_id)?,
         fence: rollcall_ident::Fence(fence),
         attempt,
-        event: step_event(event.ok_or_else(|| missing("event"))?, feature_level)?,
+        event: step_event(event.ok_or_else(|| missing("event"))?)?,
     })
 }
 
-fn step_event(event: v1::step_report::Event, feature_level: u32) -> Result<StepEvent, FieldError> {
+fn step_event(event: v1::step_report::Event) -> Result<StepEvent, FieldError> {
     use v1::step_report::Event;
     Ok(match event {
         Event::Accepted(v1::Accepted {}) => StepEvent::Accepted,
@@ -265,8 +215,7 @@ fn step_event(event: v1::step_report::Event, feature_level: u32) -> Result<StepE
         Event::Installed(v1::Installed { hook_ran }) => StepEvent::Installed { hook_ran },
         Event::RebootBegun(v1::RebootBegun { boot_id, asked_for: _, waits }) => {
             let boot_id = required("boot_id", &boot_id)?;
-            let is_answered = waits && Feature::SharedReboots.is_in(feature_level);
-            if is_answered { StepEvent::RebootWanted { boot_id } } else { StepEvent::RebootBegun { boot_id } }
+            if waits { StepEvent::RebootWanted { boot_id } } else { StepEvent::RebootBegun { boot_id } }
         }
         Event::Started(v1::Started { instance: process }) => {
             StepEvent::Started { instance: instance(process.ok_or_else(|| missing("instance"))?)? }
@@ -312,8 +261,8 @@ pub fn orders(orders: &Orders) -> v1::Orders {
         revision: orders.revision.0,
         groups: orders.groups.iter().map(group_orders).collect(),
         highest_fence: orders.highest_fence.0,
-        machine: orders.machine.as_ref().map(machine_orders),
-        assignments: orders.assignments.as_deref().map(super::assignment::assignment_orders),
+        machine: Some(machine_orders(&orders.machine)),
+        assignments: Some(super::assignment::assignment_orders(&orders.assignments)),
         feature_level: orders.feature_level,
         tasks: orders.tasks.iter().map(task_order).collect(),
         block_updaters: orders.blocks_updaters,
@@ -336,8 +285,8 @@ fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
         prefetch_rollout_id: report_to.map(|(rollout, _)| rollout.to_string()).unwrap_or_default(),
         progress_interval_ms: report_to.map_or(0, |(_, interval)| interval.0),
         prefetch_awaits_approval: prefetch.as_ref().is_some_and(|prefetch| prefetch.awaits_approval),
-        knows_swaps: prefetch.as_ref().is_some_and(|prefetch| prefetch.may_swap.is_some()),
-        may_swap: prefetch.as_ref().is_some_and(|prefetch| prefetch.may_swap == Some(true)),
+        knows_swaps: prefetch.is_some(),
+        may_swap: prefetch.as_ref().is_some_and(|prefetch| prefetch.may_swap),
         group: group.to_string(),
         package: package.as_ref().map(ToString::to_string).unwrap_or_default(),
         prefetch: prefetch.as_ref().map(|prefetch| prefetch.release.to_string()).unwrap_or_default(),

@@ -21,7 +21,7 @@ const MAX_ADOPTED: usize = 5_000;
 ///
 /// # Errors
 /// Names the first invalid field.
-pub fn assignment_patch(request: &v1::AssignRequest, feature_level: u32) -> Result<AssignmentPatch, FieldError> {
+pub fn assignment_patch(request: &v1::AssignRequest) -> Result<AssignmentPatch, FieldError> {
     at_most("adopted", request.adopted.len(), MAX_ADOPTED)?;
     let adopted = request.adopted.iter().map(|adoption| {
         let release = required::<ReleaseIdent>("adopted.release", &adoption.release)?.bare();
@@ -37,7 +37,7 @@ pub fn assignment_patch(request: &v1::AssignRequest, feature_level: u32) -> Resu
         is_systemd: is_systemd.transpose()?,
         unit: request.unit.as_deref().map(unit).transpose()?,
         adopted: adopted.collect::<Result<_, FieldError>>()?,
-        versions: package_versions(&request.versions, feature_level)?,
+        versions: package_versions(&request.versions)?,
     })
 }
 

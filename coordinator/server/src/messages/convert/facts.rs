@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Digest, Feature, GroupName, Safeguards, SetNames, Verification};
+use rollcall_ident::{Digest, GroupName, Safeguards, SetNames, Verification};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Cause, DownloadReport, FetchFacts, FetchedReport, PackageChange, PackagePlan, PrefetchReport, Report, Service,
@@ -97,7 +97,7 @@ pub(super) fn first_units(units: Vec<String>) -> Vec<String> {
 }
 
 /// Parses a plan. What is only shown is cut, but no group is left out, because the groups decide the scope of a step.
-pub fn package_plan(plan: v1::PackagePlan, feature_level: u32) -> Result<PackagePlan, FieldError> {
+pub fn package_plan(plan: v1::PackagePlan) -> Result<PackagePlan, FieldError> {
     let v1::PackagePlan { changes, more_changes, restarted_units, affected_groups, moved_groups, stale_units, held } =
         plan;
     let groups = |field, names: &[String]| -> Result<BTreeSet<GroupName>, FieldError> {
@@ -121,7 +121,7 @@ pub fn package_plan(plan: v1::PackagePlan, feature_level: u32) -> Result<Package
         affected_groups: affected.union(&moved).cloned().collect(),
         moved_groups: moved.into_iter().collect(),
         stale_units: first_units(stale_units),
-        held: if Feature::Schedules.is_in(feature_level) { first_units(held) } else { Vec::new() },
+        held: first_units(held),
     })
 }
 
@@ -177,8 +177,8 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
     })
 }
 
-/// Converts the outcome of a prefetch to the form that the log accepts at this feature level.
-pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) -> Result<Report, FieldError> {
+/// Converts the outcome of a prefetch.
+pub(super) fn prefetch_report(report: v1::PrefetchReport) -> Result<Report, FieldError> {
     let v1::PrefetchReport { group, release, failure, detail, digest, no_rollback, reboots, .. } = report;
     let outcome = if failure.is_empty() {
         Ok(required::<Digest>("digest", &digest)?)
@@ -187,19 +187,18 @@ pub(super) fn prefetch_report(report: v1::PrefetchReport, feature_level: u32) ->
     };
     let (group, release) = (required("group", &group)?, required("release", &release)?);
     let prefetch = PrefetchReport { group, release, outcome, rollback: !no_rollback };
-    let plan = report.plan.filter(|_| Feature::PackagePlans.is_in(feature_level));
     let facts = FetchFacts {
         rollout: optional("rollout_id", &report.rollout_id)?,
         contents: optional("contents", &report.contents)?,
         no_way_back: masked(&report.no_way_back, MAX_DETAIL_BYTES, Keep::Begin),
         is_before_approval: report.before_approval,
-        is_swap: report.swaps_hooks && Feature::HookSwaps.is_in(feature_level),
-        plan: plan.map(|plan| package_plan(plan, feature_level)).transpose()?.map(Arc::new),
+        is_swap: report.swaps_hooks,
+        plan: report.plan.map(package_plan).transpose()?.map(Arc::new),
         ..FetchFacts::default()
     };
-    Ok(if facts.rollout.is_some() && Feature::Facts.is_in(feature_level) {
+    Ok(if facts.rollout.is_some() {
         Report::Fetched(Box::new(FetchedReport { prefetch, reboots, facts }))
-    } else if reboots && Feature::SharedReboots.is_in(feature_level) {
+    } else if reboots {
         Report::FetchedToReboot(prefetch)
     } else {
         Report::Prefetch(prefetch)
@@ -222,7 +221,7 @@ pub(super) fn download_report(report: v1::DownloadReport) -> Result<Report, Fiel
 mod tests {
     use super::*;
 
-    fn plan_at(feature_level: u32, plan: v1::PackagePlan) -> Option<Arc<PackagePlan>> {
+    fn parsed(plan: v1::PackagePlan) -> Option<Arc<PackagePlan>> {
         let report = v1::PrefetchReport {
             group: "redis.default".to_owned(),
             release: "acme/redis/2/20260101000000".to_owned(),
@@ -231,15 +230,14 @@ mod tests {
             plan: Some(plan),
             ..Default::default()
         };
-        let Ok(Report::Fetched(fetched)) = prefetch_report(report, feature_level) else { panic!("it is valid") };
+        let Ok(Report::Fetched(fetched)) = prefetch_report(report) else { panic!("it is valid") };
         fetched.facts.plan
     }
 
     #[test]
-    fn a_plan_has_its_first_held_packages_from_level_9() {
+    fn a_plan_has_its_first_held_packages() {
         let sent = v1::PackagePlan { held: vec!["redis-server".to_owned(); 60], ..Default::default() };
-        assert!(plan_at(8, sent.clone()).unwrap().held.is_empty());
-        assert_eq!(plan_at(9, sent).unwrap().held, ["redis-server"; 50]);
+        assert_eq!(parsed(sent).unwrap().held, ["redis-server"; 50]);
     }
 
     #[test]
@@ -252,8 +250,7 @@ mod tests {
             moved_groups: vec!["redis.second".to_owned()],
             ..Default::default()
         };
-        assert_eq!(plan_at(6, sent.clone()), None);
-        let plan = plan_at(7, sent).unwrap();
+        let plan = parsed(sent).unwrap();
         assert_eq!((plan.changes.len(), plan.more_change_count), (50, 15));
         assert!(plan.changes[0].name.len() <= MAX_NAME_BYTES && plan.changes[0].from.is_none());
         assert_eq!(Vec::from_iter(plan.affected_groups.iter().map(GroupName::as_str)), ["redis.second", "web.main"]);

@@ -46,10 +46,7 @@ pub(super) fn lock_claim(claim: v1::LockClaim) -> Result<LockClaim, FieldError> 
 }
 
 pub(super) fn machine_orders(orders: &MachineOrders) -> v1::MachineOrders {
-    v1::MachineOrders {
-        lock: orders.lock.as_deref().map(lock_order),
-        sequence: orders.sequence.as_ref().map(sequence_order),
-    }
+    v1::MachineOrders { lock: orders.lock.as_deref().map(lock_order), sequence: Some(sequence_order(&orders.sequence)) }
 }
 
 const STAGES: [(Stage, v1::Stage); 5] = [

@@ -62,7 +62,7 @@ pub(super) fn parse_rules(rules: Option<&v1::PatchRules>) -> Result<PatchRules, 
             "rollback" => true,
             _ => return Err(FieldError::new("on_failure", "is neither pause nor rollback")),
         },
-        // One is the default, which older peers can read.
+        // One is the default, which is not stored.
         ungrouped_parallel: if *ungrouped_parallel > 1 { *ungrouped_parallel } else { 0 },
     })
 }
@@ -140,9 +140,8 @@ pub fn patch_query(
     order: Option<&KeepGoingOrder>,
 ) -> v1::PatchQuery {
     let sets: Vec<_> = sets.iter().map(|(platform, versions)| version_set(platform, versions)).collect();
-    let mut rules = rules(given);
-    let keep_going = order.map(|order| keep_going(order, &sets, &mut rules));
-    v1::PatchQuery { rules: Some(rules), sets, leaves_out_phased, keep_going, rollback: None, repair: None }
+    let keep_going = order.map(keep_going);
+    v1::PatchQuery { rules: Some(rules(given)), sets, leaves_out_phased, keep_going, rollback: None, repair: None }
 }
 
 /// The question how a machine would be taken back.
@@ -174,14 +173,9 @@ pub(super) fn machine_repair(MachineRepair { patch, reboots }: MachineRepair) ->
     v1::MachineRepair { rollout_id: patch.to_string(), reboots }
 }
 
-/// An older agent ignores the result, so its rules exclude each suspect package, unless the patch has another version of it.
-pub(super) fn keep_going(order: &KeepGoingOrder, sets: &[v1::VersionSet], rules: &mut v1::PatchRules) -> v1::KeepGoing {
+pub(super) fn keep_going(order: &KeepGoingOrder) -> v1::KeepGoing {
     let mut suspects = Vec::new();
     for (name, versions) in &order.barred {
-        let may_take = |set: &v1::VersionSet| set.versions.get(name).is_none_or(|listed| versions.contains(listed));
-        if order.has_older_agent && sets.iter().any(may_take) {
-            rules.exclude.push(name.clone());
-        }
         suspects
             .extend(versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() }));
     }
@@ -319,23 +313,5 @@ mod tests {
         assert_eq!((shown.left_out.len(), shown.more_left_out), (50, 1));
         assert_eq!(shown.changes[0].name.len(), MAX_NAME_BYTES);
         assert_eq!(shown.groups, ["redis.main", "web.main"]);
-    }
-
-    #[test]
-    fn older_agent_excludes_a_suspect_package_unless_the_patch_has_another_version() {
-        let barred = ["listed", "newer", "unlisted"].map(|name| (name.to_owned(), ["2".to_owned()].into()));
-        let versions = [("listed", "2"), ("newer", "3")].map(|(name, version)| (name.to_owned(), version.to_owned()));
-        let sets = [("debian-12/amd64".to_owned(), versions.into())].into();
-        for (has_older_agent, excluded) in [(true, &["listed", "unlisted"][..]), (false, &[])] {
-            let order = KeepGoingOrder {
-                barred: barred.clone().into(),
-                has_older_agent,
-                takes_unlisted: false,
-                puts_off_risks: false,
-            };
-            let query = patch_query(&PatchRules::default(), &sets, true, Some(&order));
-            assert_eq!(query.rules.unwrap().exclude, excluded);
-            assert_eq!(query.keep_going.unwrap().suspects.len(), 3);
-        }
     }
 }

@@ -271,6 +271,7 @@ pub fn not_proposed(error: &ProposeError) -> Status {
         ProposeError::Unknown { .. } => unknown_outcome(message),
         ProposeError::NotProposed { reason } => match reason {
             NotProposed::NoLeader => retry_later("no_leader", message),
+            NotProposed::LevelTooLow(_) => retry_later("level_too_low", message),
             NotProposed::TooLarge { .. } => problem(Code::ResourceExhausted, "too_large", message),
             NotProposed::NotLeader { .. }
             | NotProposed::HandingOver

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Feature, Fence, GroupName, Revision};
+use rollcall_ident::{Fence, GroupName, Revision};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_rollout::{Report, Scope, TaskFailure, TaskOrder, TaskProgress, TaskReport, TaskSupport, UnitReport};
@@ -32,13 +32,8 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
     } = order;
     // A machine that has had its turn needs no versions.
     let is_finished = turn.is_none() && unit_request.is_some();
-    let mut job = job_for(job, platform.as_deref().filter(|_| !is_finished));
-    let keep_going = match (keep_going, &mut job.kind) {
-        (Some(order), Some(v1::job::Kind::Patch(patch))) => {
-            Some(super::patch::keep_going(order, &patch.sets, patch.rules.get_or_insert_default()))
-        }
-        _ => None,
-    };
+    let job = job_for(job, platform.as_deref().filter(|_| !is_finished));
+    let keep_going = keep_going.as_ref().map(super::patch::keep_going);
     let without_turn = v1::TaskOrder {
         rollout_id: rollout.to_string(),
         job: Some(job),
@@ -78,31 +73,17 @@ pub(super) fn task_support(support: v1::TaskSupport) -> Result<TaskSupport, Fiel
     Ok(TaskSupport { is_managed: managed, platform: short("platform", &platform)? })
 }
 
-/// Below feature level 8, the log can't hold the kills, or a plan's removals and warnings.
-pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<Report, FieldError> {
+pub(super) fn task_report(report: v1::TaskReport) -> Result<Report, FieldError> {
     let v1::TaskReport { rollout_id, retries, fence, event, killed_groups, waits_for } = report;
     let rollout = required("rollout_id", &rollout_id)?;
-    if let Some(text) = waits_for.filter(|_| Feature::PatchRemarks.is_in(feature_level)) {
+    if let Some(text) = waits_for {
         let progress = TaskProgress::Waits(masked(&text, MAX_DETAIL_BYTES, Keep::Begin));
         return Ok(Report::Task(Box::new(TaskReport { rollout, retries, fence: Fence(fence), progress })));
     }
-    let shared = |mut plan: v1::PatchPlan| {
-        if !Feature::PatchRemovals.is_in(feature_level) {
-            (plan.removed, plan.warnings) = Default::default();
-        }
-        if !Feature::PatchRemarks.is_in(feature_level) {
-            plan.new_config_files.clear();
-            plan.dead_sources.clear();
-        }
-        if !Feature::FailedScripts.is_in(feature_level) {
-            plan.failed_scripts.clear();
-        }
-        parse_plan(plan).map(Arc::new)
-    };
-    let has_rollbacks = Feature::PatchRollbacks.is_in(feature_level);
+    let shared = |plan: v1::PatchPlan| parse_plan(plan).map(Arc::new);
     let progress = match event.ok_or_else(|| missing("event"))? {
         Event::Planned(plan) => TaskProgress::Planned(shared(plan)?),
-        Event::Failed(failure) if has_rollbacks && !failure.blamed_packages.is_empty() => {
+        Event::Failed(failure) if !failure.blamed_packages.is_empty() => {
             let blamed = parse_package_names(&failure.blamed_packages)?;
             TaskProgress::ScriptFailed(task_failure(failure)?, blamed)
         }
@@ -111,20 +92,19 @@ pub(super) fn task_report(report: v1::TaskReport, feature_level: u32) -> Result<
         Event::Rebooting(v1::TaskRebooting {}) => TaskProgress::Rebooting,
         Event::Done(v1::TaskDone { plan }) => TaskProgress::Done(plan.map(shared).transpose()?),
         Event::NeedsTurn(plan) => TaskProgress::NeedsTurn(shared(plan)?),
-        Event::UnitsChecked(checked) if Feature::UnitChecks.is_in(feature_level) => {
+        Event::UnitsChecked(checked) => {
             let failure = checked.failure.map(task_failure).transpose()?;
             let (problem, output) = failure.map(|it| (it.detail, it.output)).unwrap_or_default();
             let request = Revision(checked.request);
             let report = Box::new(UnitReport { rollout, request, problem, output });
-            if has_rollbacks && !checked.missing_packages.is_empty() {
+            if !checked.missing_packages.is_empty() {
                 return Ok(Report::UnitsWithout(report, parse_package_names(&checked.missing_packages)?));
             }
             return Ok(Report::Units(report));
         }
-        Event::UnitsChecked(_) => return Err(FieldError::new("units_checked", "needs feature level 8")),
     };
     let report = TaskReport { rollout, retries, fence: Fence(fence), progress };
-    if killed_groups.is_empty() || !Feature::OneTurn.is_in(feature_level) {
+    if killed_groups.is_empty() {
         return Ok(Report::Task(Box::new(report)));
     }
     at_most("killed_groups", killed_groups.len(), MAX_SERVICES)?;

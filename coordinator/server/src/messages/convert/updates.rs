@@ -10,11 +10,17 @@ use super::patch::{MAX_PENDING_ITEMS, cut};
 use super::{FieldError, optional, required, timestamp, wall_time};
 use crate::messages::field::{Keep, masked};
 
-/// Leaves out the fields that older peers would not store.
-pub(super) fn parse_pending(given: v1::PendingUpdates, feature_level: u32) -> Result<PendingUpdates, FieldError> {
+pub(super) fn parse_pending(given: v1::PendingUpdates) -> Result<PendingUpdates, FieldError> {
     let first = |names: Vec<String>| names.into_iter().take(MAX_PENDING_ITEMS).map(cut).collect();
     let more_units = count_beyond(&given.stale_units, MAX_PENDING_ITEMS);
-    let pending = PendingUpdates {
+    let groups = |field: &str, names: &[String]| -> Result<Vec<GroupName>, FieldError> {
+        at_most(field, names.len(), MAX_SERVICES)?;
+        names.iter().map(|name| required(field, name)).collect()
+    };
+    let support_ends_at = given.support_ends_on.parse::<jiff::civil::Date>().ok().and_then(|date| {
+        jiff::tz::Offset::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()?.as_millisecond().try_into().ok().map(WallTime)
+    });
+    Ok(PendingUpdates {
         update_count: given.updates,
         security_count: given.security,
         unclassified_count: given.unclassified,
@@ -24,26 +30,10 @@ pub(super) fn parse_pending(given: v1::PendingUpdates, feature_level: u32) -> Re
         lists_refreshed_at: wall_time("lists_refreshed_at", given.lists_refreshed_at)?,
         other_updaters: first(given.other_updaters),
         problem: masked(&given.problem, MAX_DETAIL_BYTES, Keep::Begin),
-        ..PendingUpdates::default()
-    };
-    if !Feature::UpdateEvidence.is_in(feature_level) {
-        return Ok(pending);
-    }
-    let groups = |field: &str, names: &[String]| -> Result<Vec<GroupName>, FieldError> {
-        at_most(field, names.len(), MAX_SERVICES)?;
-        names.iter().map(|name| required(field, name)).collect()
-    };
-    let has_coverage = Feature::Remainders.is_in(feature_level);
-    let support_ends_at =
-        given.support_ends_on.parse::<jiff::civil::Date>().ok().filter(|_| has_coverage).and_then(|date| {
-            jiff::tz::Offset::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()?.as_millisecond().try_into().ok().map(WallTime)
-        });
-    Ok(PendingUpdates {
-        lacks_security_source: given.lacks_security_source && has_coverage,
-        unoffered_system_package: Some(cut(given.unoffered_system_package))
-            .filter(|name| has_coverage && !name.is_empty()),
+        lacks_security_source: given.lacks_security_source,
+        unoffered_system_package: Some(cut(given.unoffered_system_package)).filter(|name| !name.is_empty()),
         support_ends_at,
-        has_dead_source: given.has_dead_source && Feature::KeepGoing.is_in(feature_level),
+        has_dead_source: given.has_dead_source,
         held_count: given.held,
         phased_count: given.phased,
         blocked_count: given.blocked,
@@ -51,7 +41,6 @@ pub(super) fn parse_pending(given: v1::PendingUpdates, feature_level: u32) -> Re
         left_out_unclassified_count: given.left_out_unclassified,
         package_groups: groups("package_groups", &given.package_groups)?,
         groups_with_updates: groups("groups_with_updates", &given.groups_with_updates)?,
-        ..pending
     })
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use rollcall_ident::{Digest, Feature, GroupName, Millis, ReleaseIdent};
+use rollcall_ident::{Digest, GroupName, Millis, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{PackageManager, PackageVersion, Upgrade};
 use rollcall_upgrades::Refusal;
@@ -66,9 +66,8 @@ pub fn upgrade(
     group: &GroupName,
     target: &ReleaseIdent,
     digest: Option<Digest>,
-    feature_level: u32,
 ) -> Result<Option<Upgrade>, FieldError> {
-    let Some(upgrade) = upgrade.filter(|_| Feature::DowngradeGuard.is_in(feature_level)) else { return Ok(None) };
+    let Some(upgrade) = upgrade else { return Ok(None) };
     let version = upgrade.version.map(|version| package_version("upgrade.version", &version)).transpose()?;
     Ok(Some(Upgrade { digest, version, is_named: upgrade.named, ..Upgrade::new(group.clone(), target.clone()) }))
 }
@@ -76,11 +75,9 @@ pub fn upgrade(
 /// Parses the versions in an assignment.
 pub(super) fn package_versions(
     versions: &HashMap<String, v1::PackageVersion>,
-    feature_level: u32,
 ) -> Result<BTreeMap<ReleaseIdent, PackageVersion>, FieldError> {
     at_most("versions", versions.len(), MAX_VERSIONS)?;
-    let versions = versions.iter().filter(|_| Feature::DowngradeGuard.is_in(feature_level));
-    let parsed = versions.map(|(release, version)| {
+    let parsed = versions.iter().map(|(release, version)| {
         Ok((required::<ReleaseIdent>("versions", release)?.bare(), package_version("versions", version)?))
     });
     parsed.collect()

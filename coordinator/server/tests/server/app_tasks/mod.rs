@@ -1,11 +1,11 @@
 //! Patches, runs and drains through the API, with agents that do at once what they are told.
 
 mod machine;
-mod older;
 mod patching;
 mod rights;
 mod running;
 mod schedules;
+mod unmanaged;
 
 use std::collections::BTreeMap;
 

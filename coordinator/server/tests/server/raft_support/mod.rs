@@ -8,6 +8,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rollcall_coordinator::init_bare_cluster;
 use rollcall_coordinator::raft::{
     Consensus, Leadership, MemberStatus, Observers, Origin, Peer, PeerConfig, ProposeError, Tuning, WriteOutcome,
 };
@@ -197,7 +198,7 @@ impl Cluster {
         let mut cluster = Self::blank(count, tuning).await;
         let others: Vec<_> = cluster.peers[1..].iter().map(|peer| peer.address.clone()).collect();
         let first = cluster.peers[0].peer.clone();
-        cluster.peers[0].spawn(async move { first.init_cluster(&others, origin()).await }).await.unwrap();
+        cluster.peers[0].spawn(async move { init_bare_cluster(&first, &others, origin()).await }).await.unwrap();
         cluster.await_leader().await;
         cluster
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use rollcall_ident::{Fence, GroupName, Revision, RolloutId};
 use rollcall_rollout::{
     Job, LeftOutPackage, PatchChange, PatchPlan, Rejection, Report, Scope, Stage, TaskFailure, TaskOrder, TaskProgress,
-    TaskReport, TaskSupport, TaskTurn, UnitReport, orders_for,
+    TaskReport, TaskSupport, TaskTurn, UnitReport,
 };
 
 use super::way_back::Packages;
@@ -87,7 +87,7 @@ impl Host {
 
     /// Sends the next report. Returns false if there is none.
     pub fn act(&mut self, world: &mut World, name: &str) -> bool {
-        let Some(orders) = orders_for(&world.state, world.machines[name].id) else { return false };
+        let Some(orders) = world.all_orders(name) else { return false };
         if orders.tasks.iter().any(|order| order.platform.is_none()) {
             return support(world, name, true).is_ok();
         }

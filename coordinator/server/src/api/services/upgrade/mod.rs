@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use prost::Message as _;
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::GroupName;
 use rollcall_planning::upgrade::Lists;
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
@@ -112,7 +112,6 @@ impl Services {
     /// ORDER: no agent is asked for a caller who could start no upgrade of the group.
     async fn host_for(&self, caller: &Caller, group: &GroupName) -> Result<(Host, UnboundedReceiver<Kind>), Status> {
         let view = self.api.read(caller, None).await?;
-        self.api.expect_feature(Feature::PlannedUpgrades, "upgrade")?;
         caller.authorize_routine_upgrade(&view.state, group)?;
         let busy = |_| convert::retry_later("busy", format!("this peer plans {MAX_PLANS} upgrades already; try again"));
         // BOUND: a plan has a few notes for each member.
@@ -139,7 +138,6 @@ impl Services {
         if !caller.has_tried_before(&view.state, start.options.as_ref())? {
             return Ok(None);
         }
-        self.api.expect_feature(Feature::PlannedUpgrades, "upgrade")?;
         let retry = Command::StartUpgrade(Box::new(Upgrade::retry_of(start.group.clone(), start.hash)));
         start_with(&self.api, caller, start.limit, start.options.clone(), retry).await.map(Some)
     }

@@ -91,9 +91,8 @@ fn command_for(planning: &Planning, release: &Staged, state: &State) -> Result<U
     };
     let group = &planning.base.subject.name;
     let digest = Some(release.archive.file.digest);
-    let upgrade =
-        convert::upgrade(Some(planning.upgrade.clone()), group, &release.ident, digest, state.feature_level())?;
-    Ok(Upgrade { copy: Some(copy), ..upgrade.expect("a level with plans has upgrades") })
+    let upgrade = convert::upgrade(Some(planning.upgrade.clone()), group, &release.ident, digest)?;
+    Ok(Upgrade { copy: Some(copy), ..upgrade.expect("the plan has an upgrade") })
 }
 
 async fn preview(

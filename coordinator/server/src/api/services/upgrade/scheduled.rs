@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use futures::FutureExt as _;
-use rollcall_ident::{Feature, GroupName, NodeName, Revision, UserName};
+use rollcall_ident::{GroupName, NodeName, Revision, UserName};
 use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::Lists;
 use rollcall_proto::v1::{self, UpgradeVerdict};
@@ -168,9 +168,6 @@ impl ScheduledUpgrade<'_> {
 
     /// A risk of a member's unit that the schedule does not accept. Without an answer, that is unknown.
     async fn risk_of_restart(&self, plan: &v1::UpgradePlan, host: &Host) -> Result<Option<String>, PlanError> {
-        if !Feature::MachineGuards.is_in(self.state.feature_level()) {
-            return Ok(None);
-        }
         let query = v1::InventoryQuery { group: plan.group.clone(), risks: true, ..v1::InventoryQuery::default() };
         let (accepted, checked) = (&self.schedule.spec.patch.rules.accepted_risks, checked_members(plan));
         for node in host.inspect(query).await?.into_iter().filter(|node| checked.contains(node.name.as_str())) {
@@ -188,7 +185,7 @@ impl ScheduledUpgrade<'_> {
     fn objection_to(&self, plan: &v1::UpgradePlan, state: &State) -> Result<Option<(NodeName, Cause)>, Status> {
         let Some(group) = state.groups().get(self.group) else { return Ok(None) };
         for shared in &plan.package_plans {
-            let packages = convert::package_plan(shared.plan.clone().unwrap_or_default(), state.feature_level())?;
+            let packages = convert::package_plan(shared.plan.clone().unwrap_or_default())?;
             let mut nodes = shared.nodes.iter().filter_map(|name| state.node_named(&name.parse().ok()?));
             let objection = nodes.find_map(|node| {
                 Some((node.name.clone(), self.schedule.spec.objection_to(state, group, node, &packages)?))

@@ -4,12 +4,13 @@
 //! - Cluster time never runs faster than real time, because a new leader continues from the log. Deadlines may fire
 //!   late, but never early.
 //! - It never goes back within a term. Across terms, `apply` clamps it.
+//! - It stands still below the serving level, where no agent can meet a deadline.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use rollcall_ident::{ClusterTime, Millis};
-use rollcall_rollout::Stamp;
+use rollcall_rollout::{Stamp, State};
 use tokio::time::Instant;
 
 use crate::host::environment::{monotonic, wall_clock};
@@ -49,8 +50,15 @@ impl ClusterClock {
     }
 
     /// The stamp of an entry that is proposed now.
-    pub fn stamp(&self, applied: ClusterTime) -> Stamp {
-        Stamp { cluster_time: self.now(applied, monotonic()), wall_time: wall_clock() }
+    pub fn stamp(&self, applied: &State) -> Stamp {
+        let now = monotonic();
+        // The raise to the serving level is the last entry that does this, so time runs from there.
+        if !applied.is_at_serving_level()
+            && let Some(running) = self.lock().as_mut()
+        {
+            *running = Running { base: applied.clock(), since: now };
+        }
+        Stamp { cluster_time: self.now(applied.clock(), now), wall_time: wall_clock() }
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Option<Running>> {

@@ -59,7 +59,7 @@ impl Membership {
     }
 
     pub async fn remove_peer(&self, peer: PeerId, origin: Origin) -> Result<(), MembershipError> {
-        // The entries of an open cluster carry no proof, so that older peers can read them.
+        // The entries of an open cluster carry no proof.
         let change = if origin.proof == Proof::Claimed || self.state().access().ca.is_none() {
             ChangeV1::RemovePeer { peer, origin: origin.into() }
         } else {

@@ -109,7 +109,7 @@ impl Proposer {
             let reason = NotProposed::NotLeader { asked: self.me };
             return batch.into_iter().for_each(|queued| queued.answer(Err(reason.clone().into())));
         }
-        let stamp = self.clock.stamp(self.applied.borrow().state.clock());
+        let stamp = self.clock.stamp(&self.applied.borrow().state);
         let entries: Vec<_> = batch.iter().map(|queued| LogEntry::new(stamp, queued.proposal.clone()).into()).collect();
         let results = match self.raft.client_write_many(entries, WriteOption::default()).await {
             Ok(results) => results,

@@ -6,14 +6,15 @@ mod forward;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_rollout::Proposal;
+use rollcall_rollout::{Proposal, level_to_propose};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::api::{Leadership, NotProposed, ProposeError};
+use super::api::{Leadership, LevelTooLow, NotProposed, ProposeError};
 use super::tuning::{RETRY_FIRST, RETRY_LAST};
 use super::wire::Directory;
+use crate::consensus::storage::AppliedState;
 use crate::consensus::storage::types::WriteOutcome;
 use crate::host::task::spawn;
 use batching::{PendingWrite, QUEUE, submit};
@@ -28,6 +29,7 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct Writer {
     leadership: watch::Receiver<Option<Leadership>>,
+    applied: watch::Receiver<AppliedState>,
     proposals: mpsc::Sender<PendingWrite>,
     forwards: mpsc::Sender<PendingWrite>,
 }
@@ -36,11 +38,12 @@ impl Writer {
     /// Starts the tasks that drain the queues, and adds them to `tasks`.
     pub fn start(proposer: Proposer, directory: Directory, tasks: &mut Vec<JoinHandle<()>>) -> Self {
         let leadership = proposer.leadership.clone();
+        let applied = proposer.applied.clone();
         let (proposals, proposal_queue) = mpsc::channel(QUEUE);
         let (forwards, forward_queue) = mpsc::channel(QUEUE);
         let forwarder = Forwarder { leadership: leadership.clone(), directory, here: proposals.clone() };
         tasks.extend([spawn(proposer.run(proposal_queue)), spawn(forwarder.run(forward_queue))]);
-        Self { leadership, proposals, forwards }
+        Self { leadership, applied, proposals, forwards }
     }
 
     /// Makes one attempt.
@@ -95,6 +98,7 @@ impl Writer {
         } else {
             &self.forwards
         };
+        self.check_level(&proposal)?;
         submit(queue, proposal, timeout).await
     }
 
@@ -104,7 +108,14 @@ impl Writer {
         proposal: impl Into<Arc<Proposal>>,
         timeout: Duration,
     ) -> Result<WriteOutcome, ProposeError> {
-        submit(&self.proposals, proposal.into(), timeout).await
+        let proposal = proposal.into();
+        self.check_level(&proposal)?;
+        submit(&self.proposals, proposal, timeout).await
+    }
+
+    /// INVARIANT: no peer proposes a command below its level. A level never falls, so a late check is not needed.
+    fn check_level(&self, proposal: &Proposal) -> Result<(), NotProposed> {
+        Ok(LevelTooLow::check(&self.applied.borrow().state, level_to_propose(&proposal.command))?)
     }
 
     /// The number of writes that wait to be proposed.

@@ -371,7 +371,6 @@ fn clock_skew(evidence: &Evidence, found: &mut Vec<Finding>) {
 /// Peers differ in their version or their highest feature level. Severity: warning.
 fn peer_versions(evidence: &Evidence, found: &mut Vec<Finding>) {
     let versions: BTreeSet<&str> = evidence.answers().map(|(_, checkup)| checkup.version.as_str()).collect();
-    // The programs of release 0.2.0 call themselves 0.1.0, so only the level tells the two apart.
     let levels: BTreeSet<u32> = evidence.answers().filter_map(|(peer, _)| peer.feature_level).collect();
     if versions.len() > 1 || levels.len() > 1 {
         let describe = |(peer, checkup): (&Examined, &Checkup)| {

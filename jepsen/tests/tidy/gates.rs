@@ -1,0 +1,41 @@
+//! Counts the feature gates. One in the rules stays for as long as an old log may be replayed, so each new one is a decision.
+//! `docs/internals/formats.md` says when a change needs one.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::{source_files, text_of};
+
+/// The gates of the product's code by folder. No other folder has any.
+const GATES: [(&str, usize); 6] = [
+    ("coordinator/rollout/src/apply", 0),
+    ("coordinator/rollout/src/legacy", 0),
+    ("coordinator/rollout/src/model", 0),
+    ("coordinator/rollout/src/rules", 0),
+    // A snapshot has the encoding of its level.
+    ("coordinator/server/src/consensus/storage", 0),
+    // Each policy key names the feature that has brought it.
+    ("proto/ident/src", 0),
+];
+
+fn is_test(file: &Path) -> bool {
+    file.iter().any(|part| part.to_string_lossy().contains("test"))
+}
+
+/// The places that name a feature, outside comments and unit tests.
+fn gates_in(source: &str) -> usize {
+    let product = source.lines().take_while(|line| !line.starts_with("mod tests {"));
+    product.filter(|line| !line.trim_start().starts_with("//")).map(|line| line.matches("Feature::").count()).sum()
+}
+
+#[test]
+fn feature_gates_are_counted() {
+    let mut found = BTreeMap::<String, usize>::new();
+    for file in source_files(&["rs"]).into_iter().filter(|file| !is_test(file)) {
+        let folder = GATES.iter().map(|(folder, _)| Path::new(folder)).find(|folder| file.starts_with(folder));
+        *found.entry(folder.unwrap_or(&file).display().to_string()).or_default() += gates_in(&text_of(&file));
+    }
+    found.retain(|_, count| *count > 0);
+    let expected = GATES.map(|(folder, count)| (folder.to_owned(), count)).into();
+    assert_eq!(found, expected, "read \"Feature gates\" in docs/internals/formats.md before you change the table");
+}
