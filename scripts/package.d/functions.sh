@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # shellcheck disable=SC3013 # dash and bash have -ef.
-# Functions for the scripts of the .deb and .rpm packages. scripts/package puts them, and $name, in front of each script.
+# Functions for the scripts of the .deb and .rpm packages. scripts/package puts them, and $name, in front of the scripts.
 # shellcheck disable=SC2154 # scripts/package sets $name.
 unit=$name.service
 config=/etc/rollcall/${name#rollcall-}.toml

@@ -18,15 +18,6 @@ make_key() {
     gpg --quiet --batch --passphrase '' --quick-generate-key "$1@example.org" rsa2048 sign never 2>/dev/null
 }
 
-# On Debian, rpm's database lacks the system's own packages.
-register_system_with_rpm() {
-    MANAGER=dnf
-    package system 1
-    provides=$(rpm -qp --nosignature --requires "$SITE"/built/1/*.rpm | grep -vE '^(rpmlib|/bin/sh)' | sort -u | paste -sd ' ')
-    ship
-    install_shipped m3 system
-}
-
 serve_repositories() {
     mkdir -m 700 "$GNUPGHOME"
     expect '*gpg has no secret key*' release 1
@@ -37,7 +28,8 @@ serve_repositories() {
     install_from_debian m1 createrepo-c
     use_dnf m3
     claim_system m3 rhel 9
-    register_system_with_rpm
+    MANAGER=dnf
+    provide_needs_of_rpms m3 "$SITE"/built/1/*.rpm
     eventually curl -fsS --noproxy '*' -o /dev/null $REPOSITORY_URL/rollcall.asc
 }
 

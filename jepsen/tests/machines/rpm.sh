@@ -29,7 +29,7 @@ for name in $names; do
     expect '' eval 'rpm -ql $name | grep -v rollcall'
     # shellcheck disable=SC2016 # eval expands it.
     expect root:root eval 'rpm -q --qf "[%{FILEUSERNAME}:%{FILEGROUPNAME}\n]" $name | sort -u'
-    for script in POSTIN:post PREUN:preun POSTUN:postun; do
+    for script in PREIN:pre POSTIN:post PREUN:preun POSTUN:postun; do
         text=$(rpm -q --qf "%{${script%:*}}" "$name")
         sh -nc "$text"
         [[ $text = *"name=$name"$'\n'*"$(<"$REPOSITORY/scripts/package.d/rpm/${script#*:}")" ]]

@@ -87,6 +87,14 @@ use_dnf() {
     done
 }
 
+# provide_needs_of_rpms "MACHINE…" FILE…: on Debian, rpm's database lacks the system's own packages.
+provide_needs_of_rpms() {
+    package system 1
+    provides=$(rpm -qp --nosignature --requires "${@:2}" | grep -vE '^(rpmlib|/bin/sh)' | sort -u | paste -sd ' ')
+    ship
+    install_shipped "$1" system
+}
+
 # expect_package MACHINE NAME VERSION: it is completely installed, in this version alone.
 expect_package() {
     if [ "$MANAGER" = apt ]; then

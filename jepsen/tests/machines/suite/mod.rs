@@ -7,6 +7,7 @@ mod expectations;
 mod first_run;
 mod nights;
 mod observer;
+mod patch_guard;
 mod patches;
 mod plans;
 mod reader;
