@@ -86,7 +86,7 @@ has_slow_suite() {
     [[ " ${waiting_programs[*]} " =~ \ (machines|cluster)\  ]]
 }
 
-# Builds the earlier releases if this run needs them, unless the caller has named some. If that fails, only their tests do.
+# Builds the previous release if this run needs it, unless the caller has named its programs. If that fails, only its tests do.
 provide_old_programs() {
     [ -z "${ROLLCALL_OLD_PROGRAMS:-}" ] && has_slow_suite && chosen_test_needs old-programs || return 0
     ROLLCALL_OLD_PROGRAMS=$(scripts/old-programs) || { unset ROLLCALL_OLD_PROGRAMS && return; }

@@ -1,4 +1,4 @@
-//! Locates the programs of earlier releases, which `ROLLCALL_OLD_PROGRAMS` names.
+//! Locates the programs of the previous release, which `ROLLCALL_OLD_PROGRAMS` names.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,17 +9,14 @@ use crate::binaries::Binaries;
 
 const PROGRAMS: [&str; 3] = ["rollcall", "rollcall-coordinator", "rollcall-node"];
 
-/// The programs in each folder of `ROLLCALL_OLD_PROGRAMS`, in which colons separate the folders. There is at least one.
+/// The programs in the folder `ROLLCALL_OLD_PROGRAMS`.
 ///
 /// # Errors
 /// The variable is not set, or as [`in_folder`]. The message says how to get the programs.
-pub fn find_all() -> Result<Vec<Binaries>> {
-    let folders = std::env::var_os("ROLLCALL_OLD_PROGRAMS").context("ROLLCALL_OLD_PROGRAMS is not set");
-    let releases = folders.and_then(|folders| {
-        std::env::split_paths(&folders).map(|folder| in_folder(&std::path::absolute(folder)?)).collect()
-    });
-    releases.context(
-        "this test needs the programs of earlier releases; run it with `scripts/test --slow`, or after \
+pub fn find() -> Result<Binaries> {
+    let folder = std::env::var_os("ROLLCALL_OLD_PROGRAMS").context("ROLLCALL_OLD_PROGRAMS is not set");
+    folder.and_then(|folder| in_folder(&std::path::absolute(folder)?)).context(
+        "this test needs the programs of the previous release; run it with `scripts/test --slow`, or after \
          `export ROLLCALL_OLD_PROGRAMS=$(scripts/old-programs)`",
     )
 }

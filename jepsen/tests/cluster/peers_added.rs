@@ -2,13 +2,11 @@
 
 use std::fs;
 
-use rollcall_harness::earlier_release;
 use rollcall_jepsen::agent::Agent;
 use rollcall_tls::InvitationKind;
 
 use crate::support::secured::assert_refused;
 use crate::support::{Peers, done, eventually};
-use crate::traced_cluster::{TracedCluster, steps};
 
 pub fn join_two_peers(peers: &mut Peers) {
     for _ in 0..2 {
@@ -50,28 +48,4 @@ fn login_learns_the_peers_with_any_command_also_a_refused_one() {
     peers.machines[0].kill();
     done(&peers.as_admin(&["channel", "create", "edge"]));
     assert!(done(&peers.as_admin(&["--context", "other", "channel", "list"])).contains("edge"));
-}
-
-#[test]
-#[ignore = "needs earlier releases, which only --slow and --full build"]
-fn agents_of_an_earlier_release_learn_the_peers_without_a_departure_or_a_failed_step() {
-    for old in earlier_release::find_all().unwrap() {
-        let mut cluster = TracedCluster::secure();
-        cluster.peers.programs.node = old.node;
-        cluster.group("web", "");
-        cluster.release("web", 1, "", &[]);
-        cluster.release("web", 2, "", &[("install", "until [ -e $SHARED/go ]; do sleep 0.1; done")]);
-        (0..3).for_each(|_| cluster.add_node(&["web"]));
-        cluster.roll("web", 1);
-        let id = cluster.start("web", 2);
-        cluster.until_traced("install 2");
-
-        join_two_peers(&mut cluster.peers);
-        let address = cluster.peers.machines[2].grpc.clone();
-        (1..=3).for_each(|node| await_stored_address(cluster.agent(node), &address));
-        assert_eq!(cluster.events("session_closed").len(), 0);
-        cluster.peers.machines[0].kill();
-        cluster.touch("go");
-        assert_eq!(steps(&cluster.until_status(&id, "succeeded"), "attempt"), [1, 1, 1]);
-    }
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Upgrades with the CLI of one release and the peers of another, from 0.5 on.
+# Upgrades with the CLI of one release and the peers of another.
 # shellcheck source=/dev/null
 . own-pack.sh
 
@@ -11,8 +11,6 @@ use_cli() {
 
 # upgrade_across_releases FOLDER: the folder has the programs of the earlier release.
 upgrade_across_releases() {
-    # The releases before 0.5 have no hops.
-    [[ $("$1/rollcall" --version) != *" 0."[34].* ]] || return 0
     PROGRAMS=$1 run_cases apt 'm1 m2' leave_a_machine_two_hops_behind
     start_alone plain
     use_cli "$PROGRAMS"
@@ -22,8 +20,6 @@ upgrade_across_releases() {
 
     build_packages deb 2 >/dev/null
     install_packages m1 2 >/dev/null
-    # Later releases log the hops with each upload.
-    [[ $("$1/rollcall" --version) != *" 0.5."* ]] || eventually expect '*hops of the pack of local/late/3.1/*' rollcall events
     eventually expect 2 eval "rollcall node list -o json | jq '[.items[] | select(.presence == \"present\")] | length'"
     use_cli "$1"
     daemon plain 2

@@ -33,7 +33,7 @@ replace_rollcall() {
 
 # take_over_from_earlier_release FOLDER: the folder has the programs of that release.
 take_over_from_earlier_release() {
-    local first before number warning=''
+    local first before number
     first=$(redis_versions | sed -n 1p)
     PROGRAMS=$1 start_cluster
     install_from_debian "$MEMBERS" redis-{server,tools}="$first"
@@ -51,9 +51,7 @@ take_over_from_earlier_release() {
     expect "$("$PROGRAMS/rollcall-node" --version)" on m1 rollcall-node --version
     expect "$("$1/rollcall-node" --version)" on m2 rollcall-node --version
     publish_redis "$first+4"
-    # An agent of 0.3.0 lets the hooks install the packages, and the plan warns of that.
-    [[ $("$1/rollcall-node" --version) != *" 0.3.0"* ]] || warning='warning*m2*'
-    answers 0 "${warning}succeeded" upgrade cache --yes
+    answers 0 succeeded upgrade cache --yes
     replace_rollcall m2 'rollcall-node_*'
 
     upgrade_redis "$first+5" >/dev/null

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2086 # test-packages.sh reads these variables, and lists of machines are split into words.
-# Three peers with a schedule are upgraded from packages between two nights, as docs/guides/upgrade-rollcall.md says.
+# Three peers with a schedule are upgraded from packages, by hand or by that schedule, as docs/guides/upgrade-rollcall.md says.
 # shellcheck source=/dev/null
 . schedules.sh
 . redis.sh
@@ -54,16 +54,30 @@ agent_versions() {
     rollcall node list -o json | jq -r '[.items[].agent_version] | unique | join(" ")'
 }
 
-# upgrade_between_two_nights FOLDER: the folder has the programs of the earlier release. Those before 0.6 have no schedules.
+peer_versions() {
+    rollcall cluster status -o json | jq -r '[.peers[].version] | unique | join(" ")'
+}
+
+# version_in FOLDER
+version_in() {
+    "$1/rollcall" --version | cut -d ' ' -f 2
+}
+
+# expect_level_of FOLDER: the cluster has the highest level of those programs.
+expect_level_of() {
+    eventually expect "$("$1/rollcall" --version | sed -E 's/.*level ([0-9]+).*/\1/')" eval 'rollcall cluster status -o json | jq .feature_level'
+}
+
+# upgrade_between_two_nights FOLDER: the folder has the programs of the earlier release.
 upgrade_between_two_nights() {
     local before
-    "$1/rollcall" schedule --help &>/dev/null || return 0
     PROGRAMS=$1 start_groups_and_schedule
     run_night_with 2
 
     before=$(process_of nightly $MEMBERS; process_of redis-server m2 m3)
     upgrade_as_the_manual_says
-    eventually expect "$("$PROGRAMS/rollcall-node" --version | cut -d ' ' -f 2)" agent_versions
+    eventually expect "$(version_in "$PROGRAMS")" agent_versions
+    expect_level_of "$PROGRAMS"
     expect "$before" eval "process_of nightly $MEMBERS; process_of redis-server m2 m3"
     expect 'linux-\*' eval "rollcall schedule list nightly -o json | jq -r '.items[0].exclude[]'"
 
@@ -74,4 +88,43 @@ upgrade_between_two_nights() {
     answers 0 "nothing was restarted" upgrade cache --yes
     eventually answers 0 "no concerns" status
     rollcall schedule list nightly
+}
+
+# The peer of m2 has a data folder that only its unit names.
+move_data_folder() {
+    printf '[Service]\nEnvironment=ROLLCALL_DATA_DIR=/var/lib/moved\n' |
+        install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/rollcall-coordinator.service.d/test.conf"
+    on m2 sh -ec 'systemctl stop rollcall-coordinator; mv /var/lib/rollcall-coordinator /var/lib/moved
+        systemctl daemon-reload; systemctl start rollcall-coordinator'
+    eventually expect ok on m2 curl -s localhost:7480/readyz
+}
+
+# upgrade_in_the_nights FOLDER: the folder has the programs of the earlier release.
+upgrade_in_the_nights() {
+    local patch
+    PROGRAMS=$1 start_groups_and_schedule
+    move_data_folder
+    build_packages deb 2 >/dev/null
+
+    publish "$SITE"/shared/2/rollcall-node_*.deb
+    run_night_with 2
+    eventually expect "$(version_in "$PROGRAMS")" agent_versions
+    # The new agents do this whole night under the old peers.
+    run_night_with 3
+    eventually expect "$(version_in "$1")" peer_versions
+    expect_level_of "$1"
+
+    on m2 mv /usr/bin/rollcall /opt
+    publish "$SITE"/shared/2/rollcall-coordinator_*.deb
+    answers 1 "without the package rollcall, it can't ask the peer" patch --nodes m2 --yes
+    on m2 mv /opt/rollcall /usr/bin
+    patch=$(rollcall rollout list --limit 1 -o json | jq -r '.items[0].rollout_id')
+    rollcall rollout retry "$patch"
+    answers 0 succeeded rollout status "$patch" --watch --timeout 3m
+
+    publish "$SITE"/shared/2/rollcall_*.deb
+    run_night_with 4
+    eventually expect "$(version_in "$PROGRAMS")" peer_versions
+    expect_level_of "$PROGRAMS"
+    expect 'complete complete complete' occurrences status
 }

@@ -124,18 +124,3 @@ release_needless_groups() {
     answers 0 healthy adopt user --nodes m1 --package systemd --unit user@1500.service --check 8888 --yes
     follow_the_advice_of_doctor
 }
-
-# release_groups_of_earlier_discovery FOLDER: the folder has the programs of the earlier release.
-release_groups_of_earlier_discovery() {
-    # Only 0.5 has guessed such groups.
-    [[ $("$1/rollcall" --version) = *" 0.5."* ]] || return 0
-    PROGRAMS=$1 start_daemons
-    on m1 systemctl stop docker
-    answers 0 healthy discover --adopt --yes
-    build_packages deb 2 >/dev/null
-    install_packages m1 2 >/dev/null
-    eventually answers 0 "m1: postfix.default: verified only by a connection to its port; nothing drains it m2: postfix.default: its drain and its check are unknown" \
-        run --group postfix --dry-run -- true
-    on m2 sh -c 'apt-get install -qy /mnt/2/rollcall-node_*.deb' >/dev/null
-    follow_the_advice_of_doctor
-}

@@ -147,19 +147,3 @@ change_packs() {
     eventually answers 0 "a restart can empty it and its replicas" node get m1
     restart_group lone
 }
-
-count_healthy_members() { rollcall node list | grep -w present | grep -cw healthy; }
-
-# change_packs_of_earlier_release FOLDER: the folder has its programs. Those before 0.5 can't discover.
-change_packs_of_earlier_release() {
-    [[ $("$1/rollcall" --version) = *" 0.5."* ]] || return 0
-    PROGRAMS=$1 adopt_with_generic_pack
-    build_packages deb 2 >/dev/null
-    install_packages m1 2 >/dev/null
-    eventually expect 3 count_healthy_members
-    answers 1 "the agent of m3 is older than 0.6" upgrade lone --pack redis --yes
-    on_each "m2 m3" sh -c 'apt-get install -qy /mnt/2/rollcall-node_*.deb'
-    eventually expect_not '*"agent_version": "0.5*' rollcall node list -o json
-    eventually expect 3 count_healthy_members
-    change_packs
-}

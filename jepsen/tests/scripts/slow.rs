@@ -215,7 +215,7 @@ fn full_run_and_slow_run_have_every_row_and_a_filter_reaches_those_that_ci_leave
 }
 
 #[test]
-fn earlier_releases_are_built_outside_ci_unless_the_caller_has_some() {
+fn previous_release_is_built_outside_ci_unless_the_caller_has_it() {
     let programs = |settings: &str| {
         output_of(&format!(
             r#"{LOAD_SCRIPTS}

@@ -1,6 +1,5 @@
 //! What plans say about real services, and the groups that `doctor` calls needless.
 
-use rollcall_harness::earlier_release;
 use rollcall_harness::machines::Suite;
 
 use super::systemd_machines::SystemdMachines;
@@ -17,14 +16,4 @@ fn plans_name_drains_checks_and_the_limit_of_parallel() {
 #[ignore = "needs root and machines with systemd"]
 fn advice_of_doctor_releases_needless_groups_while_a_machine_is_off() {
     SystemdMachines::offering(Suite::Default, DAEMONS).run(". plans.sh; release_needless_groups");
-}
-
-#[test]
-#[ignore = "needs earlier releases, which only --slow and --full build"]
-fn groups_that_an_earlier_release_has_guessed_are_released() {
-    for old in earlier_release::find_all().unwrap() {
-        let script = format!(". plans.sh; release_groups_of_earlier_discovery '{}'", old.folder.display());
-        // A thread stays in the network of its machines.
-        std::thread::spawn(move || SystemdMachines::offering(Suite::Default, DAEMONS).run(&script)).join().unwrap();
-    }
 }
