@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use rollcall_ident::{compare_dpkg_versions, compare_rpm_versions};
+use rollcall_ident::{compare_dpkg_with_epochs, compare_rpm_with_epochs};
 
 /// A package manager, whose rules order versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -25,15 +25,9 @@ impl Manager {
     /// Compares two versions. A missing epoch is 0.
     #[must_use]
     pub fn compare(self, left: &str, right: &str) -> Ordering {
-        let (left_epoch, left) = split_epoch(left);
-        let (right_epoch, right) = split_epoch(right);
-        left_epoch.cmp(&right_epoch).then_with(|| match self {
-            Self::Apt => compare_dpkg_versions(left, right),
-            Self::Dnf => compare_rpm_versions(left, right),
-        })
+        match self {
+            Self::Apt => compare_dpkg_with_epochs(left, right),
+            Self::Dnf => compare_rpm_with_epochs(left, right),
+        }
     }
-}
-
-fn split_epoch(version: &str) -> (u32, &str) {
-    version.split_once(':').map_or((0, version), |(epoch, rest)| (epoch.parse().unwrap_or(0), rest))
 }

@@ -36,7 +36,6 @@ mod transaction;
 mod unit_guard;
 mod units;
 mod updates;
-mod versions;
 mod workload;
 
 pub use error::{Error, retry_while_busy};

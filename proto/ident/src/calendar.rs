@@ -5,9 +5,9 @@ use std::str::FromStr;
 
 use bincode::{Decode, Encode};
 
+use crate::time::{DAY_MS, milliseconds_in};
 use crate::{Millis, ParseError};
 
-const DAY_MS: u64 = 86_400_000;
 const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
 const EVERY_WEEK: [Day; 7] = [Day::Mon, Day::Tue, Day::Wed, Day::Thu, Day::Fri, Day::Sat, Day::Sun];
 
@@ -18,15 +18,6 @@ const WEEKS: [(Week, [&str; 2]); 5] = [
     (Week::Third, ["3rd", "third"]),
     (Week::Fourth, ["4th", "fourth"]),
     (Week::Last, ["last", "last"]),
-];
-
-/// The spellings of each unit of a length, and its milliseconds.
-const UNITS: [(&[&str], u64); 5] = [
-    (&["d", "day", "days"], DAY_MS),
-    (&["h", "hr", "hrs", "hour", "hours"], 3_600_000),
-    (&["m", "min", "mins", "minute", "minutes"], 60_000),
-    (&["s", "sec", "secs", "second", "seconds"], 1_000),
-    (&["ms"], 1),
 ];
 
 /// A day on which a window opens. It prints as `tue`, `2nd-tue` or `last-tue`.
@@ -220,24 +211,6 @@ impl FromStr for Length {
         let total_ms = milliseconds_in(&text.trim().to_lowercase());
         total_ms.map(|total| Self(Millis(total))).ok_or_else(|| ParseError::new("duration", text, expected))
     }
-}
-
-fn milliseconds_in(mut rest: &str) -> Option<u64> {
-    let mut total: Option<u64> = None;
-    let mut last_unit = u64::MAX;
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|it: char| !it.is_ascii_digit() && it != '.')?);
-        let after = after.trim_start();
-        let (name, after) = after.split_at(after.find(|it: char| !it.is_ascii_alphabetic()).unwrap_or(after.len()));
-        let (_, unit) = UNITS.iter().find(|(names, unit)| names.contains(&name) && *unit < last_unit)?;
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let scale = 10_u64.checked_pow(fraction.len().try_into().ok()?)?;
-        let amount = format!("{whole}{fraction}").parse::<u64>().ok()?.checked_mul(*unit)? / scale;
-        total = Some(total.unwrap_or_default().checked_add(amount)?);
-        last_unit = *unit;
-        rest = after.trim_start();
-    }
-    total
 }
 
 #[cfg(test)]

@@ -16,6 +16,28 @@ pub fn compare_rpm_versions(left: &str, right: &str) -> Ordering {
     compare_parts(left, right, compare_as_rpm)
 }
 
+/// Compares two versions as dpkg does. A missing epoch is 0.
+#[must_use]
+pub fn compare_dpkg_with_epochs(left: &str, right: &str) -> Ordering {
+    compare_with_epochs(left, right, compare_dpkg_versions)
+}
+
+/// Compares two versions as rpm does. A missing epoch is 0.
+#[must_use]
+pub fn compare_rpm_with_epochs(left: &str, right: &str) -> Ordering {
+    compare_with_epochs(left, right, compare_rpm_versions)
+}
+
+fn compare_with_epochs(left: &str, right: &str, compare: fn(&str, &str) -> Ordering) -> Ordering {
+    let (left_epoch, left) = split_epoch(left);
+    let (right_epoch, right) = split_epoch(right);
+    left_epoch.cmp(&right_epoch).then_with(|| compare(left, right))
+}
+
+fn split_epoch(version: &str) -> (u32, &str) {
+    version.split_once(':').map_or((0, version), |(epoch, rest)| (epoch.parse().unwrap_or(0), rest))
+}
+
 fn compare_parts(left: &str, right: &str, compare: fn(&str, &str) -> Ordering) -> Ordering {
     let (left_upstream, left_revision) = split_revision(left);
     let (right_upstream, right_revision) = split_revision(right);
@@ -101,4 +123,35 @@ fn take_while<'a>(rest: &mut &'a str, matches: impl Fn(char) -> bool) -> &'a str
     let (taken, after) = rest.split_at(rest.find(|character| !matches(character)).unwrap_or(rest.len()));
     *rest = after;
     taken
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_ascending(compare: fn(&str, &str) -> Ordering, versions: &str) {
+        let versions: Vec<&str> = versions.split_whitespace().collect();
+        for (left_place, left) in versions.iter().enumerate() {
+            for (right_place, right) in versions.iter().enumerate() {
+                assert_eq!(compare(left, right), left_place.cmp(&right_place), "{left} and {right}");
+            }
+        }
+    }
+
+    /// `dpkg --compare-versions` gives this order.
+    #[test]
+    fn debian_versions_have_the_order_of_dpkg() {
+        let versions = "1.0~~ 1.0~rc1 1.0 1.0-1~deb12u1 1.0-1 1.0-1+deb12u2 1.0-1+deb12u10 1.0a 1.0+dfsg 1.0-2-1 1.0.1 1.9 \
+                        1.10 99999999999999999999 1:0.1";
+        assert_ascending(compare_dpkg_with_epochs, versions);
+        assert_eq!(compare_dpkg_with_epochs("0:1.01-0", "1.1"), Ordering::Equal);
+    }
+
+    /// rpm's own `vercmp` gives this order.
+    #[test]
+    fn rpm_versions_have_the_order_of_rpm() {
+        let versions = "1.0~rc1-1 1.0-1 1.0-1.el9 1.0-1.el9_3 1.0-1.1 1.0-10 1.0^git1-1 1.0a-1 1.0.1-1 1.9-1 1.10-1";
+        assert_ascending(compare_rpm_with_epochs, versions);
+        assert_eq!(compare_rpm_with_epochs("1.01-1", "1_1-1"), Ordering::Equal);
+    }
 }

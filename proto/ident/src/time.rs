@@ -44,7 +44,16 @@ impl Millis {
     }
 }
 
-const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+pub(crate) const DAY_MS: u64 = 86_400_000;
+
+/// The spellings of each unit, and its milliseconds. The first spelling is the one that is printed.
+const UNITS: [(&[&str], u64); 5] = [
+    (&["d", "day", "days"], DAY_MS),
+    (&["h", "hr", "hrs", "hour", "hours"], 3_600_000),
+    (&["m", "min", "mins", "minute", "minutes"], 60_000),
+    (&["s", "sec", "secs", "second", "seconds"], 1_000),
+    (&["ms"], 1),
+];
 
 impl fmt::Display for Millis {
     /// The shortest exact form: `90s` is `1m30s`, zero is `0s`.
@@ -53,9 +62,9 @@ impl fmt::Display for Millis {
             return f.write_str("0s");
         }
         let mut rest = self.0;
-        for (unit, size) in UNITS {
+        for (spellings, size) in UNITS {
             if rest >= size {
-                write!(f, "{}{unit}", rest / size)?;
+                write!(f, "{}{}", rest / size, spellings[0])?;
                 rest %= size;
             }
         }
@@ -66,27 +75,34 @@ impl fmt::Display for Millis {
 impl FromStr for Millis {
     type Err = ParseError;
 
-    /// Numbers with a unit, largest first: `250ms`, `10s`, `1m30s`, `2h`, `1d`.
+    /// Whole numbers with a unit as it is printed, largest first: `250ms`, `10s`, `1m30s`, `2h`, `1d`.
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        let error = || ParseError::new("duration", text, "numbers with a unit, like 250ms, 10s, 1m30s, 2h");
-        let mut rest = text;
-        let mut total: u64 = 0;
-        let mut last_size = u64::MAX;
-        while !rest.is_empty() {
-            let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-            let amount: u64 = rest[..digits].parse().map_err(|_| error())?;
-            rest = &rest[digits..];
-            let letters = rest.bytes().take_while(u8::is_ascii_alphabetic).count();
-            let (_, size) = UNITS.iter().find(|(unit, _)| *unit == &rest[..letters]).ok_or_else(error)?;
-            rest = &rest[letters..];
-            if *size >= last_size {
-                return Err(error());
-            }
-            last_size = *size;
-            total = amount.checked_mul(*size).and_then(|ms| total.checked_add(ms)).ok_or_else(error)?;
-        }
-        if text.is_empty() { Err(error()) } else { Ok(Self(total)) }
+        let is_printed = |unit: &str| unit.is_empty() || UNITS.iter().any(|(spellings, _)| spellings[0] == unit);
+        let is_plain = text.split(|character: char| character.is_ascii_digit()).all(is_printed);
+        let total_ms = milliseconds_in(text).filter(|_| is_plain);
+        total_ms
+            .map(Self)
+            .ok_or_else(|| ParseError::new("duration", text, "numbers with a unit, like 250ms, 10s, 1m30s, 2h"))
     }
+}
+
+/// Adds up numbers with a unit, largest first. It takes fractions, spaces and every spelling in lower case.
+pub(crate) fn milliseconds_in(mut rest: &str) -> Option<u64> {
+    let mut total: Option<u64> = None;
+    let mut last_unit = u64::MAX;
+    while !rest.is_empty() {
+        let (number, after) = rest.split_at(rest.find(|next: char| !next.is_ascii_digit() && next != '.')?);
+        let after = after.trim_start();
+        let (name, after) = after.split_at(after.find(|next: char| !next.is_ascii_alphabetic()).unwrap_or(after.len()));
+        let (_, unit) = UNITS.iter().find(|(names, unit)| names.contains(&name) && *unit < last_unit)?;
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let scale = 10_u64.checked_pow(fraction.len().try_into().ok()?)?;
+        let amount = format!("{whole}{fraction}").parse::<u64>().ok()?.checked_mul(*unit)? / scale;
+        total = Some(total.unwrap_or_default().checked_add(amount)?);
+        last_unit = *unit;
+        rest = after.trim_start();
+    }
+    total
 }
 
 #[cfg(test)]
@@ -100,7 +116,7 @@ mod tests {
         assert_eq!("1m30s".parse::<Millis>().unwrap(), Millis(90_000));
         assert_eq!("250ms".parse::<Millis>().unwrap(), Millis(250));
         assert_eq!("0s".parse::<Millis>().unwrap(), Millis(0));
-        for bad in ["", "10", "s", "1s1m", "1s1s", "-1s", "1.5s", "1 s", "99999999999999999999s", "é"] {
+        for bad in ["", "10", "s", "1s1m", "1s1s", "-1s", "1.5s", "1 s", "1min", "1S", "99999999999999999999s", "é"] {
             assert!(bad.parse::<Millis>().is_err(), "{bad}");
         }
     }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::StableSort as _;
+use rollcall_ident::{StableSort as _, compare_dpkg_with_epochs};
 
 use super::{Apt, FRESH_STATUS, parse};
 use crate::error::Result;
 use crate::manager::Installed;
 use crate::tool::{read, tool};
-use crate::versions::compare_deb;
 
 /// apt keeps this many of the newest kernels, whether or not anything needs them.
 const KERNELS_THAT_APT_KEEPS: usize = 2;
@@ -34,7 +33,9 @@ pub(super) fn old_kernels(apt: &Apt, installed: &Installed, kept: &[String]) -> 
     let mut old = by_kernel(&removals(apt, ["autoremove"])?, kept);
     let all: Vec<String> = installed.0.keys().cloned().collect();
     let mut images: Vec<&String> = all.iter().filter(|name| kernel_in(name).is_some()).collect();
-    images.stable_sort_by(|left, right| compare_deb(&installed.0[*right].version, &installed.0[*left].version));
+    images.stable_sort_by(|left, right| {
+        compare_dpkg_with_epochs(&installed.0[*right].version, &installed.0[*left].version)
+    });
     images.truncate(KERNELS_THAT_APT_KEEPS);
     for mut packages in by_kernel(&all, kept) {
         // What keeps the image may be among the kernel's own packages, as its headers are.

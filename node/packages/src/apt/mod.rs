@@ -22,6 +22,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
+use rollcall_ident::compare_dpkg_with_epochs;
+
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{ConfigFile, Installed, Lock, Manager, Offer, Scripts};
 use crate::package_log::run_logged;
@@ -30,7 +32,6 @@ use crate::shelf::Shelf;
 use crate::store::{entries_of, store_text, text_of};
 use crate::tool::{Ended, read, read_match, run, tool};
 use crate::updates::{Asker, NewerRelease, Updates};
-use crate::versions::compare_deb;
 
 pub(crate) use self::rebuild::has_checksum;
 
@@ -318,7 +319,7 @@ impl Manager for Apt {
     }
 
     fn is_lower(&self, left: &str, right: &str) -> bool {
-        compare_deb(left, right).is_lt()
+        compare_dpkg_with_epochs(left, right).is_lt()
     }
 
     fn normal_version(&self, _: &str, version: &str, _: &Installed) -> Result<String> {

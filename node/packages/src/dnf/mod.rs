@@ -23,6 +23,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
 
+use rollcall_ident::compare_rpm_with_epochs;
+
 pub(crate) use self::generation::Generation;
 pub(crate) use self::generation::find_dnf;
 use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
@@ -36,7 +38,6 @@ use crate::shelf::Shelf;
 use crate::store::{entries_of, text_of};
 use crate::tool::{Ended, SYSTEM_PATH, read, run, tool};
 use crate::updates::{Asker, Newer, NewerRelease, Standing, Updates};
-use crate::versions::compare_rpm;
 
 const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
 
@@ -311,7 +312,7 @@ impl Manager for Dnf {
     }
 
     fn is_lower(&self, left: &str, right: &str) -> bool {
-        compare_rpm(left, right).is_lt()
+        compare_rpm_with_epochs(left, right).is_lt()
     }
 
     /// A version may have an epoch, or lack its release.

@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use rollcall_ident::compare_rpm_with_epochs;
+
 use super::{dnf, run_dnf};
 use crate::error::{Error, Result};
 use crate::manager::Installed;
 use crate::platform::platform;
 use crate::store::{metadata_of, remove_file, store_text, text_of};
 use crate::updates::NewerRelease;
-use crate::versions::compare_rpm;
 
 /// Its version is the release, unless [`VARIABLE_FILE`] names another.
 pub(super) const RELEASE_PACKAGE: &str = "system-release";
@@ -59,7 +60,8 @@ impl ReleaseLock {
         let newest = text_of(&self.note)?;
         let own = installed.version_of(RELEASE_PACKAGE).and_then(|version| version.split('-').next());
         let present = if self.chosen.is_empty() { own.unwrap_or_default() } else { &self.chosen };
-        Ok((!newest.is_empty() && compare_rpm(&newest, present).is_gt()).then_some(NewerRelease::Known(newest)))
+        Ok((!newest.is_empty() && compare_rpm_with_epochs(&newest, present).is_gt())
+            .then_some(NewerRelease::Known(newest)))
     }
 }
 
@@ -67,7 +69,7 @@ impl ReleaseLock {
 fn newest_in(output: &str) -> Option<&str> {
     let releases = output.lines().filter_map(|line| line.trim().strip_prefix("Version ")?.strip_suffix(':'));
     let is_release = |word: &&str| !word.is_empty() && word.chars().all(|it| it.is_ascii_digit() || it == '.');
-    releases.filter(is_release).max_by(|left, right| compare_rpm(left, right))
+    releases.filter(is_release).max_by(|left, right| compare_rpm_with_epochs(left, right))
 }
 
 #[cfg(test)]

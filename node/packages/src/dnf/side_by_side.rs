@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use rollcall_ident::StableSort as _;
+use rollcall_ident::{StableSort as _, compare_rpm_with_epochs};
 
 use super::parse;
 use crate::error::Result;
@@ -11,7 +11,6 @@ use crate::manager::Installed;
 use crate::plan::Change;
 use crate::store::text_of;
 use crate::tool::{read, tool};
-use crate::versions::compare_rpm;
 
 /// dnf's default for `installonly_limit`.
 const USUAL_LIMIT: usize = 3;
@@ -37,7 +36,7 @@ pub(super) fn settle(installed: &mut Installed, table: &str, native: &str) -> Re
         }
         let mut each: Vec<_> =
             table.lines().filter_map(|line| parse::installed(line, native).0.remove(&name)).collect();
-        each.stable_sort_by(|left, right| compare_rpm(&left.version, &right.version));
+        each.stable_sort_by(|left, right| compare_rpm_with_epochs(&left.version, &right.version));
         installed.0.extend(each.pop().map(|highest| (name.clone(), highest)));
         installed.0.extend(each.into_iter().map(|older| (format!("{name}-{}", older.version), older)));
     }
@@ -66,7 +65,8 @@ pub(super) fn limit() -> Result<usize> {
 pub(super) fn beyond_limit(installed: &Installed, changes: &[Change], kept: &[String], limit: usize) -> Vec<String> {
     let versions = || installed.0.iter().map(|(name, it)| (name, plain_name(name, &it.version), &it.version));
     let is_beyond = |(name, plain, version): &(&String, &str, &String)| {
-        let newer = versions().filter(|(_, other, newer)| other == plain && compare_rpm(newer, version).is_gt());
+        let newer =
+            versions().filter(|(_, other, newer)| other == plain && compare_rpm_with_epochs(newer, version).is_gt());
         let coming = changes.iter().filter(|change| change.name == *plain && change.to.is_some());
         let is_kept = || kept.iter().any(|release| release.starts_with(&format!("{version}.")) || release == *version);
         name != plain && limit > 0 && newer.count() + coming.count() >= limit && !is_kept()
