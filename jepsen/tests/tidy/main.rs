@@ -11,9 +11,10 @@ use std::process::Command;
 use serde_json::Value;
 
 /// Each workspace crate and the workspace crates it may depend on. ARCHITECTURE.md shows the same graph.
-const ARROWS: [(&str, &[&str]); 24] = [
+const ARROWS: [(&str, &[&str]); 25] = [
     ("rollcall-daemon", &["rollcall-ident"]),
-    ("rollcall-tls", &["rollcall-proto"]),
+    ("rollcall-os", &[]),
+    ("rollcall-tls", &["rollcall-os", "rollcall-proto"]),
     ("rollcall-toml", &[]),
     ("rollcall-codec", &[]),
     ("rollcall-ident", &["rollcall-codec"]),
@@ -26,6 +27,7 @@ const ARROWS: [(&str, &[&str]); 24] = [
             "rollcall-codec",
             "rollcall-daemon",
             "rollcall-ident",
+            "rollcall-os",
             "rollcall-page",
             "rollcall-planning",
             "rollcall-proto",
@@ -42,6 +44,7 @@ const ARROWS: [(&str, &[&str]); 24] = [
             "rollcall-codec",
             "rollcall-daemon",
             "rollcall-ident",
+            "rollcall-os",
             "rollcall-packages",
             "rollcall-proto",
             "rollcall-release",
@@ -53,7 +56,7 @@ const ARROWS: [(&str, &[&str]); 24] = [
     ),
     ("rollcall-wire", &["rollcall-ident", "rollcall-proto", "rollcall-steps"]),
     ("rollcall-release", &["rollcall-ident", "rollcall-steps", "rollcall-toml", "rollcall-upgrades"]),
-    ("rollcall-packages", &["rollcall-ident"]),
+    ("rollcall-packages", &["rollcall-ident", "rollcall-os"]),
     ("rollcall-upgrades", &["rollcall-ident"]),
     ("rollcall-planning", &["rollcall-ident", "rollcall-proto", "rollcall-release", "rollcall-upgrades"]),
     ("rollcall-page", &["rollcall-ident", "rollcall-proto"]),
@@ -62,6 +65,7 @@ const ARROWS: [(&str, &[&str]); 24] = [
         &[
             "rollcall-daemon",
             "rollcall-ident",
+            "rollcall-os",
             "rollcall-page",
             "rollcall-planning",
             "rollcall-proto",

@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::StableSort as _;
+use rollcall_os::{AtomicWriter, folder_of, sync_folder};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -16,17 +17,8 @@ const CHECKSUM_KEY: &str = "blake3 checksum";
 
 /// CRASH: the file has its old or its new content.
 pub(crate) fn store_text(path: &Path, text: &str) -> Result<()> {
-    let folder = path.parent().expect("a file has a folder");
-    let write = || -> io::Result<()> {
-        fs::create_dir_all(folder)?;
-        let new = path.with_added_extension("new");
-        let mut file = File::create(&new)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&new, path)?;
-        File::open(folder)?.sync_all()
-    };
-    write().map_err(Error::at(path))
+    let writer = AtomicWriter::new(path, path.with_added_extension("new"));
+    fs::create_dir_all(folder_of(path)).and_then(|()| writer.write(text.as_bytes())).map_err(Error::at(path))
 }
 
 /// CRASH: the lines are on disk when this returns.
@@ -38,7 +30,7 @@ pub(crate) fn append_lines(path: &Path, lines: impl IntoIterator<Item = String>)
         let mut file = File::options().create(true).append(true).open(path)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        File::open(folder)?.sync_all()
+        sync_folder(folder)
     };
     if text.is_empty() { Ok(()) } else { append().map_err(Error::at(path)) }
 }

@@ -1,9 +1,11 @@
 //! Files and folders that only their owner may access.
 
 use std::fs::{self, DirBuilder, File};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, fchown, lchown};
 use std::path::{Path, PathBuf};
+
+use rollcall_os::{AtomicWriter, folder_of, sync_folder};
 
 use crate::Error;
 
@@ -39,7 +41,7 @@ fn create_folder(path: &Path, owner: Owner) -> Result<(), Error> {
     let create = || {
         DirBuilder::new().recursive(true).mode(0o700).create(path)?;
         lchown(path, owner(path, &path.metadata()?)?, None)?;
-        File::open(parent(path))?.sync_all()
+        sync_folder(folder_of(path))
     };
     if path.exists() { Ok(()) } else { create().map_err(failed(path)) }
 }
@@ -93,12 +95,10 @@ fn write(path: &Path, text: &str, owner: Owner) -> Result<(), Error> {
         if path.metadata().is_ok_and(|existing| !existing.is_file()) {
             return Err(io::Error::other("it isn't a regular file"));
         }
-        let mut file = tempfile::NamedTempFile::new_in(parent(path))?;
-        fchown(&file, owner(path, &file.as_file().metadata()?)?, None)?;
-        file.write_all(text.as_bytes())?;
-        file.as_file().sync_all()?;
-        file.persist(path)?;
-        File::open(parent(path))?.sync_all()
+        // Several commands may write the same file at once.
+        let name = format!(".tmp{}", data_encoding::HEXLOWER.encode(&crate::random_bytes()));
+        let writer = AtomicWriter::new(path, folder_of(path).join(name)).mode(0o600);
+        writer.write_after(|file| fchown(file, owner(path, &file.metadata()?)?, None), text.as_bytes())
     };
     write().map_err(failed(path))
 }
@@ -124,12 +124,8 @@ fn sudo_owner(path: &Path, created: &fs::Metadata) -> io::Result<Option<u32>> {
 
 /// What root creates under `sudo` must belong to the owner of the folder, or the service could not read it.
 fn inherited_owner(path: &Path, created: &fs::Metadata) -> io::Result<Option<u32>> {
-    let owner = parent(path).metadata()?.uid();
+    let owner = folder_of(path).metadata()?.uid();
     Ok((created.uid() == 0 && owner != 0).then_some(owner))
-}
-
-fn parent(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> Error {

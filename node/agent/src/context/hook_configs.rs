@@ -3,13 +3,13 @@
 //! Configurations may hold passwords, so only the owner can read the files.
 
 use std::fs::{self, File, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::{ConfigId, ReleaseIdent};
+use rollcall_os::AtomicWriter;
 
-use crate::host::disk::{DiskError, create_dir, read_optional, sync_dir};
+use crate::host::disk::{DiskError, create_dir, read_optional};
 use crate::tools::releases::{FetchError, HookConfig};
 
 /// One service's configurations.
@@ -90,25 +90,12 @@ fn store_private(path: &Path, text: &str) -> Result<(), DiskError> {
         // Earlier versions wrote this file world-readable.
         return fs::set_permissions(path, Permissions::from_mode(OWNER_ONLY)).map_err(DiskError::new("protect", path));
     }
-    let temporary = path.with_extension("toml.tmp");
-    let write = || -> io::Result<()> {
-        if let Err(error) = fs::remove_file(&temporary)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            return Err(error);
-        }
-        let mut file = File::options().write(true).create_new(true).mode(OWNER_ONLY).open(&temporary)?;
-        if let Some(found) = &found
-            && found.uid() != file.metadata()?.uid()
-        {
-            fchown(&file, Some(found.uid()), Some(found.gid()))?;
-        }
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
+    let keep_owner = |file: &File| match &found {
+        Some(found) if found.uid() != file.metadata()?.uid() => fchown(file, Some(found.uid()), Some(found.gid())),
+        _ => Ok(()),
     };
-    write().map_err(DiskError::new("write", path))?;
-    sync_dir(path.parent().unwrap_or(Path::new("/")))
+    let writer = AtomicWriter::new(path, path.with_extension("toml.tmp")).mode(OWNER_ONLY);
+    writer.write_after(keep_owner, text.as_bytes()).map_err(DiskError::new("write", path))
 }
 
 fn parse(ident: &ReleaseIdent, text: &str) -> Result<toml::Table, FetchError> {

@@ -1,9 +1,10 @@
 //! File operations that survive a power cut.
 
-use std::fs::{self, File};
-use std::io::Write;
+use std::fs;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+
+use rollcall_os::{AtomicWriter, sync_folder};
 
 use super::error::{IoContext as _, StorageError};
 
@@ -12,7 +13,7 @@ const TEMP_SUFFIX: &str = "tmp";
 
 /// Syncs a folder, which makes creations, renames and removals in it durable.
 pub(super) fn sync_dir(dir: &Path) -> Result<(), StorageError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).at("sync the folder", dir)
+    sync_folder(dir).at("sync the folder", dir)
 }
 
 /// Durably creates a folder and its missing parents. Only the folder itself is private; others may share the parents.
@@ -54,11 +55,7 @@ pub(super) fn rename_durable(from: &Path, to: &Path) -> Result<(), StorageError>
 
 /// Replaces a small file atomically. A power cut leaves the old or the new content.
 pub(crate) fn write_atomic(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
-    let temp = temp_path(path);
-    let mut file = File::create(&temp).at("create", &temp)?;
-    file.write_all(bytes).at("write", &temp)?;
-    file.sync_all().at("sync", &temp)?;
-    rename_durable(&temp, path)
+    AtomicWriter::new(path, temp_path(path)).write(bytes).at("write", path)
 }
 
 /// Removes the temporary files of interrupted writes from `dir`.

@@ -1,15 +1,17 @@
 //! Atomic file replacement and other file helpers.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+
+use rollcall_os::{AtomicWriter, folder_of, sync_folder};
 
 use super::DiskError;
 use super::private::OWNER_ONLY;
 
-/// Suffix of a file that is being written and has not been renamed yet.
-const TEMPORARY: &str = ".tmp";
+/// The extension of a file that is being written and has not been renamed yet.
+const TEMPORARY: &str = "tmp";
 
 /// Replaces `path` atomically and durably. A reader sees the old or the new content, even after a power cut.
 ///
@@ -28,15 +30,7 @@ pub fn write_private(path: &Path, content: &[u8]) -> Result<(), DiskError> {
 }
 
 fn write_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), DiskError> {
-    let temporary = temporary_of(path);
-    let write = || -> io::Result<()> {
-        let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary)?;
-        file.write_all(content)?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)
-    };
-    write().map_err(DiskError::new("write", path))?;
-    sync_dir(path.parent().unwrap_or(Path::new("/")))
+    AtomicWriter::new(path, temporary_of(path)).mode(mode).write(content).map_err(DiskError::new("write", path))
 }
 
 /// Replaces `path` atomically without syncing. The content survives an agent crash but not a power cut.
@@ -53,7 +47,7 @@ pub fn write_volatile(path: &Path, content: &[u8]) -> Result<(), DiskError> {
 /// # Errors
 /// [`DiskError`]
 pub fn sync_dir(path: &Path) -> Result<(), DiskError> {
-    File::open(path).and_then(|dir| dir.sync_all()).map_err(DiskError::new("sync", path))
+    sync_folder(path).map_err(DiskError::new("sync", path))
 }
 
 /// Creates a folder and its missing parents durably. On some file systems, syncing a file does not persist the folders
@@ -65,10 +59,7 @@ pub fn create_dir(path: &Path) -> Result<(), DiskError> {
     if path.is_dir() {
         return Ok(());
     }
-    let parent = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
+    let parent = folder_of(path);
     create_dir(parent)?;
     match fs::create_dir(path) {
         // It was created concurrently.
@@ -113,7 +104,7 @@ pub fn remove_temporaries(dir: &Path) -> Result<(), DiskError> {
     let entries = fs::read_dir(dir).map_err(DiskError::new("read", dir))?;
     for entry in entries {
         let path = entry.map_err(DiskError::new("read", dir))?.path();
-        if path.is_file() && path.to_string_lossy().ends_with(TEMPORARY) {
+        if path.is_file() && path.extension().is_some_and(|extension| extension == TEMPORARY) {
             fs::remove_file(&path).map_err(DiskError::new("remove", &path))?;
         }
     }
@@ -121,7 +112,5 @@ pub fn remove_temporaries(dir: &Path) -> Result<(), DiskError> {
 }
 
 fn temporary_of(path: &Path) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(TEMPORARY);
-    PathBuf::from(name)
+    path.with_added_extension(TEMPORARY)
 }
