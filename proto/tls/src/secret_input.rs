@@ -7,6 +7,9 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
+use procfs::FromRead as _;
+use procfs::process::Stat;
+
 use crate::{Invitation, InvitationError, InvitationKind, files};
 
 /// Why no invitation could be read.
@@ -78,16 +81,13 @@ pub fn secret_variables() -> Vec<(OsString, OsString)> {
 ///
 /// A child would inherit the overwritten values, so set or remove each of [`secret_variables`] for it.
 pub fn wipe_from_process() {
-    // `arg_start` and `env_start` in proc_pid_stat(5).
-    let _ = wipe("/proc/self/cmdline", 48);
-    let _ = wipe("/proc/self/environ", 50);
+    let _ = wipe("/proc/self/cmdline", |stat| stat.arg_start);
+    let _ = wipe("/proc/self/environ", |stat| stat.env_start);
 }
 
-fn wipe(content: &str, start_field: usize) -> Option<()> {
+fn wipe(content: &str, start_in: fn(Stat) -> Option<u64>) -> Option<()> {
     for payload in payloads(&fs::read(content).ok()?) {
-        let stat = fs::read_to_string("/proc/self/stat").ok()?;
-        // Field 3 follows the program's name.
-        let start: u64 = stat.rsplit_once(") ")?.1.split(' ').nth(start_field - 3)?.parse().ok()?;
+        let start = start_in(Stat::from_file("/proc/self/stat").ok()?)?;
         let memory = File::options().write(true).open("/proc/self/mem").ok()?;
         memory.write_all_at(&vec![b'x'; payload.len()], start + payload.start as u64).ok()?;
     }

@@ -38,9 +38,9 @@ pub(super) fn release(file: &File) {
 fn holder(file: &File) -> String {
     let mut found = whole_file(libc::F_WRLCK);
     let _ = fcntl(file, FcntlArg::F_OFD_GETLK(&mut found));
-    match std::fs::read_to_string(format!("/proc/{}/comm", found.l_pid)) {
-        Ok(name) => format!("process {} ({})", found.l_pid, name.trim()),
-        Err(_) => "another installation".to_owned(),
+    match found.l_pid.try_into().ok().and_then(crate::processes::name_of) {
+        Some(name) => format!("process {} ({name})", found.l_pid),
+        None => "another installation".to_owned(),
     }
 }
 

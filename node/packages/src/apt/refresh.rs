@@ -11,6 +11,7 @@ use super::Apt;
 use super::parse::{self, Source};
 use crate::error::{Error, Result};
 use crate::manager::Manager as _;
+use crate::processes::{all_pids, command_of};
 use crate::store::{entries_of, remove_file, store_text, text_of};
 use crate::tool::{Ended, read, run_watched, tool};
 
@@ -101,9 +102,8 @@ impl Apt {
 
 /// Whether one of apt's download programs runs. Otherwise a hook such as `Pre-Invoke` takes the time.
 fn is_fetching() -> bool {
-    let is_method =
-        |process: &PathBuf| text_of(process.join("cmdline")).is_ok_and(|it| it.starts_with("/usr/lib/apt/methods/"));
-    entries_of("/proc").unwrap_or_default().iter().any(is_method)
+    let is_method = |pid: u32| command_of(pid).starts_with("/usr/lib/apt/methods/");
+    all_pids().unwrap_or_default().into_iter().any(is_method)
 }
 
 /// Replaces the addresses of slow sources in apt's files, of either format.

@@ -1,6 +1,6 @@
 //! Finds out whether another program uses dnf. No lock of dnf can be held for another process.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -41,7 +41,7 @@ pub(super) fn option_to_pass() -> Option<&'static str> {
 }
 
 fn describe(pid: u32) -> Option<String> {
-    Some(format!("process {pid} ({})", fs::read_to_string(format!("/proc/{pid}/comm")).ok()?.trim()))
+    Some(format!("process {pid} ({})", crate::processes::name_of(pid)?))
 }
 
 /// A process that has died leaves its file.

@@ -69,6 +69,7 @@ impl Kernels {
     }
 
     fn of_machine() -> Result<Self> {
+        // `procfs` refuses the whole file for one odd counter, and some kernels print a negative `procs_blocked`.
         let booted_at = text_of("/proc/stat")?.lines().find_map(|line| line.strip_prefix("btime ")?.parse().ok());
         Ok(Self {
             running: rustix::system::uname().release().to_string_lossy().into_owned(),

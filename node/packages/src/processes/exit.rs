@@ -8,6 +8,7 @@ use std::os::fd::OwnedFd;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use procfs::process::Stat;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::{Errno, retry_on_intr};
 use rustix::process::{Pid, PidfdFlags, WaitId, WaitIdOptions, getpid, pidfd_open, waitid};
@@ -34,17 +35,18 @@ pub fn watch_exit(pid: u32) -> io::Result<OwnedFd> {
 }
 
 fn watch_in_thread(pid: Pid) -> io::Result<OwnedFd> {
-    let start_time = look_at(pid)?.start_time;
+    let start_time = look_at(pid)?.starttime;
     let (reader, writer) = io::pipe()?;
     let watcher = std::thread::Builder::new().name("watch-exit".to_owned()).stack_size(STACK_BYTES);
-    watcher.spawn(move || await_exit(pid, &start_time, &writer))?;
+    watcher.spawn(move || await_exit(pid, start_time, &writer))?;
     Ok(reader.into())
 }
 
 /// Returns early once nobody reads the pipe, unless the process is our child.
-fn await_exit(pid: Pid, start_time: &str, pipe: &PipeWriter) {
+fn await_exit(pid: Pid, start_time: u64, pipe: &PipeWriter) {
     let has_exited = || match look_at(pid) {
-        Ok(seen) => seen.start_time != start_time || seen.has_exited,
+        // The first thread is a zombie from its own end on, while the others may still run.
+        Ok(stat) => stat.starttime != start_time || (matches!(stat.state, 'Z' | 'X') && stat.num_threads <= 1),
         // A lack of descriptors says nothing about the process.
         Err(error) => error.kind() == io::ErrorKind::NotFound || Errno::from_io_error(&error) == Some(Errno::SRCH),
     };
@@ -58,20 +60,8 @@ fn await_exit(pid: Pid, start_time: &str, pipe: &PipeWriter) {
     while !has_exited() && !is_abandoned() {}
 }
 
-struct Seen {
-    start_time: String,
-    has_exited: bool,
-}
-
-fn look_at(pid: Pid) -> io::Result<Seen> {
-    let stat = std::fs::read(format!("/proc/{}/stat", pid.as_raw_pid()))?;
-    let stat = String::from_utf8_lossy(&stat);
-    // The fields begin with the third, because the name before it may have spaces.
-    let fields: Vec<&str> = stat.rsplit_once(") ").map(|(_, rest)| rest.split(' ').collect()).unwrap_or_default();
-    let field = |number: usize| fields.get(number - 3).copied().ok_or(io::ErrorKind::InvalidData);
-    // The first thread is a zombie from its own end on, while the others may still run.
-    let has_exited = matches!(field(3)?, "Z" | "X") && matches!(field(20)?, "0" | "1");
-    Ok(Seen { start_time: field(22)?.to_owned(), has_exited })
+fn look_at(pid: Pid) -> io::Result<Stat> {
+    rollcall_os::proc::stat_of(pid.as_raw_pid().cast_unsigned())
 }
 
 #[cfg(test)]

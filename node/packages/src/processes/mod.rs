@@ -14,14 +14,15 @@ use std::time::{Duration, Instant, SystemTime};
 pub use exit::{has_pidfds, watch_exit};
 use interpreters::Interpreter;
 use owned::OwnedFiles;
+use procfs::process::{MMPermissions, MMapPath, MemoryMaps};
 use rollcall_ident::StableSort as _;
+use rollcall_os::proc;
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::manager::Manager;
-use crate::store::entries_of;
 
 /// The folders in which packages have programs and libraries. Temporary and generated code lies elsewhere.
 const PACKAGE_FOLDERS: [&str; 5] = ["/usr/", "/lib", "/bin/", "/sbin/", "/opt/"];
@@ -130,7 +131,7 @@ pub(crate) struct Processes(Vec<Process>);
 impl Process {
     /// `None` for a process of a container.
     fn read(pid: u32, own: &Surroundings) -> io::Result<Option<Self>> {
-        let unit = unit_of(&fs::read_to_string(format!("/proc/{pid}/cgroup"))?).map(str::to_owned);
+        let unit = unit_of(&proc::cgroups_of(pid)?).map(str::to_owned);
         let mapped =
             Surroundings::of(&pid.to_string()).and_then(|it| it.has_files_of(own).then(|| maps_of(pid)).transpose());
         match mapped {
@@ -149,14 +150,14 @@ impl Process {
 }
 
 pub(crate) fn all_pids() -> Result<Vec<u32>> {
-    Ok(entries_of("/proc")?.iter().filter_map(|path| path.file_name()?.to_str()?.parse().ok()).collect())
+    proc::all_pids().map_err(Error::at("/proc".as_ref()))
 }
 
 /// The processes of each service, by ascending id.
 pub(crate) fn processes_by_unit() -> Result<BTreeMap<String, Vec<u32>>> {
     let mut by_unit: BTreeMap<String, Vec<u32>> = BTreeMap::new();
     for pid in BTreeSet::from_iter(all_pids()?) {
-        let cgroups = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
+        let cgroups = proc::cgroups_of(pid).unwrap_or_default();
         if let Some(unit) = unit_of(&cgroups) {
             by_unit.entry(unit.to_owned()).or_default().push(pid);
         }
@@ -226,9 +227,8 @@ impl Processes {
     pub fn units_using(&self, files: &[String]) -> Vec<String> {
         let paths: BTreeSet<&str> = files.iter().map(|file| without_usr(file)).collect();
         let runs_one = |process: &Process| {
-            let line = fs::read(format!("/proc/{}/cmdline", process.pid)).unwrap_or_default();
-            let line = String::from_utf8_lossy(&line);
-            line.split('\0').any(|word| paths.contains(without_usr(word)) && std::path::Path::new(word).is_file())
+            let words = proc::arguments_of(process.pid);
+            words.iter().any(|word| paths.contains(without_usr(word)) && std::path::Path::new(word).is_file())
         };
         let is_user = |process: &Process| {
             process.mapped.iter().any(|file| paths.contains(without_usr(&file.path)))
@@ -314,12 +314,11 @@ pub(crate) fn await_exits(pids: &[u32], limit: Duration) {
 
 /// The service that this process belongs to.
 pub(crate) fn own_unit() -> Option<String> {
-    unit_of(&fs::read_to_string("/proc/self/cgroup").ok()?).map(str::to_owned)
+    unit_of(&proc::cgroups_of(std::process::id()).ok()?).map(str::to_owned)
 }
 
-fn unit_of(cgroups: &str) -> Option<&str> {
-    let mut paths = cgroups.lines().filter_map(|line| line.strip_prefix("0::").or(line.split(":name=systemd:").nth(1)));
-    paths.find_map(|path| {
+fn unit_of(cgroups: &[String]) -> Option<&str> {
+    cgroups.iter().find_map(|path| {
         let unit = path.split('/').skip(1).find(|part| !part.ends_with(".slice"))?;
         let is_system = !path.starts_with("/user.slice") && !path.starts_with("/machine.slice");
         (is_system && unit.ends_with(".service")).then_some(unit)
@@ -332,26 +331,20 @@ pub(crate) fn mapped_by(pid: u32) -> Result<BTreeSet<Mapped>> {
 }
 
 fn maps_of(pid: u32) -> io::Result<BTreeSet<Mapped>> {
-    Ok(parse_maps(&String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/maps"))?)))
+    Ok(code_in(&proc::maps_of(pid)?))
 }
 
-fn parse_maps(maps: &str) -> BTreeSet<Mapped> {
-    let mapped = maps.lines().filter_map(|line| {
-        let is_code = line.split(' ').nth(1)?.contains('x');
-        let name = &line[line.find(" /")? + 1..];
+fn code_in(maps: &MemoryMaps) -> BTreeSet<Mapped> {
+    let mapped = maps.iter().filter(|map| map.perms.contains(MMPermissions::EXECUTE)).filter_map(|map| {
+        let MMapPath::Path(name) = &map.pathname else { return None };
+        let name = name.to_str()?;
         let path = name.strip_suffix(" (deleted)").unwrap_or(name);
         let is_of_package = path == DETACHED || PACKAGE_FOLDERS.iter().any(|folder| path.starts_with(folder));
         // dpkg and rpm rename a file before they remove it.
         let original = path.strip_suffix(".dpkg-new").or(path.split(';').next())?;
-        (is_code && is_of_package).then(|| Mapped { path: original.to_owned(), is_replaced: path != name })
+        is_of_package.then(|| Mapped { path: original.to_owned(), is_replaced: path != name })
     });
     mapped.collect()
-}
-
-/// A number in the process's `stat`, counted from the field after its name. `None` if the process has ended.
-fn stat_field(pid: u32, place: usize) -> Option<u64> {
-    let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-    String::from_utf8_lossy(&stat).rsplit_once(") ")?.1.split(' ').nth(place)?.parse().ok()
 }
 
 /// The parent of this process, its parent, and so on.
@@ -360,7 +353,7 @@ pub(crate) fn ancestors() -> Vec<u32> {
 }
 
 pub(crate) fn parent_of(pid: u32) -> Option<u32> {
-    stat_field(pid, 1)?.try_into().ok().filter(|parent| *parent > 0)
+    proc::stat_of(pid).ok()?.ppid.try_into().ok().filter(|parent| *parent > 0)
 }
 
 /// Whether the process is one of the machine itself, and not of a container.
@@ -371,7 +364,7 @@ pub(crate) fn is_of_machine(pid: u32) -> bool {
 
 /// How long after the boot the process started.
 pub(crate) fn started_after_boot(pid: u32) -> Option<Duration> {
-    Some(Duration::from_millis(stat_field(pid, 19)? * 1000 / rustix::param::clock_ticks_per_second()))
+    Some(Duration::from_millis(proc::stat_of(pid).ok()?.starttime * 1000 / procfs::ticks_per_second()))
 }
 
 /// How long the process has run.
@@ -387,18 +380,19 @@ pub(crate) fn name_of(pid: u32) -> Option<String> {
 
 /// Its arguments, separated by spaces. Empty if the process has ended.
 pub(crate) fn command_of(pid: u32) -> String {
-    String::from_utf8_lossy(&fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default()).replace('\0', " ")
+    proc::arguments_of(pid).join(" ")
 }
 
 /// When the process started, by today's wall clock.
 pub(crate) fn started_at(pid: u32) -> Option<SystemTime> {
     let after_boot = started_after_boot(pid)?;
-    let uptime: f64 = fs::read_to_string("/proc/uptime").ok()?.split(' ').next()?.parse().ok()?;
-    SystemTime::now().checked_sub(Duration::from_secs_f64(uptime).saturating_sub(after_boot))
+    SystemTime::now().checked_sub(proc::uptime()?.saturating_sub(after_boot))
 }
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromBufRead as _;
+
     use super::*;
 
     #[test]
@@ -411,7 +405,8 @@ mod tests {
 7f06-7f07 r-xs 00000000 00:01 16   /memfd:jit (deleted)
 7f08-7f09 r-xp 00000000 fe:00 17   /tmp/ffi1x (deleted)
 7f0a-7f0b r-xp 00000000 00:00 0    [vdso]";
-        let mapped = parse_maps(maps).into_iter().map(|mapped| format!("{} {}", mapped.path, mapped.is_replaced));
+        let maps = MemoryMaps::from_buf_read(maps.as_bytes()).expect("its lines are whole");
+        let mapped = code_in(&maps).into_iter().map(|mapped| format!("{} {}", mapped.path, mapped.is_replaced));
         assert_eq!(
             mapped.collect::<Vec<_>>(),
             ["/ true", "/usr/lib/two words.so false", "/usr/lib/x86_64-linux-gnu/libssl.so.3 true"]
@@ -421,13 +416,14 @@ mod tests {
     #[test]
     fn containers_and_sessions_belong_to_no_service() {
         for (cgroups, expected) in [
-            ("0::/system.slice/system-db.slice/db@a.service/workers\n", Some("db@a.service")),
-            ("1:name=systemd:/system.slice/web.service\n0::/\n", Some("web.service")),
-            ("0::/system.slice/docker-1f.scope/system.slice/web.service\n", None),
-            ("0::/user.slice/user-0.slice/user@0.service/init.scope\n", None),
-            ("0::/machine.slice/systemd-nspawn@m1.service/payload\n", None),
+            ("/system.slice/system-db.slice/db@a.service/workers", Some("db@a.service")),
+            ("/ /system.slice/web.service", Some("web.service")),
+            ("/system.slice/docker-1f.scope/system.slice/web.service", None),
+            ("/user.slice/user-0.slice/user@0.service/init.scope", None),
+            ("/machine.slice/systemd-nspawn@m1.service/payload", None),
         ] {
-            assert_eq!(unit_of(cgroups), expected, "{cgroups}");
+            let paths = Vec::from_iter(cgroups.split(' ').map(str::to_owned));
+            assert_eq!(unit_of(&paths), expected, "{cgroups}");
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Processes that lost their parent and became this process's children: services, and what hooks left behind.
 
-use std::fs;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
@@ -8,6 +7,7 @@ use nix::sys::prctl;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::{Pid, getpgrp, getpid};
+use rollcall_os::proc;
 
 use crate::input::failure::Failure;
 
@@ -74,15 +74,11 @@ fn find(own: &[Pid]) -> Vec<Pid> {
 
 /// Lists the processes in `/proc`.
 pub fn all_processes() -> impl Iterator<Item = Pid> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok().map(Pid::from_raw))
+    proc::all_pids().unwrap_or_default().into_iter().map(|pid| Pid::from_raw(pid.cast_signed()))
 }
 
-/// Field 4 of `/proc/PID/stat`; the name before it is in parentheses and may hold anything.
 fn parent_of(pid: Pid) -> Option<Pid> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let (_, rest) = stat.rsplit_once(')')?;
-    rest.split_whitespace().nth(1)?.parse().ok().map(Pid::from_raw)
+    Some(Pid::from_raw(proc::stat_of(pid.as_raw().cast_unsigned()).ok()?.ppid))
 }
 
 #[cfg(test)]

@@ -4,6 +4,9 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use rollcall_ident::escape_controls;
+use rollcall_os::proc;
+
 use crate::host::marks::KEEPER;
 use crate::host::process::{all_pids, read_stat};
 
@@ -25,8 +28,7 @@ pub(super) fn is_inherited(file: &Path) -> bool {
 }
 
 fn is_keeper(pid: u32) -> bool {
-    let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    arguments.split(|byte| *byte == 0).nth(1) == Some(KEEPER.as_bytes())
+    proc::arguments_of(pid).get(1).is_some_and(|argument| argument == KEEPER)
 }
 
 /// The sessions of these processes and their descendants. A daemon that has detached is not a descendant.
@@ -62,9 +64,10 @@ fn has_open(pid: u32, file: &Path) -> bool {
 /// Names processes by pid and program. Their arguments may hold a secret.
 pub(super) fn describe(pids: &[u32]) -> String {
     let name = |pid: &u32| {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-        let program = status.lines().find_map(|line| line.strip_prefix("Name:")).unwrap_or_default().trim();
-        format!("process {pid} ({program}{})", if status.contains("State:\tT") { ", suspended" } else { "" })
+        let stat = proc::stat_of(*pid).ok();
+        let program = stat.as_ref().map_or("", |stat| &stat.comm);
+        let remark = if stat.as_ref().is_some_and(|stat| stat.state == 'T') { ", suspended" } else { "" };
+        format!("process {pid} ({}{remark})", escape_controls(program))
     };
     let more = (pids.len() > MAX_NAMED).then(|| format!("{} more", pids.len() - MAX_NAMED));
     pids.iter().take(MAX_NAMED).map(name).chain(more).collect::<Vec<_>>().join(", ")

@@ -1,7 +1,8 @@
 //! Finds the mount that contains a file, for "disk full" messages.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+
+use procfs::process::MountInfos;
 
 /// A mounted file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +18,7 @@ pub(super) struct Mount {
 impl Mount {
     /// Finds the mount for `path`, which need not exist. Returns `None` if `/proc` does not list one.
     pub fn of(path: &Path) -> Option<Self> {
-        let table = fs::read_to_string("/proc/self/mountinfo").ok()?;
+        let table = rollcall_os::proc::load("self/mountinfo").ok()?;
         let (folder, source) = find(&table, &std::path::absolute(path).ok()?)?;
         let lacks_inodes =
             rustix::fs::statvfs(&folder).is_ok_and(|stat| stat.f_files > 0 && stat.f_favail == 0 && stat.f_bavail > 0);
@@ -42,18 +43,17 @@ impl Mount {
     }
 }
 
-/// The mount point and source for `path` in a table like `/proc/self/mountinfo`. See proc_pid_mountinfo(5).
-fn find(table: &str, path: &Path) -> Option<(PathBuf, String)> {
-    let mounts = table.lines().filter_map(|line| {
-        let (mount, file_system) = line.split_once(" - ")?;
-        let folder = PathBuf::from(unescape(mount.split(' ').nth(4)?));
-        path.starts_with(&folder).then(|| (folder, unescape(file_system.split(' ').nth(1).unwrap_or_default())))
+/// The mount point and source for `path`.
+fn find(table: &MountInfos, path: &Path) -> Option<(PathBuf, String)> {
+    let mounts = table.iter().filter_map(|mount| {
+        let folder = PathBuf::from(unescape(mount.mount_point.to_str()?));
+        path.starts_with(&folder).then(|| (folder, unescape(mount.mount_source.as_deref().unwrap_or("none"))))
     });
     // If several mounts share a mount point, the last one is visible.
     mounts.max_by_key(|(folder, _)| folder.components().count())
 }
 
-/// Decodes the octal escapes for space, tab, newline and backslash.
+/// Decodes the octal escapes for space, tab, newline and backslash, which `procfs` leaves as they are.
 fn unescape(text: &str) -> String {
     [("\\040", " "), ("\\011", "\t"), ("\\012", "\n"), ("\\134", "\\")]
         .iter()
@@ -62,6 +62,8 @@ fn unescape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use procfs::FromBufRead as _;
+
     use super::*;
 
     const TABLE: &str = "\
@@ -73,8 +75,9 @@ mod tests {
 
     #[test]
     fn the_innermost_and_topmost_mount_is_found() {
+        let table = MountInfos::from_buf_read(TABLE.as_bytes()).unwrap();
         let mount = |path: &str| {
-            let (folder, source) = find(TABLE, Path::new(path)).unwrap();
+            let (folder, source) = find(&table, Path::new(path)).unwrap();
             (folder.display().to_string(), source)
         };
         assert_eq!(mount("/var/lib/rollcall-node/svc"), ("/var/lib".to_owned(), "tmpfs".to_owned()));

@@ -52,9 +52,7 @@ impl Account {
     #[must_use]
     pub fn of_process(pid: u32) -> Option<Self> {
         // The owner of its folder is root if the process protects its memory.
-        let status = String::from_utf8_lossy(&std::fs::read(format!("/proc/{pid}/status")).ok()?).into_owned();
-        let real_uid = status.lines().find_map(|line| line.strip_prefix("Uid:"))?.split_whitespace().next()?;
-        Self::find_by_name_or_id(real_uid)
+        Self::find_by_name_or_id(&rollcall_os::proc::status_of(pid).ok()?.ruid.to_string())
     }
 
     /// The user's primary and supplementary groups, as `id` shows them.

@@ -151,7 +151,7 @@ impl Process {
     pub fn age(&self) -> Duration {
         let ticks_per_second = rustix::param::clock_ticks_per_second().max(1);
         let started_at = Duration::from_millis(self.start_time.saturating_mul(1000) / ticks_per_second);
-        uptime().saturating_sub(started_at)
+        rollcall_os::proc::uptime().unwrap_or_default().saturating_sub(started_at)
     }
 
     /// Completes once the process has exited.
@@ -201,13 +201,6 @@ pub async fn group_gone(group: u32) {
             }
         }
     }
-}
-
-/// The time since boot, or zero if it cannot be read.
-fn uptime() -> Duration {
-    let text = std::fs::read_to_string("/proc/uptime").unwrap_or_default();
-    let seconds = text.split(' ').next().and_then(|seconds| seconds.parse().ok());
-    seconds.map_or(Duration::ZERO, |seconds: f64| Duration::try_from_secs_f64(seconds).unwrap_or_default())
 }
 
 /// The deprecated constructor is unsound for types that may close or swap their descriptor; an `OwnedFd` does neither, and

@@ -3,9 +3,10 @@
 //! Few programs reset these, so a service could ignore its stop signal. The agent installs an empty handler for each.
 //! That has the same effect on the agent as ignoring the signal, but is not inherited.
 
-use std::fs;
 use std::sync::Once;
 
+use procfs::process::Status;
+use rollcall_os::proc;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Signals that get no handler:
@@ -20,8 +21,8 @@ const EXCLUDED: [i32; 10] = [4, 8, 9, 11, 13, 19, 21, 22, 32, 33];
 pub(super) fn stop_ignoring_signals() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        let status = fs::read_to_string("/proc/thread-self/status").unwrap_or_default();
-        for number in inherited(&status) {
+        let signals = proc::load::<Status>("thread-self/status").map_or(0, |status| status.sigign | status.sigblk);
+        for number in inherited(signals) {
             if let Err(error) = signal(SignalKind::from_raw(number)) {
                 tracing::warn!(signal = number, %error, "the service and its hooks will ignore this signal, as the agent does");
             }
@@ -29,13 +30,8 @@ pub(super) fn stop_ignoring_signals() {
     });
 }
 
-/// The signals that are ignored or blocked, from a `/proc/PID/status`.
-fn inherited(status: &str) -> Vec<i32> {
-    let mask = |name: &str| {
-        let line = status.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or_default()
-    };
-    let signals = mask("SigIgn:") | mask("SigBlk:");
+/// The signals in this mask that get a handler.
+fn inherited(signals: u64) -> Vec<i32> {
     (1..=64).filter(|number| signals >> (number - 1) & 1 == 1 && !EXCLUDED.contains(number)).collect()
 }
 
@@ -44,10 +40,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ignored_and_blocked_signals_are_read() {
-        // HUP and PIPE are ignored, TERM is blocked.
-        let status = "Name:\tx\nSigBlk:\t0000000000004000\nSigIgn:\t0000000000001001\nSigCgt:\t0000000000000440\n";
-        assert_eq!(inherited(status), [1, 15]);
-        assert!(inherited("").is_empty());
+    fn inherited_signals_get_a_handler_unless_they_are_excluded() {
+        // HUP, PIPE and TERM.
+        assert_eq!(inherited(0x5001), [1, 15]);
+        assert!(inherited(0).is_empty());
     }
 }

@@ -5,8 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+
+use procfs::net::TcpNetEntries;
+use procfs::process::{FDTarget, Process};
+use procfs::{FromBufReadSI as _, current_system_info};
 
 /// BOUND: servers open their listeners before they fork workers or accept clients.
 const MAX_PROCESSES: usize = 16;
@@ -43,8 +47,16 @@ fn listeners_among(main: u32, sockets: &BTreeMap<u64, PathBuf>) -> BTreeSet<Sock
 /// The address and the inode of each listener in a table. Without IPv6, the kernel has no table for it.
 fn listeners_in(table: &str) -> Vec<(SocketAddr, u64)> {
     let Ok(table) = File::open(table) else { return Vec::new() };
-    // The kernel lists all listeners before the connections, which may be many.
-    BufReader::with_capacity(ROW_BYTES, table).lines().skip(1).map_while(|row| parse_listener(&row.ok()?)).collect()
+    // The kernel lists all listeners before the connections, which may be many. `procfs` alone would read them all.
+    let mut rows = BufReader::with_capacity(ROW_BYTES, table).lines().map_while(Result::ok);
+    let header = rows.next();
+    let listeners = rows.take_while(|row| row.split_whitespace().nth(3) == Some(LISTEN));
+    let text = Vec::from_iter(header.into_iter().chain(listeners)).join("\n");
+    let Ok(TcpNetEntries(entries)) = TcpNetEntries::from_buf_read(text.as_bytes(), current_system_info()) else {
+        return Vec::new();
+    };
+    let canonical = |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
+    entries.iter().map(|entry| (canonical(entry.local_address), entry.inode)).collect()
 }
 
 /// The machine's listening TCP addresses at one moment, without those in other network namespaces.
@@ -85,8 +97,7 @@ fn may_speak(link: &Path, protocol: &str) -> bool {
 /// The processes that the main thread of this one has started.
 #[must_use]
 pub fn children_of(pid: u32) -> Vec<u32> {
-    let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
-    children.split_whitespace().filter_map(|child| child.parse().ok()).collect()
+    Process::new(pid.cast_signed()).and_then(|process| process.task_main_thread()?.children()).unwrap_or_default()
 }
 
 fn process_tree(main: u32) -> Vec<u32> {
@@ -103,24 +114,10 @@ fn process_tree(main: u32) -> Vec<u32> {
 fn sockets_of(pid: u32) -> impl Iterator<Item = (u64, PathBuf)> {
     let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten().take(MAX_DESCRIPTORS);
     descriptors.filter_map(|descriptor| {
-        let target = fs::read_link(descriptor.path()).ok()?;
-        Some((target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()?, descriptor.path()))
+        let link = descriptor.path();
+        let FDTarget::Socket(inode) = fs::read_link(&link).ok()?.to_str()?.parse().ok()? else { return None };
+        Some((inode, link))
     })
-}
-
-/// The address and the inode in a row of `/proc/net/tcp` or `tcp6`, if the socket listens.
-fn parse_listener(row: &str) -> Option<(SocketAddr, u64)> {
-    let fields: Vec<&str> = row.split_whitespace().collect();
-    let [_, local, _, LISTEN, _, _, _, _, _, inode, ..] = fields[..] else { return None };
-    let (host, port) = local.split_once(':')?;
-    // The kernel prints each 32-bit word of the address in the machine's byte order.
-    let words = (0..host.len()).step_by(8).map(|at| u32::from_str_radix(host.get(at..at + 8)?, 16).ok());
-    let bytes = words.map(|word| word.map(u32::to_ne_bytes)).collect::<Option<Vec<_>>>()?.concat();
-    let host = match <[u8; 4]>::try_from(bytes.as_slice()) {
-        Ok(bytes) => IpAddr::from(bytes),
-        Err(_) => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
-    };
-    Some((SocketAddr::new(host.to_canonical(), u16::from_str_radix(port, 16).ok()?), inode.parse().ok()?))
 }
 
 #[cfg(test)]

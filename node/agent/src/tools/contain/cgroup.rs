@@ -13,9 +13,7 @@ const ATTEMPTS: usize = 5;
 
 /// A process's cgroup, relative to the root. Without version 2, this is its place in systemd's own hierarchy.
 pub(super) fn path_of(pid: u32) -> Option<PathBuf> {
-    let text = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
-    let unified = text.lines().find_map(|line| line.strip_prefix("0::/"));
-    unified.or_else(|| text.lines().find_map(|line| Some(line.split_once(":name=systemd:/")?.1))).map(PathBuf::from)
+    Some(rollcall_os::proc::cgroups_of(pid).ok()?.first()?.strip_prefix('/')?.into())
 }
 
 fn folder_of(path: &Path) -> Option<PathBuf> {

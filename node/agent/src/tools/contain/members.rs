@@ -5,6 +5,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use rollcall_ident::ReleaseIdent;
+use rollcall_os::proc;
 
 use super::launcher::{NAME, TITLE};
 use super::{Containers, cgroup};
@@ -50,9 +51,11 @@ impl Containers {
     fn name_of_reaper(&self, pid: u32, title: &str) -> Option<String> {
         let main = title.strip_prefix(TITLE)?.parse().ok()?;
         let is_own = fs::metadata(format!("/proc/{pid}")).ok()?.uid() == rustix::process::geteuid().as_raw();
-        let line = fs::read(format!("/proc/{pid}/cmdline")).ok().filter(|_| is_own)?;
-        let line = String::from_utf8_lossy(&line);
-        let release = line.strip_prefix(&format!("{NAME}\0{}\0", self.prefix))?.split('\0').next()?;
+        let arguments = proc::arguments_of(pid);
+        let [name, prefix, release, ..] = arguments.as_slice() else { return None };
+        if !is_own || name != NAME || *prefix != self.prefix {
+            return None;
+        }
         Some(self.name(main, &release.parse().ok()?))
     }
 }
@@ -71,10 +74,8 @@ struct ProcessTree(BTreeMap<u32, (u32, String)>);
 impl ProcessTree {
     fn read() -> Self {
         let entry = |pid| {
-            let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
-            let stat = String::from_utf8_lossy(&stat);
-            let (title, fields) = stat.split_once('(')?.1.rsplit_once(')')?;
-            Some((pid, (fields.split_whitespace().nth(1)?.parse().ok()?, title.to_owned())))
+            let stat = proc::stat_of(pid).ok()?;
+            Some((pid, (stat.ppid.try_into().ok()?, stat.comm)))
         };
         Self(all_pids().filter(|pid| *pid != std::process::id()).filter_map(entry).collect())
     }

@@ -55,7 +55,5 @@ pub(crate) fn allow_traversal(folder: &Path) {
 
 /// Reads the umask from `/proc`, because the `umask` system call also sets it.
 fn umask() -> Option<u32> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let umask = status.lines().find_map(|line| line.strip_prefix("Umask:"))?;
-    u32::from_str_radix(umask.trim(), 8).ok()
+    rollcall_os::proc::load::<procfs::process::Status>("self/status").ok()?.umask
 }
