@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use encoding_rs::{Encoding, UTF_8};
 use rollcall_ident::ReleaseIdent;
 use rollcall_steps::Hook;
 
@@ -21,8 +22,6 @@ pub(crate) const MAX_TEXT_BYTES: u64 = 1 << 20;
 
 /// Enough for a first line.
 const HEAD_BYTES: u64 = 4096;
-
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Returns the command that starts a hook. A script without `#!` runs under a shell, because the kernel refuses it.
 #[must_use]
@@ -100,15 +99,14 @@ impl HookInspector<'_> {
     }
 
     fn inspect_script(&self, bytes: &[u8], install: &[u8], problems: &mut Vec<(Option<usize>, Problem)>) {
-        if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-            problems.push((None, Problem::Utf16));
-            return;
-        }
-        let unmarked = bytes.strip_prefix(BYTE_ORDER_MARK);
-        if unmarked.is_some() {
-            problems.push((None, Problem::ByteOrderMark));
-        }
-        let bytes = unmarked.unwrap_or(bytes);
+        let bytes = match Encoding::for_bom(bytes) {
+            Some((encoding, _)) if encoding != UTF_8 => return problems.push((None, Problem::Utf16)),
+            Some((_, mark_bytes)) => {
+                problems.push((None, Problem::ByteOrderMark));
+                &bytes[mark_bytes..]
+            }
+            None => bytes,
+        };
         // A script may have a binary payload appended.
         let text = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
         if text.is_empty() || (text.len() < bytes.len() && !text.contains(&b'\n')) {

@@ -28,7 +28,7 @@ impl Chain {
 
     /// Parses PEM certificates.
     pub fn from_pem(pem: &str) -> Result<Self, Error> {
-        let blocks = CertificateDer::pem_slice_iter(pem.trim_start_matches('\u{feff}').as_bytes());
+        let blocks = CertificateDer::pem_slice_iter(pem.as_bytes());
         Self::from_der(blocks.collect::<Result<Vec<_>, _>>().map_err(|_| Error::MalformedCertificate)?)
     }
 

@@ -103,16 +103,14 @@ fn write(path: &Path, text: &str, owner: Owner) -> Result<(), Error> {
     write().map_err(failed(path))
 }
 
-/// Reads ASCII content in any encoding that an editor or a shell saves it in: UTF-8 or UTF-16, with or without a BOM.
+/// Reads text as an editor or a shell saves it: UTF-8, or UTF-16 with a byte order mark. Invalid bytes become U+FFFD, which
+/// may stand in a comment or around an invitation, but in no valid key.
 pub(crate) fn read_text(source: impl io::Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     if source.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_FILE_BYTES {
         return Err(io::Error::other(format!("it is larger than {} KiB", MAX_FILE_BYTES >> 10)));
     }
-    if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-        bytes = bytes[2..].iter().copied().filter(|byte| *byte != 0).collect();
-    }
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.into_owned())
 }
 
 /// Chooses the owner of what was just created at a path. `None` keeps its creator.

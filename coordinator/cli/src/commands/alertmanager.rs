@@ -189,12 +189,15 @@ fn read_ca(file: &Path) -> Result<String, Failure> {
 
 fn read_pem(option: &str, file: &Path) -> Result<String, Failure> {
     let wrong = |why: String| Failure::Usage(format!("{option} {}: {why}", file.display()));
-    let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
-    let text = text.trim_start_matches('\u{feff}').to_owned();
+    let bytes = std::fs::read(file).map_err(|error| wrong(error.to_string()))?;
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed {
+        return Err(wrong("it is not valid UTF-8".to_owned()));
+    }
     if text.trim().is_empty() {
         return Err(wrong("it is empty".to_owned()));
     }
-    Ok(text)
+    Ok(text.into_owned())
 }
 
 async fn test(app: &App) -> Outcome {

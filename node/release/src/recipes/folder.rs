@@ -203,13 +203,19 @@ fn read_texts(root: &Path) -> Result<BTreeMap<String, String>, String> {
             }
             let bytes = metadata.is_file().then(|| fs::read(root.join(&path))).transpose();
             let bytes = bytes.map_err(|error| format!("can't read {path}: {error}"))?;
-            let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+            let text = bytes.and_then(|bytes| plain_text(&bytes));
             let text =
                 text.ok_or_else(|| format!("{path} is no UTF-8 text; a pack holds only scripts and settings"))?;
-            files.insert(path, text.trim_start_matches('\u{feff}').replace("\r\n", "\n"));
+            files.insert(path, text);
         }
     }
     Ok(files)
+}
+
+/// The text without the byte order mark and the line ends of a Windows editor. `None` if it is not UTF-8.
+pub(super) fn plain_text(bytes: &[u8]) -> Option<String> {
+    let (text, is_malformed) = encoding_rs::UTF_8.decode_with_bom_removal(bytes);
+    (!is_malformed).then(|| text.replace("\r\n", "\n"))
 }
 
 /// The script, after those of the standard settings that it lacks.

@@ -9,6 +9,7 @@ use rollcall_upgrades::{Form, OldFormCause, SettingChange};
 
 use super::catalog::{MANIFEST, Pack, README, REVISION_FILE, SCRIPT};
 use super::error::RecipeError;
+use super::folder::plain_text;
 use super::manifest::ManifestText;
 use super::older_script;
 use super::own_code::OwnCode;
@@ -42,11 +43,11 @@ impl Recipe {
 
     /// Reads the release in `folder`, which `name` stands for in errors.
     pub fn read(folder: &Path, name: &str) -> Result<Self, RecipeError> {
-        let read = |file: &str| match fs::read_to_string(folder.join(file)) {
-            Ok(text) => Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n")),
-            Err(error) => {
-                Err(RecipeError::Failed(format!("{name} was not made from a pack: can't read {file}: {error}")))
-            }
+        let read = |file: &str| {
+            let unreadable =
+                |why: &str| RecipeError::Failed(format!("{name} was not made from a pack: can't read {file}: {why}"));
+            let bytes = fs::read(folder.join(file)).map_err(|error| unreadable(&error.to_string()))?;
+            plain_text(&bytes).ok_or_else(|| unreadable("it is not UTF-8"))
         };
         let script = read(SCRIPT)?;
         let settings = if folder.join(SETTINGS_FILE).exists() {

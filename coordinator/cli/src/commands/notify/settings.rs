@@ -250,6 +250,9 @@ pub fn read(what: &str, file: Option<&Path>) -> Result<String, Failure> {
     let unquoted = ['"', '\''].iter().find_map(|quote| text.strip_prefix(*quote)?.strip_suffix(*quote));
     match unquoted.unwrap_or(text) {
         "" => Err(Failure::Usage(format!("the {what} is empty"))),
+        secret if secret.contains(char::REPLACEMENT_CHARACTER) => {
+            Err(Failure::Usage(format!("the {what} is not valid UTF-8")))
+        }
         secret => Ok(secret.to_owned()),
     }
 }
@@ -261,4 +264,20 @@ fn without_empty(kinds: Vec<String>) -> Vec<String> {
 /// As in other commands, `redis` stands for `redis.default`.
 fn group_pattern(text: &str) -> Result<String, &'static str> {
     pattern(text).map(|pattern| parse_group(&pattern).map_or(pattern, |group| group.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secret_is_decoded_exactly_or_refused() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let secret = |saved: &[u8]| {
+            std::fs::write(&file, saved).unwrap();
+            read("password", Some(file.path())).ok()
+        };
+        assert_eq!(secret(b"\xff\xfep\0\xe4\0\r\0\n\0").as_deref(), Some("pä"));
+        assert_eq!(secret(b"p\xe4\n"), None);
+    }
 }

@@ -3,6 +3,8 @@
 use std::io::Read as _;
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use crate::display::output::print_note;
 use crate::input::failure::Failure;
 
@@ -51,20 +53,32 @@ fn cleaned(saved: Vec<u8>) -> Result<(Vec<u8>, Vec<&'static str>), &'static str>
     }
 }
 
+/// Only UTF-16 is decoded. Another script keeps its bytes, which may be Latin-1 or end in an archive.
 fn without_mark(saved: Vec<u8>) -> Result<(Vec<u8>, Option<&'static str>), &'static str> {
-    let from_utf_16 = |text: &[u8], unit: fn([u8; 2]) -> u16| {
-        let (pairs, rest) = text.as_chunks();
-        let text =
-            String::from_utf16(&Vec::from_iter(pairs.iter().copied().map(unit))).ok().filter(|_| rest.is_empty());
-        let text = text.filter(|text| !text.contains('\0'));
-        let text =
-            text.ok_or("the file begins with a byte order mark (BOM), but is not valid UTF-16; save it as UTF-8")?;
-        Ok((text.into_bytes(), Some("removed its byte order mark (BOM) and converted it from UTF-16 to UTF-8")))
-    };
-    match saved.as_slice() {
-        [0xef, 0xbb, 0xbf, text @ ..] => Ok((text.to_vec(), Some("removed its byte order mark (BOM)"))),
-        [0xff, 0xfe, text @ ..] => from_utf_16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] => from_utf_16(text, u16::from_be_bytes),
-        _ => Ok((saved, None)),
+    let Some((encoding, mark_bytes)) = Encoding::for_bom(&saved) else { return Ok((saved, None)) };
+    let rest = &saved[mark_bytes..];
+    if encoding == UTF_8 {
+        return Ok((rest.to_vec(), Some("removed its byte order mark (BOM)")));
+    }
+    let text = encoding.decode_without_bom_handling_and_without_replacement(rest).filter(|text| !text.contains('\0'));
+    let text = text.ok_or("the file begins with a byte order mark (BOM), but is not valid UTF-16; save it as UTF-8")?;
+    Ok((text.as_bytes().to_vec(), Some("removed its byte order mark (BOM) and converted it from UTF-16 to UTF-8")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_that_are_not_unicode_are_kept_or_refused() {
+        let script = |saved: &[u8]| cleaned(saved.to_vec()).map(|(script, _)| script).ok();
+        let latin_1 = b"echo caf\xe9\n";
+        assert_eq!(script(latin_1), Some(latin_1.to_vec()));
+        assert_eq!(script(b"\xef\xbb\xbfecho caf\xe9\n"), Some(latin_1.to_vec()));
+        assert_eq!(script(b"\xfe\xff\0l\0s"), Some(b"ls".to_vec()));
+        // Half a character, half a surrogate pair, and UTF-32.
+        for saved in [&b"\xff\xfel\0s"[..], b"\xff\xfel\0\0\xd8", b"\xff\xfe\0\0l\0\0\0"] {
+            assert_eq!(script(saved), None, "{saved:?}");
+        }
     }
 }

@@ -33,8 +33,8 @@ pub(super) enum Content {
 
 impl StatusFile {
     pub fn load(path: &Path) -> Self {
-        let content = match read_text(path) {
-            Ok(text) => Content::parse(&text),
+        let content = match read_bytes(path) {
+            Ok(bytes) => Content::parse(&bytes),
             Err(error) if error.kind() == ErrorKind::NotFound => Content::Missing,
             Err(error) => Content::Unreadable(error.to_string()),
         };
@@ -48,14 +48,17 @@ impl StatusFile {
 
     #[cfg(test)]
     pub fn of(text: &str) -> Self {
-        Self { path: "status.toml".into(), content: Content::parse(text) }
+        Self { path: "status.toml".into(), content: Content::parse(text.as_bytes()) }
     }
 }
 
 impl Content {
-    fn parse(text: &str) -> Self {
-        let text = text.trim_start_matches('\u{feff}').trim_start();
-        if text.is_empty() {
+    fn parse(bytes: &[u8]) -> Self {
+        let (text, is_malformed) = encoding_rs::UTF_8.decode_with_bom_removal(bytes);
+        let text = text.trim_start();
+        if is_malformed {
+            Self::Unreadable("it is not UTF-8".to_owned())
+        } else if text.is_empty() {
             Self::Empty
         } else if text.starts_with('{') {
             serde_json::from_str(text).map_or_else(|error| Self::Unreadable(format!("not JSON: {error}")), Self::Table)
@@ -68,7 +71,7 @@ impl Content {
     }
 }
 
-fn read_text(path: &Path) -> io::Result<String> {
+fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     // Opening a named pipe would block.
     let found = fs::metadata(path)?;
     if !found.is_file() {
@@ -80,7 +83,7 @@ fn read_text(path: &Path) -> io::Result<String> {
         let length = found.len().max(STATUS_FILE_BYTES + 1);
         return Err(io::Error::other(format!("it has {length} bytes, and {STATUS_FILE_BYTES} are allowed")));
     }
-    String::from_utf8(bytes).map_err(|_| io::Error::other("it is not UTF-8"))
+    Ok(bytes)
 }
 
 /// The text from the value of the last line `KEY = VALUE` or `KEY: VALUE` on. Lines below a `[table]` do not count.

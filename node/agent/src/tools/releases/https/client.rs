@@ -91,8 +91,8 @@ impl<'a> Client<'a> {
 
 /// Refuses a body that begins like HTML. Its type proves nothing, because some servers send every file as `text/html`.
 pub(super) fn refuse_web_page(response: &Response, start: &[u8]) -> Result<(), DownloadProblem> {
-    let text = start.strip_prefix("\u{feff}".as_bytes()).unwrap_or(start).trim_ascii_start();
-    if text.starts_with(b"<") { Err(web_page(response)) } else { Ok(()) }
+    let (text, ..) = encoding_rs::UTF_8.decode(start);
+    if text.trim_ascii_start().starts_with('<') { Err(web_page(response)) } else { Ok(()) }
 }
 
 fn web_page(response: &Response) -> DownloadProblem {

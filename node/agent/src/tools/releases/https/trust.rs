@@ -18,8 +18,8 @@ pub(super) fn tls_config(ca_file: Option<&Path>) -> Result<ClientConfig, Downloa
 fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, DownloadProblem> {
     let unusable = |why: String| DownloadProblem::Untrusted(format!("can't use {}: {why}", path.display()));
     let bytes = std::fs::read(path).map_err(|error| unusable(error.to_string()))?;
-    let pem = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
-    match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
+    let (pem, ..) = encoding_rs::UTF_8.decode(&bytes);
+    match CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>() {
         Ok(certificates) if !certificates.is_empty() => Ok(certificates),
         _ => Err(unusable("it holds no valid PEM certificate".to_owned())),
     }
