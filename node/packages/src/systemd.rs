@@ -84,7 +84,9 @@ pub(crate) fn show(properties: &str, units: &[String]) -> Result<Vec<Properties>
     Ok(text.split("\n\n").map(of_unit).filter(|unit: &Properties| !unit.is_empty()).collect())
 }
 
-pub(crate) fn is_running() -> bool {
+/// Whether systemd manages this machine.
+#[must_use]
+pub fn is_running() -> bool {
     std::path::Path::new("/run/systemd/system").exists()
 }
 

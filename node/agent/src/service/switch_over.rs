@@ -1,14 +1,13 @@
 //! Replaces the processes of a running unit, or reloads it. Steps and tasks share this.
 
-use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
 use crate::host::process::{children_of, listens};
-use crate::host::systemd::Bus;
+use crate::host::systemd::{Bus, reload_and_wait};
 use crate::service::driver::prepare_unit;
 use crate::tools::releases::Release;
 
@@ -85,9 +84,11 @@ impl ServiceContext {
     /// Why it can't be reloaded.
     pub async fn check_reload(&self) -> Result<(), String> {
         let unit = self.unit.as_ref().ok_or("a reload needs driver = \"systemd\"")?;
-        match systemctl(&["show", "--value", "--property=CanReload", "--", unit.as_str()]).await?.trim() {
-            "yes" => Ok(()),
-            _ => Err(format!("{unit} can't be reloaded, because it has no ExecReload=; restart it instead")),
+        let state = Bus::default().peek(unit.as_str()).await.map_err(|error| format!("{unit}: {error}"))?;
+        if state.can_reload {
+            Ok(())
+        } else {
+            Err(format!("{unit} can't be reloaded, because it has no ExecReload=; restart it instead"))
         }
     }
 
@@ -102,7 +103,7 @@ impl ServiceContext {
         prepare_unit(unit).await?;
         let main = self.process.borrow().instance.as_ref().map(|instance| instance.pid).filter(|_| switches_in_place);
         let before = main.map(children_of).unwrap_or_default();
-        systemctl(&["reload", "--", unit.as_str()]).await?;
+        reload_and_wait(unit.as_str(), RELOAD_LIMIT).await?;
         match main {
             Some(main) if !before.is_empty() && !has_new_worker(main, &before).await => {
                 Err(format!("{unit} has started no new worker, so it keeps its old configuration; its log says why"))
@@ -124,16 +125,4 @@ async fn has_new_worker(main: u32, before: &[u32]) -> bool {
         sleep(WORKER_INTERVAL).await;
     }
     false
-}
-
-/// Returns the output, or the first line of the error.
-async fn systemctl(arguments: &[&str]) -> Result<String, String> {
-    let mut command = tokio::process::Command::new("systemctl");
-    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
-    match timeout(RELOAD_LIMIT, command.output()).await {
-        Ok(Ok(output)) if output.status.success() => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        Ok(Ok(output)) => Err(String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default().to_owned()),
-        Ok(Err(error)) => Err(format!("can't run systemctl: {error}")),
-        Err(_) => Err(format!("systemctl has not ended within {} s", RELOAD_LIMIT.as_secs())),
-    }
 }

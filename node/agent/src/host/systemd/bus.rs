@@ -6,7 +6,6 @@
 //! zbus encodes and decodes the messages. Its `Connection` can't be used here: see [`rename_sender`].
 
 use std::io::{self, ErrorKind};
-use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -190,7 +189,7 @@ impl Bus {
 async fn connect() -> Result<UnixStream, BusError> {
     // A container or a chroot may have a stale or foreign `/run/systemd`.
     let is_init = std::fs::read_to_string("/proc/1/comm").is_ok_and(|name| name.trim() == "systemd");
-    if !is_init || !Path::new("/run/systemd/system").exists() {
+    if !is_init || !super::is_running() {
         return Err(BusError::NoSystemd);
     }
     let mut socket = match UnixStream::connect(SOCKET).await {

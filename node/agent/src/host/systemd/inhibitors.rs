@@ -1,11 +1,9 @@
 //! Asks logind who holds a lock against shutdowns, as `systemd-inhibit` takes one. root's own reboot would ignore it.
 
-use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::process::Command;
-
 use super::is_running;
+use super::tool::ask_logind;
 
 /// logind keeps a file there for each lock.
 const LOCK_FOLDER: &str = "/run/systemd/inhibit";
@@ -19,12 +17,7 @@ pub async fn shutdown_inhibitor() -> Option<String> {
     if !is_running() || std::fs::read_dir(LOCK_FOLDER).ok()?.next().is_none() {
         return None;
     }
-    let call = "call org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager ListInhibitors";
-    let output = Command::new("busctl").args(call.split(' ')).stdin(Stdio::null()).kill_on_drop(true).output();
-    let words = match tokio::time::timeout(QUERY_LIMIT, output).await {
-        Ok(Ok(output)) if output.status.success() => shlex::split(&String::from_utf8_lossy(&output.stdout)),
-        Ok(Ok(_) | Err(_)) | Err(_) => None,
-    };
+    let words = ask_logind("call", "ListInhibitors", QUERY_LIMIT).await.ok().and_then(|text| shlex::split(&text));
     words.map_or_else(|| Some("an inhibitor lock that logind does not describe".to_owned()), |words| blocker_in(&words))
 }
 

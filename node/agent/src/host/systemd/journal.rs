@@ -1,10 +1,10 @@
 //! Reads a unit's last lines from systemd's journal. They are empty if the journal is unavailable.
 
-use std::process::Stdio;
 use std::time::Duration;
 
 use rollcall_ident::mask_secrets;
-use tokio::process::Command;
+
+use super::tool::run;
 
 /// BOUND: a large or damaged journal must not delay the report of a failure for long.
 const READ_LIMIT: Duration = Duration::from_secs(3);
@@ -24,10 +24,5 @@ pub async fn sync_journal() {
 }
 
 async fn journalctl(arguments: &[&str]) -> String {
-    let mut command = Command::new("journalctl");
-    command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
-    match tokio::time::timeout(READ_LIMIT, command.output()).await {
-        Ok(Ok(output)) => String::from_utf8_lossy(&output.stdout).into_owned(),
-        Ok(Err(_)) | Err(_) => String::new(),
-    }
+    run("journalctl", arguments, READ_LIMIT).await.text
 }

@@ -1,4 +1,6 @@
 //! A client for systemd. It knows nothing of releases or steps.
+//!
+//! The package workers block, and may run as any user, so `rollcall_packages` asks `systemctl` instead of [`Bus`].
 
 mod bus;
 mod companions;
@@ -8,6 +10,7 @@ mod pacemaker;
 mod planned_stop;
 mod shutdown;
 mod state;
+mod tool;
 
 pub use bus::{Bus, BusError};
 pub use companions::{Companions, check_with_companions, is_trigger};
@@ -16,8 +19,9 @@ pub use journal::{last_output, sync_journal};
 pub use pacemaker::LEFT_TO_PACEMAKER;
 pub use planned_stop::PlannedStop;
 pub use rollcall_ident::UnitName;
+pub use rollcall_packages::is_systemd_running as is_running;
 pub use shutdown::{
-    is_running, is_shutdown_pending, is_shutdown_pending_since, shutdown_schedule, until_booted,
-    until_shutdown_is_cancelled,
+    is_shutdown_pending, is_shutdown_pending_since, shutdown_schedule, until_booted, until_shutdown_is_cancelled,
 };
 pub use state::{UnitCommand, UnitState};
+pub use tool::reload_and_wait;

@@ -1,10 +1,9 @@
 //! Detects a shutdown that a command has asked for. `systemctl reboot` returns while the services still run.
 
-use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
-use tokio::process::Command;
+use super::is_running;
+use super::tool::{ask_logind, run};
 
 /// BOUND: one question to systemd.
 const QUERY_LIMIT: Duration = Duration::from_secs(5);
@@ -31,12 +30,13 @@ pub fn shutdown_schedule() -> String {
 
 /// Whether systemd has begun a shutdown, or has scheduled another one than `earlier`, a [`shutdown_schedule`].
 pub async fn is_shutdown_pending_since(earlier: &str) -> bool {
-    let manager = "org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager";
     // ORDER: a shutdown is scheduled, then delayed by inhibitors, then carried out.
     is_running()
         && (!["", earlier].contains(&shutdown_schedule().as_str())
-            || prints("busctl", &format!("get-property {manager} PreparingForShutdown"), "b true").await
-            || prints("systemctl", "is-system-running", "stopping").await)
+            || ask_logind("get-property", "PreparingForShutdown", QUERY_LIMIT)
+                .await
+                .is_ok_and(|text| text.trim() == "b true")
+            || run("systemctl", &["is-system-running"], QUERY_LIMIT).await.text.trim() == "stopping")
 }
 
 /// Completes when no shutdown is pending any more. systemd announces no cancellation, so this polls.
@@ -55,29 +55,15 @@ pub async fn until_booted() {
 }
 
 async fn ask_until_booted() {
-    let mut command = Command::new("systemctl");
-    command.args(["is-system-running", "--wait"]).stdin(Stdio::null()).kill_on_drop(true);
-    let _ = tokio::time::timeout(BOOT_LIMIT, until_past_boot(command, POLL_INTERVAL)).await;
+    let booted = until_past_boot("systemctl", &["is-system-running", "--wait"], POLL_INTERVAL);
+    let _ = tokio::time::timeout(BOOT_LIMIT, booted).await;
 }
 
 /// Before version 240, as in RHEL 8, systemctl ignores `--wait` and prints the present state. The question is then repeated.
-async fn until_past_boot(mut question: Command, interval: Duration) {
-    let is_booting = |state: &[u8]| matches!(state.trim_ascii(), b"initializing" | b"starting");
-    while question.output().await.is_ok_and(|output| is_booting(&output.stdout)) {
+async fn until_past_boot(program: &str, arguments: &[&str], interval: Duration) {
+    while matches!(run(program, arguments, BOOT_LIMIT).await.text.trim(), "initializing" | "starting") {
         tokio::time::sleep(interval).await;
     }
-}
-
-/// Whether systemd manages this machine.
-#[must_use]
-pub fn is_running() -> bool {
-    Path::new("/run/systemd/system").exists()
-}
-
-async fn prints(program: &str, arguments: &str, expected: &str) -> bool {
-    let output = Command::new(program).args(arguments.split(' ')).stdin(Stdio::null()).kill_on_drop(true).output();
-    let output = tokio::time::timeout(QUERY_LIMIT, output).await;
-    matches!(output, Ok(Ok(output)) if output.stdout.trim_ascii() == expected.as_bytes())
 }
 
 #[cfg(test)]
@@ -88,9 +74,8 @@ mod tests {
     async fn boot_is_awaited_although_systemctl_answers_at_once() {
         let states = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&states, "initializing\nstarting\ndegraded\nstopping\n").unwrap();
-        let mut question = Command::new("sh");
-        question.args(["-c", r#"head -n 1 "$0"; sed -i 1d "$0"; exit 1"#]).arg(states.path());
-        until_past_boot(question, Duration::ZERO).await;
+        let script = r#"head -n 1 "$0"; sed -i 1d "$0"; exit 1"#;
+        until_past_boot("sh", &["-c", script, states.path().to_str().unwrap()], Duration::ZERO).await;
         assert_eq!(std::fs::read_to_string(&states).unwrap(), "stopping\n");
     }
 }

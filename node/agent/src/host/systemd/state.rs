@@ -65,6 +65,8 @@ pub struct UnitState {
     pub command: UnitCommand,
     /// The unit has started at least once since systemd loaded it.
     pub has_started: bool,
+    /// It has an `ExecReload=`, or reloads on a signal.
+    pub can_reload: bool,
     /// A job of the unit has ended since the previous reading.
     pub has_job_ended: bool,
     /// The units to which systemd passes a stop of this one.
@@ -160,6 +162,7 @@ impl Bus {
             command: all.take_command(),
             names: all.take("Names"),
             has_started: all.take::<u64>("InactiveExitTimestamp") > 0,
+            can_reload: all.take("CanReload"),
             has_job_ended: false,
             stops: STOPPED_WITH_IT.into_iter().flat_map(|name| all.take::<Vec<String>>(name)).collect(),
             triggers: all.take("TriggeredBy"),

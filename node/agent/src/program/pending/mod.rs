@@ -7,7 +7,7 @@ mod changes;
 mod list;
 mod summary;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ pub(super) use self::list::update_row;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::backoff::Backoff;
+use crate::host::systemd;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: the time for one look, which has the lowest priority.
@@ -119,7 +120,7 @@ pub(super) fn is_system_service() -> bool {
     rustix::process::geteuid().is_root()
         && rustix::process::getppid().is_some_and(rustix::process::Pid::is_init)
         && std::env::var_os("INVOCATION_ID").is_some()
-        && Path::new("/run/systemd/system").exists()
+        && systemd::is_running()
 }
 
 /// The paths to watch, or `None` without apt and dnf. A failure counts as a failed look.
