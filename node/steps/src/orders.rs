@@ -11,7 +11,7 @@ use crate::{
 pub struct GroupOrders {
     /// A release to fetch and verify while the service keeps running.
     pub prefetch: Option<Target>,
-    /// Who waits for it. `None` below feature level 6.
+    /// Who waits for it.
     pub prefetch_for: Option<PrefetchFor>,
     /// The step to execute, or `None` if it is not this node's turn.
     pub step: Option<OrderedStep>,
@@ -50,8 +50,6 @@ pub struct PrefetchFor {
     pub progress_interval: Millis,
     /// It is not approved yet, so no hook of the release may run.
     pub awaits_approval: bool,
-    /// The cluster grants no step for a release that the agent takes by swapping its hooks.
-    pub knows_swaps: bool,
 }
 
 impl GroupOrders {
@@ -137,7 +135,7 @@ pub enum Direction {
 /// Whether a step may reboot the machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum RebootPermission {
-    /// The cluster is below feature level 2 and does not decide on reboots.
+    /// The log has the reboot without an answer, because it began below feature level 2.
     #[default]
     NotNeeded,
     /// The cluster has not decided yet.

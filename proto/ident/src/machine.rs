@@ -26,12 +26,12 @@ impl MachineId {
         id
     }
 
-    /// The id to send to a cluster at this feature level. Below level 2, peers compare unhashed ids.
+    /// The id to send to a cluster. That of the system is hashed.
     #[must_use]
-    pub fn told_at(&self, feature_level: u32) -> String {
+    pub fn public(&self) -> String {
         let public = match self {
-            Self::System(secret) if crate::Feature::HashedMachineIds.is_in(feature_level) => public_machine_id(secret),
-            Self::System(_) | Self::Given(_) => None,
+            Self::System(secret) => public_machine_id(secret),
+            Self::Given(_) => None,
         };
         public.unwrap_or_else(|| self.as_str().to_owned())
     }
@@ -80,11 +80,10 @@ mod tests {
     }
 
     #[test]
-    fn unhashed_id_is_sent_only_below_level_2() {
-        let (system, given) = (MachineId::System(SECRET.to_owned()), MachineId::Given(SECRET.to_owned()));
-        assert_eq!((system.told_at(1), system.told_at(2)), (SECRET.to_owned(), public_machine_id(SECRET).unwrap()));
-        assert_eq!(given.told_at(2), SECRET);
-        assert_eq!(MachineId::System(String::new()).told_at(2), "");
+    fn only_the_id_of_the_system_is_hashed() {
+        assert_eq!(MachineId::System(SECRET.to_owned()).public(), public_machine_id(SECRET).unwrap());
+        assert_eq!(MachineId::Given(SECRET.to_owned()).public(), SECRET);
+        assert_eq!(MachineId::System(String::new()).public(), "");
     }
 
     #[test]

@@ -25,7 +25,7 @@ async fn keep_facts_current(consensus: &Consensus, machine: &MachineId, host: Op
     loop {
         // A peer that is not registered yet, or was removed, proposes nothing.
         let facts = PeerFacts {
-            machine_id: machine.told_at(rollcall_rollout::known_level()),
+            machine_id: machine.public(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: rollcall_rollout::known_level(),
         };

@@ -93,9 +93,9 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         assignments,
         &layout,
     );
-    tasks.spawn(pending.run(router.wants_pending(), router.wants_evidence()));
+    tasks.spawn(pending.run(router.wants_pending()));
     tasks.spawn(block_updaters_on_order(router.wants_updaters_blocked()));
-    tasks.spawn(report_installations(Arc::clone(&node), router.wants_evidence(), packages));
+    tasks.spawn(report_installations(Arc::clone(&node), packages));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
         spawn(http::serve(

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rollcall_packages::{Change, Folders, Installation};
 use rollcall_steps::{InstallationReport, PatchChange, Report, ReportReply};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 use crate::context::node::NodeContext;
 
@@ -14,11 +14,9 @@ use crate::context::node::NodeContext;
 const MAX_CHANGES: usize = 50;
 
 /// Sends the records, oldest first, and looks for new ones after each report on a step. It never returns.
-pub async fn report_installations(node: Arc<NodeContext>, mut is_wanted: watch::Receiver<bool>, folders: Folders) {
+pub async fn report_installations(node: Arc<NodeContext>, folders: Folders) {
     let mut progress = node.outbox.progress();
-    if let Some(folder) = &folders.installations
-        && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok()
-    {
+    if let Some(folder) = &folders.installations {
         loop {
             if let Err(error) = report_all(&node, folder).await {
                 tracing::warn!(%error, "can't report what a step has installed");

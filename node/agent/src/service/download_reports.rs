@@ -15,7 +15,7 @@ const FIRST_DELAY: Duration = Duration::from_secs(2);
 /// The reports on all attempts to download one release.
 pub(super) struct DownloadReports<'a> {
     context: &'a ServiceContext,
-    waiter: Option<PrefetchFor>,
+    waiter: PrefetchFor,
     delay: Duration,
     /// A transfer that begins again is no progress until it passes this mark.
     most_received: u64,
@@ -24,7 +24,7 @@ pub(super) struct DownloadReports<'a> {
 }
 
 impl<'a> DownloadReports<'a> {
-    pub fn new(context: &'a ServiceContext, waiter: Option<PrefetchFor>) -> Self {
+    pub fn new(context: &'a ServiceContext, waiter: PrefetchFor) -> Self {
         Self { context, waiter, delay: FIRST_DELAY, most_received: 0, has_reported: false }
     }
 
@@ -37,7 +37,7 @@ impl<'a> DownloadReports<'a> {
     }
 
     async fn report(&mut self, mut progress: watch::Receiver<DownloadProgress>) -> Option<std::convert::Infallible> {
-        let PrefetchFor { rollout, progress_interval, .. } = self.waiter?;
+        let PrefetchFor { rollout, progress_interval, .. } = self.waiter;
         loop {
             sleep(self.delay.min(Duration::from_millis(progress_interval.0))).await;
             let (received, total, behind) = loop {

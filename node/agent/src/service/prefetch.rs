@@ -151,18 +151,18 @@ async fn remove_earlier_targets(
     }
 }
 
-fn target_of(orders: &Option<GroupOrders>) -> Option<(Target, Option<PrefetchFor>)> {
-    orders.as_ref().and_then(|orders| Some((orders.prefetch.clone()?, orders.prefetch_for)))
+fn target_of(orders: &Option<GroupOrders>) -> Option<(Target, PrefetchFor)> {
+    orders.as_ref().and_then(|orders| Some((orders.prefetch.clone()?, orders.prefetch_for?)))
 }
 
 async fn fetch_with_retries(
     context: &Arc<ServiceContext>,
     target: &Target,
-    waiter: Option<PrefetchFor>,
+    waiter: PrefetchFor,
     checks: &EarlyChecks,
     prefetched: &watch::Sender<Option<ReleaseIdent>>,
 ) {
-    let awaits_approval = waiter.is_some_and(|waiter| waiter.awaits_approval);
+    let PrefetchFor { rollout, awaits_approval, .. } = waiter;
     // Fetching another copy replaces the stored one, whose hooks may be running.
     if awaits_approval && context.store.has(&target.release, None) && !context.store.has(&target.release, target.digest)
     {
@@ -185,7 +185,7 @@ async fn fetch_with_retries(
         let failure = fetched.as_ref().err().map(|error| (error.name(), error.to_string()));
         // Report a repeated failure only once.
         if failure.is_none() || failure != last_failure {
-            report_readiness(context, &target.release, waiter.map(|waiter| waiter.rollout), awaits_approval, &fetched);
+            report_readiness(context, &target.release, rollout, awaits_approval, &fetched);
         }
         if let Ok((_, readiness)) = &fetched {
             // ORDER: after the report. The cluster would otherwise take the member for one that never needed a step.
@@ -203,7 +203,7 @@ async fn fetch_with_retries(
 pub fn report_readiness(
     context: &ServiceContext,
     release: &ReleaseIdent,
-    rollout: Option<RolloutId>,
+    rollout: RolloutId,
     is_before_approval: bool,
     fetched: &Result<(Fetched, Readiness), FetchError>,
 ) {
@@ -219,7 +219,7 @@ pub fn report_readiness(
     };
     let (fetched, readiness) = fetched.as_ref().ok().cloned().unzip();
     let Readiness { no_way_back, plan, swap } = readiness.unwrap_or_default();
-    let reported = (ServiceContext::occasion(rollout, release), plan.clone());
+    let reported = (ServiceContext::occasion(Some(rollout), release), plan.clone());
     *context.packages.reported.lock().unwrap_or_else(PoisonError::into_inner) = Some(reported);
     context.node.outbox.push_prefetch(PrefetchOutcome {
         group: context.group.clone(),
@@ -230,7 +230,7 @@ pub fn report_readiness(
         // The value does not matter after a failed fetch, because the release will not run.
         rollback: fetched.is_none_or(|fetched| fetched.rollback),
         reboots: fetched.is_some_and(|fetched| fetched.reboots),
-        rollout,
+        rollout: Some(rollout),
         contents: fetched.and_then(|fetched| fetched.contents),
         no_way_back,
         is_before_approval,

@@ -81,9 +81,9 @@ impl EarlyChecks {
         &self,
         context: &Arc<ServiceContext>,
         target: &ReleaseIdent,
-        waiter: Option<PrefetchFor>,
+        waiter: PrefetchFor,
     ) -> Result<Readiness, FetchError> {
-        let rollout = waiter.map(|waiter| waiter.rollout);
+        let rollout = Some(waiter.rollout);
         let state = self.journal.lock().unwrap_or_else(PoisonError::into_inner).state().clone();
         // A step runs these checks itself, and its `install` may be using the package manager now.
         if state.open_step().is_some_and(|step| !step.opened.reason.is_passive()) {
@@ -95,14 +95,13 @@ impl EarlyChecks {
         let release = context.load(target)?;
         context.check_unit_runs(&release).await.map_err(FetchError::Unit)?;
         let mut swapping = None;
-        let may_swap =
-            waiter.is_some_and(|waiter| waiter.knows_swaps) && context.unit.is_some() && release.pack().is_some();
+        let may_swap = context.unit.is_some() && release.pack().is_some();
         if may_swap {
             let status = self.status.clone().wait_for(|status| !status.is_pending).await.map(|status| status.clone());
             swapping = status.ok().filter(|status| is_swap(context, status, &release));
         }
         let wish = context.wish_of(&release, rollout).filter(|_| swapping.is_none());
-        if waiter.is_some_and(|waiter| waiter.awaits_approval) {
+        if waiter.awaits_approval {
             let Some(wish) = wish else { return Ok(Readiness::default()) };
             let plan = ask(Question::Plan(context.package_folders(), wish), PLAN_LIMIT).await;
             return readiness(context, Some(plan.map_err(FetchError::Preflight)?), None).await;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_ident::{GroupName, ReleaseIdent};
-use rollcall_steps::{Sequence, ServiceFacts, ServiceStatus};
+use rollcall_steps::{ServiceFacts, ServiceStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
@@ -152,12 +152,10 @@ pub(crate) async fn publish_status(
     }
 }
 
-/// Repeats a status with facts or a confirmed check in each session and at each new level, once the cluster stores them. A hello has none.
+/// Repeats a status with facts or a confirmed check in each session and at each new level. A hello has none.
 pub(crate) async fn repeat_facts(context: Arc<ServiceContext>, status: watch::Receiver<ServiceStatus>) {
     let mut repeat_requests = context.node.outbox.repeat_requests();
-    let stores_facts = |sequence: &Sequence| sequence.machine.as_ref()?.services.as_ref().map(drop);
     loop {
-        context.node.sequencer.until(stores_facts).await;
         repeat_requests.mark_unchanged();
         let now = status.borrow().clone();
         if (now.facts != ServiceFacts::default() || now.confirmed != 0) && !now.is_pending {

@@ -165,6 +165,31 @@ async fn permanent_refusal_is_logged_and_retried_slowly() {
 }
 
 #[tokio::test]
+async fn agent_keeps_its_service_and_waits_while_the_cluster_is_below_level_9() {
+    let (machine, coordinator, _agent) = running(Package::new(1), Package::new(2)).await;
+    let pid = machine.recorded_pid();
+    coordinator.stop().await;
+    coordinator.set_level(8);
+    coordinator.drive(true);
+    coordinator.order_step(2, Some(1), 20, Go::Prepare);
+    let before = coordinator.said();
+    coordinator.restart().await;
+
+    let has_acted = |said: &crate::support::Said| said.hellos.len() > before.hellos.len();
+    let said = coordinator
+        .until("three attempts", |said| said.status_count >= before.status_count + 3 || has_acted(said))
+        .await;
+    assert!(!has_acted(&said), "it has opened a session");
+    assert_eq!(machine.recorded_pid(), pid);
+    assert_eq!(machine.starts("pre-stop", 1), 0);
+    let message = "the cluster is at feature level 8, and this agent needs level 9. Upgrade the peers";
+    assert_eq!(machine.log().matches(message).count(), 1, "{}", machine.log());
+
+    coordinator.set_level(9);
+    coordinator.until_finished(20).await;
+}
+
+#[tokio::test]
 async fn stale_hello_is_retried_at_once() {
     let machine = Machine::with(&[Package::new(1)]);
     let coordinator = Coordinator::start().await;

@@ -30,7 +30,7 @@ async fn no_order_gets_a_step_past_its_preflight() {
     let coordinator = Coordinator::start().await;
     let _agent = machine.start(&coordinator);
     coordinator.run_step(1, None, 10).await;
-    // Below feature level 7, the cluster passes both commit points itself for `--skip-drain`.
+    // A log from below feature level 7 may have passed both commit points for `--skip-drain`.
     for (fence, go) in [(20, Go::Prepare), (30, Go::Replace)] {
         coordinator.order(|orders| orders.step = Some(StepOrder { skip_hooks: true, ..step(2, Some(1), fence, go) }));
         let said = coordinator.until("the end of the preparation", |said| said.events_of(fence).len() > 1).await;

@@ -53,8 +53,6 @@ pub struct Tasks {
     pub now_journal: TaskJournal,
     /// The services that its jobs have killed.
     pub kills: TaskKills,
-    /// Whether the cluster's feature level can store what a job waits for.
-    pub reports_waits: bool,
     /// The turn whose job has waited last, and what it waits for now.
     wait: Option<(Fence, String)>,
     orders: Vec<TaskOrder>,

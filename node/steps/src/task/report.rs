@@ -162,7 +162,7 @@ impl Tasks {
 
     /// ORDER: it follows the other reports, because each new phase of a step forgets the wait.
     fn wait_report(&self) -> Option<TaskReport> {
-        let (fence, text) = self.wait.as_ref().filter(|_| self.reports_waits)?;
+        let (fence, text) = self.wait.as_ref()?;
         let (order, _) = self.turn().filter(|(_, turn)| turn.fence == *fence)?;
         Some(TaskReport { id: order.id, fence: *fence, news: TaskNews::Waits(text.clone()), killed_groups: Vec::new() })
     }

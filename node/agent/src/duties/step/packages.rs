@@ -50,7 +50,7 @@ impl Engine {
         if plan != reported.filter(|(of, _)| *of == occasion).map(|(_, plan)| plan).unwrap_or_default() {
             let no_way_back = self.package_plan().and_then(|plan| plan.no_way_back).unwrap_or_default();
             let readiness = Ok((fetched, Readiness { no_way_back, plan, swap: None }));
-            report_readiness(&self.context, &opened.to, Some(opened.rollout), false, &readiness);
+            report_readiness(&self.context, &opened.to, opened.rollout, false, &readiness);
         }
         Ok(())
     }
@@ -196,8 +196,7 @@ impl Engine {
         let group = effects.affected_groups.iter().find(|group| !scope.contains_key(*group))?;
         let rollout = self.step().opened.rollout;
         let detail = format!(
-            "the packages also restart {group}, which this turn has not drained. Run `rollcall rollout retry {rollout}`; \
-             all peers need version 0.4 or later"
+            "the packages also restart {group}, which this turn has not drained. Run `rollcall rollout retry {rollout}`"
         );
         Some(failure(FailureReason::UnitFailed, detail))
     }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_packages::{Folders, Pending};
-use rollcall_steps::{PendingUpdates, Report};
+use rollcall_steps::Report;
 use tokio::sync::{Notify, oneshot, watch};
 
 use self::changes::Changes;
@@ -57,13 +57,12 @@ impl PendingReporter {
         }
     }
 
-    /// `is_wanted` changes with each session. `has_evidence` changes when the cluster begins to keep all fields of a
-    /// summary. It never returns.
-    pub async fn run(self, mut is_wanted: watch::Receiver<bool>, has_evidence: watch::Receiver<bool>) {
+    /// `is_wanted` changes with each session. It never returns.
+    pub async fn run(self, mut is_wanted: watch::Receiver<bool>) {
         if is_system_service() && is_wanted.wait_for(|is_wanted| *is_wanted).await.is_ok() {
             tokio::select! {
                 () = keep_looking(&self.folders, &self.node, &self.latest, &self.outdated) => {}
-                () = self.report(is_wanted, has_evidence) => {}
+                () = self.report(is_wanted) => {}
             }
         }
         self.node.look_timing.set_report_outdated(false);
@@ -72,7 +71,7 @@ impl PendingReporter {
         std::future::pending().await
     }
 
-    async fn report(&self, mut is_wanted: watch::Receiver<bool>, mut has_evidence: watch::Receiver<bool>) {
+    async fn report(&self, mut is_wanted: watch::Receiver<bool>) {
         let (mut looks, mut progress, mut sent) = (self.latest.subscribe(), self.node.outbox.progress(), None);
         let mut awaited_reply: Option<oneshot::Receiver<()>> = None;
         let mut is_overdue = false;
@@ -87,7 +86,6 @@ impl PendingReporter {
                 // A service may have adopted packages.
                 _ = progress.changed() => {}
                 Ok(()) = is_wanted.changed() => sent = None,
-                Ok(()) = has_evidence.changed() => sent = None,
             }
             let look = looks.borrow_and_update().clone();
             is_overdue &= look.is_none();
@@ -96,7 +94,7 @@ impl PendingReporter {
             if !is_reportable || !*is_wanted.borrow() {
                 continue;
             }
-            let mut summary = self.summarize(Arc::clone(&last_found), *has_evidence.borrow());
+            let mut summary = summary::summarize(&last_found, &summary::packages_of_groups(&self.services.borrow()));
             if is_overdue {
                 // The earlier fields stay, so that no concern begins or ends with a slow look.
                 OVERDUE.clone_into(&mut summary.problem);
@@ -107,11 +105,6 @@ impl PendingReporter {
                 awaited_reply = Some(reply);
             }
         }
-    }
-
-    fn summarize(&self, found: Arc<Result<Pending, String>>, has_evidence: bool) -> PendingUpdates {
-        let found = if has_evidence { found } else { Arc::new(summary::with_blocked_as_pending(&found)) };
-        summary::summarize(&found, &summary::packages_of_groups(&self.services.borrow()))
     }
 }
 

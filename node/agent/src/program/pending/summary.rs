@@ -81,14 +81,6 @@ pub(super) fn summarize(found: &Result<Pending, String>, groups: &BTreeMap<Strin
     }
 }
 
-/// A cluster below feature level 8 drops the counts of what is left out. Blocked updates must not vanish there.
-pub(super) fn with_blocked_as_pending(found: &Result<Pending, String>) -> Result<Pending, String> {
-    let mut pending = found.clone()?;
-    let blocked = pending.updates.iter_mut().filter(|update| update.status == UpdateStatus::Blocked);
-    blocked.for_each(|update| update.status = UpdateStatus::Pending);
-    Ok(pending)
-}
-
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
@@ -135,7 +127,6 @@ pub(super) mod tests {
             ..PendingUpdates::default()
         };
         assert_eq!(summarize(&Ok(machine()), &groups.into()), expected);
-        assert_eq!(summarize(&with_blocked_as_pending(&Ok(machine())), &BTreeMap::new()).update_count, 2);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::{Feature, Fence, MachineId, Revision};
+use rollcall_ident::{Fence, Revision};
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
 use rollcall_proto::v1::cluster_service_client::ClusterServiceClient;
@@ -19,10 +19,10 @@ use rollcall_tls::Connector;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Streaming;
 use tonic::transport::Channel;
-use tonic::{Code, Streaming};
 
-use super::end::{SessionEnd, WELCOME_LIMIT};
+use super::end::{LOWEST_LEVEL, SessionEnd, WELCOME_LIMIT};
 use super::endpoints::Endpoints;
 use super::log_readers::LogReaders;
 use super::release_list::ReleaseLister;
@@ -64,7 +64,6 @@ pub struct Router {
     /// What this session has said about tasks.
     task_support: Option<TaskSupport>,
     wants_pending: watch::Sender<bool>,
-    wants_evidence: watch::Sender<bool>,
     wants_updaters_blocked: watch::Sender<Option<bool>>,
     /// The revision of the newest orders. Older orders come from a lagging peer and are ignored.
     revision: u64,
@@ -89,22 +88,15 @@ impl Router {
             layout: layout.clone(),
             task_support: None,
             wants_pending,
-            wants_evidence: watch::Sender::new(false),
             wants_updaters_blocked: watch::Sender::new(None),
             revision: 0,
         }
     }
 
-    /// Whether the node is managed and the cluster stores its pending updates. Each session begins with `false`.
+    /// Whether the node is managed, and so reports its pending updates. Each session begins with `false`.
     #[must_use]
     pub fn wants_pending(&self) -> watch::Receiver<bool> {
         self.wants_pending.subscribe()
-    }
-
-    /// Whether the cluster has the feature level for the reports of installations.
-    #[must_use]
-    pub fn wants_evidence(&self) -> watch::Receiver<bool> {
-        self.wants_evidence.subscribe()
     }
 
     /// Whether the cluster wants other updaters blocked. `None` while that is unknown.
@@ -139,13 +131,8 @@ impl Router {
     /// The orders for tasks, if the node accepts any. Tells the cluster whether it does.
     fn accepted_tasks(&mut self, orders: &Orders, node: &NodeContext) -> Vec<TaskOrder> {
         let is_managed = self.assignments.is_managed();
-        if Feature::Tasks.is_in(orders.feature_level) {
-            self.report_task_support(is_managed, node);
-        }
-        let wants_pending = is_managed && Feature::PendingUpdates.is_in(orders.feature_level);
-        self.wants_pending.send_if_modified(|last| std::mem::replace(last, wants_pending) != wants_pending);
-        let wants_evidence = Feature::UpdateEvidence.is_in(orders.feature_level);
-        self.wants_evidence.send_if_modified(|last| std::mem::replace(last, wants_evidence) != wants_evidence);
+        self.report_task_support(is_managed, node);
+        self.wants_pending.send_if_modified(|last| std::mem::replace(last, is_managed) != is_managed);
         let valid = |wire| {
             let order = rollcall_wire::task_order(wire);
             order.inspect_err(|error| tracing::error!(%error, "ignoring the invalid order of a task")).ok()
@@ -163,7 +150,6 @@ impl Router {
         self.order_updater_block(Some(orders.block_updaters && self.assignments.is_managed()));
         let tasks = self.accepted_tasks(orders, node);
         node.sequencer.change(|sequence| {
-            sequence.tasks.reports_waits = Feature::PatchRemarks.is_in(orders.feature_level);
             sequence.tasks.receive(tasks, Revision(orders.revision));
             sequence.machine = Some(rollcall_wire::machine_orders(orders.machine.as_ref()));
             for member in &mut sequence.members {
@@ -191,7 +177,7 @@ pub(super) struct Session {
     pub(super) memory: SessionMemory,
     pub(super) router: Router,
     pub(super) security: Security,
-    /// The cluster's last known feature level, or 0 if the agent has not asked yet.
+    /// The cluster's feature level, as this session knows it.
     pub(super) feature_level: u32,
 }
 
@@ -239,30 +225,13 @@ impl Session {
         self.node.downloader.use_peers(self.security.dialer(endpoints.in_order()));
     }
 
-    /// Reads the cluster's feature level. The hello carries the raw machine id below level 2, and its hash from then
-    /// on.
-    async fn read_feature_level(&mut self, channel: &Channel) -> Result<(), SessionEnd> {
-        if Feature::HashedMachineIds.is_in(self.feature_level) || matches!(self.node.machine_id, MachineId::Given(_)) {
-            return Ok(());
-        }
-        let options = Some(ReadOptions { stale: true });
-        let mut client = ClusterServiceClient::new(channel.clone());
-        let asked = client.status(ClusterStatusRequest { options });
-        match timeout(WELCOME_LIMIT, asked).await.map_err(|_| SessionEnd::NoWelcome)? {
-            Ok(status) => self.feature_level = status.into_inner().feature_level,
-            Err(status) if status.code() == Code::Unimplemented => {}
-            Err(status) => return Err(Box::new(status).into()),
-        }
-        Ok(())
-    }
-
     async fn open(
         &mut self,
         endpoint: &str,
         connector: Option<Connector>,
     ) -> Result<(mpsc::Sender<AgentMessage>, Streaming<PeerMessage>), SessionEnd> {
         let channel = connect(endpoint, connector).await?;
-        self.read_feature_level(&channel).await?;
+        self.feature_level = read_supported_level(channel.clone()).await?;
         let mut client = AgentServiceClient::new(channel)
             .max_decoding_message_size(ORDERS_BYTES)
             .max_encoding_message_size(MESSAGE_BYTES);
@@ -280,7 +249,7 @@ impl Session {
         Hello {
             node_id: node.node_id.to_string(),
             node_name: node.name.to_string(),
-            machine_id: node.machine_id.told_at(self.feature_level),
+            machine_id: node.machine_id.public(),
             identity_locus: node.identity_locus.clone(),
             boot_id: node.boot_id.to_string(),
             agent_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -425,6 +394,20 @@ async fn connect(endpoint: &str, connector: Option<Connector>) -> Result<Channel
         .keep_alive_timeout(KEEPALIVE_LIMIT)
         .keep_alive_while_idle(true);
     dial(endpoint, connector).await
+}
+
+/// Reads the cluster's feature level, and refuses one below [`LOWEST_LEVEL`]. The rest of the agent relies on that.
+///
+/// ORDER: before the hello, which such a cluster could already misread.
+async fn read_supported_level(channel: Channel) -> Result<u32, SessionEnd> {
+    let mut client = ClusterServiceClient::new(channel);
+    let asked = client.status(ClusterStatusRequest { options: Some(ReadOptions { stale: true }) });
+    let status = timeout(WELCOME_LIMIT, asked).await.map_err(|_| SessionEnd::NoWelcome)?.map_err(Box::new)?;
+    match status.into_inner().feature_level {
+        0 => Err(SessionEnd::NoCluster),
+        level @ LOWEST_LEVEL.. => Ok(level),
+        level => Err(SessionEnd::LowLevel(level)),
+    }
 }
 
 async fn receive_welcome(incoming: &mut Streaming<PeerMessage>) -> Result<Welcome, SessionEnd> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use rollcall_ident::PREVIOUS_RELEASE;
 use rollcall_proto::v1::Refused;
 use rollcall_tls::TrustError;
 use tonic::Code;
@@ -10,6 +11,10 @@ use crate::tools::peers::DialError;
 
 /// How long to wait for the welcome. Opening a session writes to the log, so it may have to wait for an election.
 pub(super) const WELCOME_LIMIT: Duration = Duration::from_secs(10);
+
+/// The lowest feature level at which the agent opens a session. From this level on, a schedule can install the agent unasked, and
+/// the new agent must be able to end that turn, or its machine would stay drained.
+pub(super) const LOWEST_LEVEL: u32 = 9;
 
 /// Why a session ended.
 #[derive(Debug, thiserror::Error)]
@@ -30,6 +35,14 @@ pub(super) enum SessionEnd {
     Refused(Refused),
     #[error("the peer has ended the session")]
     Ended,
+    #[error("the peer belongs to no cluster yet")]
+    NoCluster,
+    #[error(
+        "the cluster is at feature level {0}, and this agent needs level {LOWEST_LEVEL}. Upgrade the peers that `rollcall \
+         cluster status` shows with a version before {PREVIOUS_RELEASE}. Services keep running, and the agent connects once \
+         the level has risen"
+    )]
+    LowLevel(u32),
     #[error("the first message was not a welcome")]
     Protocol,
     #[error(

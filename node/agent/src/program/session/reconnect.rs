@@ -141,6 +141,13 @@ impl Sessions {
                 endpoints.advance();
                 REFUSED_PAUSE
             }
+            // All peers give the same answer, so one message is enough.
+            SessionEnd::LowLevel(_) => {
+                if self.logged.insert("low level".to_owned()) {
+                    tracing::warn!("no session: {end}");
+                }
+                endpoints.advance()
+            }
             end => {
                 let pause = endpoints.advance();
                 // Warn once per peer and once per kind of refusal, then log at debug level.

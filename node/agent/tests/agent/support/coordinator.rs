@@ -1,5 +1,6 @@
 //! A scripted coordinator. It pushes orders, records and acknowledges reports, and can drive a step.
 
+mod status;
 mod tasks;
 
 use std::io::ErrorKind;
@@ -7,8 +8,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rollcall_ident::FEATURE_LEVEL;
 use rollcall_proto::v1::agent_message::Kind as FromAgent;
 use rollcall_proto::v1::agent_service_server::{AgentService, AgentServiceServer};
+use rollcall_proto::v1::cluster_service_server::ClusterServiceServer;
 use rollcall_proto::v1::peer_message::Kind as ToAgent;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::step_report::Event;
@@ -33,6 +36,8 @@ pub const GROUP: &str = "app.default";
 pub struct Said {
     pub hellos: Vec<Hello>,
     pub reports: Vec<Report>,
+    /// How often the agent has asked for the feature level.
+    pub status_count: usize,
     revision: u64,
     orders: GroupOrders,
     /// The orders beside those of the group.
@@ -189,7 +194,8 @@ impl Coordinator {
     pub async fn start() -> Self {
         let listener = TcpListener::bind(reserve_port()).await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let said = Said { orders: orders(), revision: 1, ..Said::default() };
+        let for_node = Orders { feature_level: FEATURE_LEVEL, ..Orders::default() };
+        let said = Said { orders: orders(), for_node, revision: 1, ..Said::default() };
         let coordinator = Self { said: Arc::new(watch::Sender::new(said)), address, server: Arc::default() };
         coordinator.serve(listener);
         coordinator
@@ -198,7 +204,10 @@ impl Coordinator {
     fn serve(&self, listener: TcpListener) {
         let service = AgentServiceServer::new(self.clone());
         let incoming = TcpListenerStream::new(listener);
-        let server = tonic::transport::Server::builder().add_service(service).serve_with_incoming(incoming);
+        let server = tonic::transport::Server::builder()
+            .add_service(service)
+            .add_service(ClusterServiceServer::new(self.clone()))
+            .serve_with_incoming(incoming);
         *self.server.lock().unwrap() = Some(tokio::spawn(async move { server.await.unwrap() }));
     }
 
@@ -355,6 +364,8 @@ fn orders() -> GroupOrders {
         success_threshold: 1,
         failure_threshold: 1,
         known: true,
+        prefetch_rollout_id: "r1".to_owned(),
+        progress_interval_ms: 60_000,
         ..GroupOrders::default()
     }
 }

@@ -57,7 +57,6 @@ impl From<Status> for Setback {
             // The offset is invalid if the file on this disk is longer than the archive.
             Code::DataLoss | Code::InvalidArgument => Self::Damaged(None),
             _ if status.get_details_error_info().is_some_and(|info| info.reason == "copy_missing") => Self::Missing,
-            Code::Unimplemented => Self::Failed("it is too old to store releases; name a `source`".to_owned()),
             _ => Self::Failed(status.message().to_owned()),
         }
     }

@@ -1,6 +1,5 @@
 //! The scripted coordinator's side of a task, and of reading its output. Turns and output are always those of `r7`.
 
-use rollcall_ident::Feature;
 use rollcall_proto::v1::report::Kind as Reported;
 use rollcall_proto::v1::task_report::Event;
 use rollcall_proto::v1::{
@@ -86,7 +85,6 @@ impl Coordinator {
         self.said.send_modify(|said| {
             said.for_node.tasks.retain(|other| other.rollout_id != task);
             said.for_node.tasks.push(order);
-            said.for_node.feature_level = Feature::Tasks.level();
             said.revision = fence.max(said.revision + 1);
         });
     }
@@ -194,7 +192,6 @@ impl Said {
         let service = ServiceOrder { group: GROUP.to_owned(), stage: stage.into(), ..ServiceOrder::default() };
         let sequence = Some(SequenceOrder { fence, services: vec![service], restored_at: 0 });
         self.for_node.machine = Some(MachineOrders { lock: None, sequence });
-        self.for_node.feature_level = Feature::Tasks.level();
         self.revision = fence.max(self.revision + 1);
     }
 }
