@@ -35,8 +35,6 @@ pub enum Report {
 pub struct MachineReport {
     /// The claim to a lock.
     pub claim: Option<LockClaim>,
-    /// The cluster reads the other fields, which it does from feature level 6 on.
-    pub has_sequence: bool,
     /// The fence of the orders that `services` answers.
     pub fence: Fence,
     /// The passive services, in the order in which they drain.

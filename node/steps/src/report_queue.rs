@@ -165,7 +165,6 @@ mod tests {
         let group = "app.default".parse().expect("a literal");
         Report::Machine(Box::new(MachineReport {
             claim: None,
-            has_sequence: true,
             fence: Fence(7),
             services: vec![ServiceProgress { group, stage: Stage::Drain, is_done: true, setback: None }],
             pending_reboot: Fence(0),

@@ -18,23 +18,23 @@ const STAGES: [(Stage, v1::Stage, v1::LockPhase); 5] = [
 #[must_use]
 pub fn machine_orders(wire: Option<&v1::MachineOrders>) -> MachineOrders {
     let Some(wire) = wire else { return MachineOrders::default() };
-    let services = wire.sequence.as_ref().map(|sequence| {
-        let services = sequence.services.iter().filter_map(|order| {
-            let stage = stage(order.stage()).unwrap_or(Stage::Act);
-            let converted = ServiceOrder {
-                fence: Fence(sequence.fence),
-                stage,
-                skips_hook: order.skip_hook,
-                soak_request: order.confirm,
-                drained_under: Fence(order.drained_under),
-                serves_again: order.serves_again,
-            };
-            Some((order.group.parse().ok()?, converted))
-        });
-        services.collect()
+    let sequence = wire.sequence.clone().unwrap_or_default();
+    let services = sequence.services.iter().filter_map(|order| {
+        let converted = ServiceOrder {
+            fence: Fence(sequence.fence),
+            stage: stage(order.stage()).unwrap_or(Stage::Act),
+            skips_hook: order.skip_hook,
+            soak_request: order.confirm,
+            drained_under: Fence(order.drained_under),
+            serves_again: order.serves_again,
+        };
+        Some((order.group.parse().ok()?, converted))
     });
-    let restored_at = Fence(wire.sequence.as_ref().map_or(0, |sequence| sequence.restored_at));
-    MachineOrders { has_locks: true, lock: wire.lock.as_ref().map(lock_order), services, restored_at }
+    MachineOrders {
+        lock: wire.lock.as_ref().map(lock_order),
+        services: services.collect(),
+        restored_at: Fence(sequence.restored_at),
+    }
 }
 
 pub(crate) fn stage(wire: v1::Stage) -> Option<Stage> {
@@ -51,7 +51,6 @@ fn lock_order(wire: &v1::LockOrder) -> LockOrder {
         },
         fence: Fence(wire.fence),
         waiting_on: wire.waiting_on.clone(),
-        soak_request: wire.confirm,
         is_overdue: wire.overdue,
         is_blocked: wire.blocked,
         is_uncovered: wire.uncovered,
@@ -68,7 +67,7 @@ pub(crate) fn machine_report(number: u64, report: MachineReport) -> v1::MachineR
         unrecorded_drain: report.unrecorded_drain.0,
         skip_drain: report.claim.as_ref().is_some_and(|claim| claim.call.skips_drain),
     };
-    v1::MachineReport { lock: report.claim.map(claim), sequence: report.has_sequence.then_some(sequence) }
+    v1::MachineReport { lock: report.claim.map(claim), sequence: Some(sequence) }
 }
 
 fn service_progress(progress: ServiceProgress) -> v1::ServiceProgress {
@@ -90,7 +89,6 @@ fn claim(LockClaim { call, progress }: LockClaim) -> v1::LockClaim {
         LockProgress::Requested => v1::LockProgress::Requested,
         LockProgress::Prepared => v1::LockProgress::Prepared,
         LockProgress::Drained => v1::LockProgress::Drained,
-        LockProgress::Ended => v1::LockProgress::Ended,
     };
     v1::LockClaim {
         id: call.id,

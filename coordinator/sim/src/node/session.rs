@@ -100,7 +100,7 @@ async fn session(
     let mut with_facts: Vec<_> = services.iter().filter(has_facts).collect();
     let (mut owes_support, mut feature_level) = (takes_tasks(agent), 0);
     loop {
-        if agent.sequence.borrow().machine.as_ref().is_some_and(|machine| machine.services.is_some()) {
+        if agent.sequence.borrow().machine.is_some() {
             with_facts.drain(..).for_each(|service| service.resend_status());
         }
         let sent = tokio::select! {

@@ -94,7 +94,6 @@ impl Sequence {
     }
 
     fn order_before_b(&self, member: &Member) -> Option<ServiceOrder> {
-        let order = if self.is_legacy() { self.order_of(member) } else { self.cluster_order_of(member) };
-        order.filter(|order| order.stage <= Stage::Drain)
+        self.cluster_order_of(member).filter(|order| order.stage <= Stage::Drain)
     }
 }

@@ -52,8 +52,6 @@ pub enum LockProgress {
     Prepared,
     /// Every service is drained. Asks for commit point B.
     Drained,
-    /// The command has ended.
-    Ended,
 }
 
 /// The end of a caller's wait.
@@ -93,14 +91,13 @@ impl Sequence {
     #[must_use]
     pub fn may_begin_turn(&self) -> bool {
         let is_stuck = || self.ordered(&self.members).any(|(it, _)| !it.is_healthy() || it.setback.is_some());
-        self.machine.is_some()
-            && self.held_lock().is_none_or(|lock| !self.is_legacy() && (lock.is_overdue || is_stuck()))
+        self.machine.is_some() && self.held_lock().is_none_or(|lock| lock.is_overdue || is_stuck())
     }
 
     /// The claim of the current turn. The turn is over when this is `None`.
     #[must_use]
     pub fn claim(&self) -> Option<LockClaim> {
-        let mut call = self.lock_call.clone()?;
+        let call = self.lock_call.clone()?;
         let awaited = self.ordered(&self.members).find(|(member, order)| !member.is_done(*order));
         let progress = match (call.state, self.own_lock().map(|lock| lock.phase), awaited) {
             (LockCallState::Asking, Some(LockPhase::Held(Stage::Ready)), None)
@@ -113,14 +110,8 @@ impl Sequence {
             (LockCallState::Asking, Some(LockPhase::Held(Stage::Drain | Stage::Act)), _)
             | (LockCallState::Running | LockCallState::AwaitsReboot, ..) => LockProgress::Drained,
             (LockCallState::Asking, ..) => LockProgress::Requested,
-            (LockCallState::Ended, ..) => self.legacy_keeps_claim(true).then_some(LockProgress::Ended)?,
-            (LockCallState::Withdrawn, ..) => self.legacy_keeps_claim(false).then_some(LockProgress::Requested)?,
+            (LockCallState::Ended | LockCallState::Withdrawn, ..) => return None,
         };
-        if let Some((member, setback)) =
-            awaited.and_then(|(it, _)| Some((it, it.setback.as_ref()?))).filter(|_| self.is_legacy())
-        {
-            call.detail = format!("{}: {}", member.group, setback.text);
-        }
         Some(LockClaim { call, progress })
     }
 
@@ -128,12 +119,6 @@ impl Sequence {
     #[must_use]
     pub fn answer(&self) -> Option<LockAnswer> {
         let refused = |why: &str| Some(LockAnswer::Refused(why.to_owned()));
-        if !self.machine.as_ref()?.has_locks {
-            return refused("locks need feature level 5; upgrade the peers, and see `rollcall cluster status`");
-        }
-        if self.is_legacy() && self.lock_call.as_ref()?.skips_drain {
-            return refused("--skip-drain needs feature level 6; upgrade the peers, and see `rollcall cluster status`");
-        }
         let lock = self.own_lock()?;
         if let Some((group, failure)) = self.members.iter().find_map(|it| Some((&it.group, it.failure(lock.fence)?))) {
             return refused(&format!("{group} can't be drained (--skip-drain skips its hooks): {}", failure.text));

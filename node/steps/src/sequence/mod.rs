@@ -12,9 +12,9 @@
 
 mod check;
 mod drains;
-mod legacy;
 mod lock_call;
 mod orders;
+mod reboot;
 
 pub use check::Drains;
 pub use drains::LostDrain;
@@ -217,10 +217,10 @@ impl Sequence {
         (!disturbs || !self.has_late_drain()).then_some(action)
     }
 
-    /// What the cluster must know, if it is at a level that reads it.
+    /// What the cluster must know, once its first orders have arrived.
     #[must_use]
     pub fn report(&self) -> Option<MachineReport> {
-        self.machine.as_ref().filter(|machine| machine.has_locks)?;
+        self.machine.as_ref()?;
         let ordered = || self.members.iter().filter_map(|member| Some((member, self.cluster_order_of(member)?)));
         let pending = self.members.iter().filter_map(|member| member.state.pending_reboot);
         let mut services: Vec<_> = ordered().map(|(member, order)| self.progress_of(member, order)).collect();
@@ -230,7 +230,6 @@ impl Sequence {
         }
         Some(MachineReport {
             claim: self.claim(),
-            has_sequence: !self.is_legacy(),
             fence: ordered().map(|(_, order)| order.fence).max().unwrap_or_default(),
             services,
             pending_reboot: pending
@@ -290,11 +289,11 @@ impl Sequence {
 
     /// The order that a passive service follows.
     fn order_of(&self, member: &Member) -> Option<ServiceOrder> {
-        self.legacy_order_of(member).or_else(|| self.cluster_order_of(member))
+        self.order_for_reboot(member).or_else(|| self.cluster_order_of(member))
     }
 
     fn cluster_order_of(&self, member: &Member) -> Option<ServiceOrder> {
-        let order = *self.machine.as_ref()?.services.as_ref()?.get(&member.group)?;
+        let order = *self.machine.as_ref()?.services.get(&member.group)?;
         // Until the cluster hears that the caller has left, it still orders the hooks.
         let is_unwanted = self.held_lock().is_some() && self.live_call().is_none_or(|turn| turn.skips_drain);
         let is_pending = order.stage <= Stage::Drain && !order.skips_hook && is_unwanted;

@@ -7,12 +7,10 @@ use rollcall_ident::{Fence, GroupName};
 /// The orders for the whole machine.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MachineOrders {
-    /// False below feature level 5.
-    pub has_locks: bool,
     /// The lock that the node holds or waits for.
     pub lock: Option<LockOrder>,
-    /// The orders for the passive services. `None` below feature level 6.
-    pub services: Option<BTreeMap<GroupName, ServiceOrder>>,
+    /// The orders for the passive services.
+    pub services: BTreeMap<GroupName, ServiceOrder>,
     /// The cluster was restored, and may not know the grants below this one. Otherwise zero.
     pub restored_at: Fence,
 }
@@ -68,8 +66,6 @@ pub struct LockOrder {
     pub fence: Fence,
     /// What the lock waits for.
     pub waiting_on: String,
-    /// Below feature level 6: the request for a good sample of each service, or 0.
-    pub soak_request: u64,
     /// A timeout of the policy has passed.
     pub is_overdue: bool,
     /// It waits for something other than the grant itself.

@@ -14,7 +14,6 @@ const DB: usize = 1;
 /// A node whose hooks end at once.
 struct Node {
     sequence: Sequence,
-    has_level_6: bool,
     /// The service whose `drain` fails.
     failing: Option<usize>,
     /// The checks before commit point B do not end.
@@ -22,7 +21,7 @@ struct Node {
 }
 
 impl Node {
-    fn new(has_level_6: bool) -> Self {
+    fn new() -> Self {
         let members = ["web", "db"].map(|name| {
             let current = format!("acme/{name}/1.0/20260101000000").parse().ok();
             let state = ServiceState::from_events(&[Event::Baseline(Baseline { current, ..Baseline::default() })]);
@@ -35,7 +34,6 @@ impl Node {
         });
         let mut node = Self {
             sequence: Sequence { members: members.into(), ..Sequence::new(BOOT) },
-            has_level_6,
             failing: None,
             has_slow_checks: false,
         };
@@ -61,21 +59,11 @@ impl Node {
     fn order(&mut self, stage: Stage) -> Vec<String> {
         let id = self.sequence.lock_call.as_ref().unwrap().id;
         let (fence, phase, waiting_on) = (Fence(id), LockPhase::Held(stage), String::new());
-        let lock = LockOrder {
-            id,
-            phase,
-            fence,
-            waiting_on,
-            soak_request: 0,
-            is_overdue: false,
-            is_blocked: false,
-            is_uncovered: false,
-        };
+        let lock =
+            LockOrder { id, phase, fence, waiting_on, is_overdue: false, is_blocked: false, is_uncovered: false };
         let order = ServiceOrder::new(fence, stage);
-        let services =
-            self.has_level_6.then(|| self.sequence.members.iter().map(|it| (it.group.clone(), order)).collect());
-        self.sequence.machine =
-            Some(MachineOrders { has_locks: true, lock: Some(lock), services, restored_at: Fence(0) });
+        let services = self.sequence.members.iter().map(|it| (it.group.clone(), order)).collect();
+        self.sequence.machine = Some(MachineOrders { lock: Some(lock), services, restored_at: Fence(0) });
         self.run()
     }
 
@@ -142,26 +130,24 @@ impl Node {
 }
 
 #[test]
-fn services_drain_in_order_and_undrain_in_reverse_at_levels_5_and_6() {
-    for has_level_6 in [false, true] {
-        let mut node = Node::new(has_level_6);
-        assert_eq!(node.order(Stage::Ready), ["web.main preparing", "db.main preparing"]);
-        assert_eq!(node.progress(), Some(LockProgress::Prepared));
-        assert_eq!(node.order(Stage::Drain), ["web.main draining", "db.main draining"]);
-        assert_eq!((node.progress(), node.sequence.answer()), (Some(LockProgress::Drained), None));
-        assert!(node.order(Stage::Act).is_empty());
-        assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
-        node.set_turn(LockCallState::Ended);
-        assert!(node.order(Stage::Verify).is_empty());
-        assert_eq!(node.progress().is_none(), has_level_6, "level 5 releases the lock with the claim");
-        assert_eq!(node.order(Stage::Undrain), ["db.main undrain", "web.main undrain"]);
-        assert_eq!((node.progress(), node.sequence.trouble()), (None, None));
-    }
+fn services_drain_in_order_and_undrain_in_reverse() {
+    let mut node = Node::new();
+    assert_eq!(node.order(Stage::Ready), ["web.main preparing", "db.main preparing"]);
+    assert_eq!(node.progress(), Some(LockProgress::Prepared));
+    assert_eq!(node.order(Stage::Drain), ["web.main draining", "db.main draining"]);
+    assert_eq!((node.progress(), node.sequence.answer()), (Some(LockProgress::Drained), None));
+    assert!(node.order(Stage::Act).is_empty());
+    assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
+    node.set_turn(LockCallState::Ended);
+    assert!(node.order(Stage::Verify).is_empty());
+    assert_eq!(node.progress(), None);
+    assert_eq!(node.order(Stage::Undrain), ["db.main undrain", "web.main undrain"]);
+    assert_eq!((node.progress(), node.sequence.trouble()), (None, None));
 }
 
 #[test]
 fn command_waits_for_the_drain_of_a_service_that_started_late() {
-    let mut node = Node::new(true);
+    let mut node = Node::new();
     node.sequence.members[DB].is_up = false;
     node.order(Stage::Ready);
     assert_eq!(node.order(Stage::Drain), ["web.main draining"]);
@@ -170,7 +156,7 @@ fn command_waits_for_the_drain_of_a_service_that_started_late() {
     node.sequence.members[DB].state.apply(&Event::StepOpened(opened)).unwrap();
     let machine = node.sequence.machine.as_mut().unwrap();
     machine.lock.as_mut().unwrap().phase = LockPhase::Held(Stage::Act);
-    machine.services.as_mut().unwrap().values_mut().for_each(|order| order.stage = Stage::Act);
+    machine.services.values_mut().for_each(|order| order.stage = Stage::Act);
     assert_eq!(node.sequence.answer(), None);
     node.run();
     assert_eq!(node.sequence.answer(), Some(LockAnswer::Run(Fence(7))));
@@ -178,27 +164,25 @@ fn command_waits_for_the_drain_of_a_service_that_started_late() {
 
 #[test]
 fn lock_asks_for_commit_point_b_after_a_check_of_each_service() {
-    for has_level_6 in [false, true] {
-        let mut node = Node { has_slow_checks: true, ..Node::new(has_level_6) };
-        node.order(Stage::Ready);
-        assert!(!node.check(WEB), "it has not drained");
-        node.order(Stage::Drain);
-        assert!(node.check(WEB));
-        assert_eq!(node.progress(), Some(LockProgress::Prepared));
-        let has_drained = |node: &Node| node.sequence.report().unwrap().services.iter().all(|it| it.is_done);
-        assert!(!has_level_6 || !has_drained(&node));
+    let mut node = Node { has_slow_checks: true, ..Node::new() };
+    node.order(Stage::Ready);
+    assert!(!node.check(WEB), "it has not drained");
+    node.order(Stage::Drain);
+    assert!(node.check(WEB));
+    assert_eq!(node.progress(), Some(LockProgress::Prepared));
+    let has_drained = |node: &Node| node.sequence.report().unwrap().services.iter().all(|it| it.is_done);
+    assert!(!has_drained(&node));
 
-        node.sequence.members[DB].health = Health::Critical;
-        assert!(node.check(DB));
-        assert_eq!(node.progress(), Some(LockProgress::Drained), "a failed check is no veto");
-        assert!(has_drained(&node));
-        assert!(!node.check(WEB));
-    }
+    node.sequence.members[DB].health = Health::Critical;
+    assert!(node.check(DB));
+    assert_eq!(node.progress(), Some(LockProgress::Drained), "a failed check is no veto");
+    assert!(has_drained(&node));
+    assert!(!node.check(WEB));
 }
 
 #[test]
 fn late_drain_needs_new_checks() {
-    let mut node = Node::new(true);
+    let mut node = Node::new();
     node.sequence.members[DB].is_up = false;
     node.order(Stage::Ready);
     node.order(Stage::Drain);
@@ -211,20 +195,19 @@ fn late_drain_needs_new_checks() {
 }
 
 #[test]
-fn failed_drain_refuses_the_command_and_level_5_keeps_the_claim_until_the_undrain() {
-    let mut node = Node { failing: Some(WEB), ..Node::new(false) };
+fn failed_drain_refuses_the_command_and_is_undone() {
+    let mut node = Node { failing: Some(WEB), ..Node::new() };
     node.order(Stage::Ready);
     assert_eq!(node.order(Stage::Drain), ["web.main draining"]);
     assert!(matches!(node.sequence.answer(), Some(LockAnswer::Refused(why)) if why.ends_with("no replica")));
     node.set_turn(LockCallState::Withdrawn);
-    assert_eq!(node.progress(), Some(LockProgress::Requested));
-    assert_eq!(node.run(), ["web.main undrain"]);
     assert_eq!(node.progress(), None);
+    assert_eq!(node.order(Stage::Undrain), ["web.main undrain"]);
 }
 
 #[test]
 fn service_that_is_not_running_is_neither_drained_nor_undrained() {
-    let mut node = Node::new(true);
+    let mut node = Node::new();
     node.sequence.members[WEB].is_up = false;
     node.run_command();
     assert_eq!(node.order(Stage::Undrain), ["db.main undrain"]);
@@ -232,7 +215,7 @@ fn service_that_is_not_running_is_neither_drained_nor_undrained() {
 
 #[test]
 fn repair_skips_the_hooks_of_the_broken_service_only() {
-    let mut node = Node::new(true);
+    let mut node = Node::new();
     node.run_command();
     node.order(Stage::Verify);
     assert!(!node.sequence.may_begin_turn());
@@ -245,7 +228,7 @@ fn repair_skips_the_hooks_of_the_broken_service_only() {
 
 #[test]
 fn drain_and_pending_reboot_survive_the_compaction_of_the_journal() {
-    let mut node = Node::new(true);
+    let mut node = Node::new();
     node.run_command();
     let state = &mut node.sequence.members[WEB].state;
     state.apply(&Event::RebootPending(Some((Fence(7), BOOT)))).unwrap();
@@ -257,26 +240,13 @@ fn drain_and_pending_reboot_survive_the_compaction_of_the_journal() {
 }
 
 #[test]
-fn below_level_6_a_reboot_drains_the_others_until_they_are_healthy_again() {
-    let mut node = Node::new(false);
+fn reboot_drains_the_others_although_the_cluster_has_not_ordered_it() {
+    let mut node = Node::new();
     (node.sequence.lock_call, node.sequence.machine) = (None, Some(MachineOrders::default()));
     (node.sequence.members[WEB].needs_machine, node.sequence.members[WEB].state.fence) = (true, Fence(5));
     assert_eq!(node.sequence.drained_for_reboot(), None);
     assert!(node.run().contains(&"db.main draining".to_owned()));
     assert_eq!(node.sequence.drained_for_reboot(), Some(Ok(())));
-    (node.sequence.members[WEB].needs_machine, node.sequence.members[DB].health) = (false, Health::Unknown);
-    assert!(node.run().is_empty());
-    node.sequence.members[DB].health = Health::Healthy;
+    node.sequence.members[WEB].needs_machine = false;
     assert_eq!(node.run(), ["db.main undrain"]);
-}
-
-#[test]
-fn idle_node_reports_again_when_the_level_rises() {
-    let mut sequence = Sequence {
-        machine: Some(MachineOrders { has_locks: true, ..MachineOrders::default() }),
-        ..Sequence::new(BOOT)
-    };
-    let at_level_5 = sequence.report();
-    sequence.machine.as_mut().unwrap().services = Some(Default::default());
-    assert_ne!(sequence.report(), at_level_5);
 }

@@ -191,8 +191,7 @@ impl Engine {
     /// A failure if the installation would take down a group that the cluster has not drained.
     async fn group_outside_scope(&self, effects: &PackagePlan) -> Option<Failure> {
         effects.affected_groups.first()?;
-        let machine = self.context.node.sequencer.until(|sequence| sequence.machine.clone()).await;
-        let scope = machine.services.unwrap_or_default();
+        let scope = self.context.node.sequencer.until(|sequence| sequence.machine.clone()).await.services;
         let group = effects.affected_groups.iter().find(|group| !scope.contains_key(*group))?;
         let rollout = self.step().opened.rollout;
         let detail = format!(

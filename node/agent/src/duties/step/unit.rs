@@ -156,8 +156,8 @@ impl Engine {
     /// A failure if the stop would take down another group's unit that the cluster has not counted.
     async fn dependent_outside_scope(&self, companions: &Companions) -> Option<Failure> {
         let node = &self.context.node;
-        // Below feature level 6, and without orders, there is no scope to compare with.
-        let scope = node.sequencer.until(|sequence| Some(sequence.machine.clone())).await?.services?;
+        // Without orders, there is no scope to compare with.
+        let scope = node.sequencer.until(|sequence| Some(sequence.machine.clone())).await?.services;
         let mut running = companions.running().filter_map(|unit| Some((unit, node.group_of(unit)?)));
         let (unit, group) = running.find(|(_, group)| !scope.contains_key(group))?;
         let rollout = self.step().opened.rollout;
