@@ -38,7 +38,7 @@ where
     }
     if has_grown {
         // Without the record, only the present lists count.
-        // FORMAT: each key is a package, so version 0.4 would not read a checksum.
+        // FORMAT: each key is a package, so the file has no checksum.
         let _ = store_text(&file, &serde_json::to_string_pretty(&known).expect("its keys are text"));
     }
     Ok(known)

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::error::{Error, Result};
 
-/// FORMAT: a JSON object has the hash of its other members under this key. Version 0.4 writes none, and ignores it.
+/// FORMAT: a JSON object has the hash of its other members under this key. A record of version 0.4 has none.
 const CHECKSUM_KEY: &str = "blake3 checksum";
 
 /// CRASH: the file has its old or its new content.

@@ -6,7 +6,7 @@ use rollcall_ident::GroupName;
 
 use super::{TaskId, Tasks};
 
-/// Each kill, by its try and its group. They are stored beside the journal, which version 0.4 must still read.
+/// Each kill, by its try and its group. They are stored beside the journal.
 pub type TaskKills = BTreeSet<(TaskId, GroupName)>;
 
 impl Tasks {

@@ -104,14 +104,11 @@ pub fn run(data_dir: &Path, args: &LockArgs, secrets: Vec<(OsString, OsString)>)
             Ok(agent) => agent,
             Err(error) => {
                 let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
-                let advice = if is_denied { "use sudo" } else { "start it, or restart it if it is an older version" };
+                let advice = if is_denied { "use sudo" } else { "start it" };
                 say(&format!("can't reach the agent of {}: {error}; {advice}", data_dir.display()));
                 return Ok(EXIT_NO_AGENT.into());
             }
         };
-        if (args.skip_drain || args.fail_unhealthy) && !agent.is_recent {
-            bail!("the running agent is too old for --skip-drain and --fail-unhealthy; restart it");
-        }
         let limit = args.timeout.map(|limit| Duration::from_millis(limit.0));
         let Some((file, fence)) = agent.acquire(&request, limit).await? else {
             say(&format!("timed out waiting for {}; the command has not run", agent.waiting_on));

@@ -33,15 +33,12 @@ pub(super) struct Agent<'a> {
     lines: Lines<BufReader<UnixStream>>,
     pub waiting_on: String,
     is_printed: bool,
-    /// The agent is newer than version 0.2.
-    pub is_recent: bool,
 }
 
 impl<'a> Agent<'a> {
     pub async fn connect(folder: &'a LockFolder) -> io::Result<Self> {
         let lines = BufReader::new(folder.connect(Socket::Turns).await?).lines();
-        let is_recent = folder.connect(Socket::Verification).await.is_ok();
-        Ok(Self { folder, lines, waiting_on: String::new(), is_printed: true, is_recent })
+        Ok(Self { folder, lines, waiting_on: String::new(), is_printed: true })
     }
 
     /// Waits for the turn, also across restarts of the agent. Returns the locked command file and the fence, or `None`
@@ -108,11 +105,9 @@ impl<'a> Agent<'a> {
         }
     }
 
-    /// Tells the agent which processes keep the turn. Version 0.2 would take that for the end of the connection.
+    /// Tells the agent which processes keep the turn.
     pub fn name_processes(&mut self, names: &str) {
-        if self.is_recent {
-            self.send(&names);
-        }
+        self.send(&names);
     }
 
     /// Sends without waiting. The next read notices a closed connection.

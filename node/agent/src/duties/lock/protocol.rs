@@ -12,7 +12,6 @@ pub(super) const MAX_PURPOSE_CHARS: usize = 200;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Request {
     pub purpose: String,
-    #[serde(default)]
     pub skips_drain: bool,
 }
 
@@ -28,7 +27,7 @@ pub(super) enum Notice {
     Blocked,
     /// No group's budget covers the node.
     Uncovered,
-    /// The turn has come, and the services drain. Version 0.2 never sends this.
+    /// The turn has come, and the services drain.
     Granted,
     /// The services are not verified. [`Notice::Dismissed`] follows with the details.
     Unhealthy,

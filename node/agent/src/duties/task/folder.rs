@@ -34,7 +34,7 @@ impl TaskFolder {
         Self(tasks_folder(layout.root()))
     }
 
-    /// Version 0.4 does not look into that of the commands without a turn.
+    /// The commands without a turn have a folder of their own.
     pub(super) fn of_lane(layout: &Layout, lane: TaskLane) -> Self {
         match lane {
             TaskLane::InTurn => Self::of(layout),

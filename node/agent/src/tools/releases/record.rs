@@ -1,6 +1,6 @@
 //! The digests that the agent records at the top of each stored release.
 //!
-//! Agents of version 0.2 write and read only [`DIGEST_FILE`]. Each other file holds its digest and then that of
+//! A release that version 0.2 has stored has only [`DIGEST_FILE`]. Each other file holds its digest and then that of
 //! [`DIGEST_FILE`], so a file of the same name that came with an archive does not count.
 
 use std::fs::{self, Metadata};

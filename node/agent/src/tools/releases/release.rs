@@ -88,7 +88,7 @@ impl Release {
         !packages.is_empty() && !reboots && !self.ident.is_placeholder() && self.hook(Hook::SwitchOver).is_some()
     }
 
-    /// Whether its unit has nothing to save when it stops. A file says so, because older agents refuse a new key in the manifest.
+    /// Whether its unit has nothing to save when it stops. A file in the release says so.
     #[must_use]
     pub fn is_kill_harmless(&self) -> bool {
         self.path.join("rollcall-harmless-kill").is_file()
