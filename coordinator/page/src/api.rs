@@ -76,8 +76,6 @@ pub enum ProblemKind {
     Unavailable,
     /// The peer belongs to no cluster.
     NoCluster,
-    /// The peer has no `ViewService`. The text is the HTML of its own status page.
-    OlderPeer,
     /// The subject does not exist.
     NotFound,
     /// A filter or a field is invalid.

@@ -16,7 +16,7 @@ use rollcall_proto::v1;
 use tokio::time::{sleep, timeout};
 
 use crate::route::Route;
-use crate::{ProblemKind, Site, views};
+use crate::{Site, views};
 
 /// A peer sends a view at least every two seconds. After this silence, another peer is tried.
 const SILENCE: Duration = Duration::from_millis(3_500);
@@ -24,8 +24,6 @@ const SILENCE: Duration = Duration::from_millis(3_500);
 /// The pause before the next peer is tried: after a broken stream, and after a peer that can't help.
 const PAUSE_AFTER_LOSS: Duration = Duration::from_millis(100);
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(1);
-
-pub const PEER_TOO_OLD: &str = "the peer is too old for this page";
 
 /// Runs until the browser closes the connection.
 pub fn events(site: Site, route: Route, request: v1::ViewRequest) -> Response {
@@ -35,13 +33,8 @@ pub fn events(site: Site, route: Route, request: v1::ViewRequest) -> Response {
         loop {
             let mut pause = PAUSE_AFTER_FAILURE;
             match site.api.watch(request.clone()).await {
-                Err(problem) if problem.kind == ProblemKind::OlderPeer => yield event("lost", PEER_TOO_OLD),
                 Err(problem) => yield event("lost", &problem.text),
                 Ok(mut stream) => while let Ok(Ok(Some(view))) = timeout(SILENCE, stream.message()).await {
-                    if !route.is_answered_by(&view) {
-                        yield event("lost", PEER_TOO_OLD);
-                        break;
-                    }
                     // A peer without a leader may know less than the one before it.
                     if view.current || view.revision >= revision {
                         revision = view.revision;

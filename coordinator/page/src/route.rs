@@ -117,11 +117,6 @@ impl Route {
         Ok(v1::UpdatesRequest { nodes: words(&self.node), labels, query, counts_only })
     }
 
-    /// A peer that does not know a query answers with the overview.
-    pub fn is_answered_by(&self, view: &v1::View) -> bool {
-        self.view == ViewName::Overview || !matches!(view.content, Some(v1::view::Content::Overview(_)))
-    }
-
     pub fn query(&self) -> Result<Query, Problem> {
         let Self { id, group, name, node, rollout, by, standing, condition, kind, .. } = self.clone();
         let from = number("from", &self.from)?;
@@ -156,14 +151,6 @@ pub fn number<T: std::str::FromStr + Default>(field: &str, text: &str) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn overview_of_an_older_peer_is_no_answer_for_a_schedule() {
-        let view =
-            v1::View { content: Some(v1::view::Content::Overview(v1::Overview::default())), ..Default::default() };
-        assert!(Route::default().is_answered_by(&view));
-        assert!(!Route::of_schedule("nightly").is_answered_by(&view));
-    }
 
     #[test]
     fn any_filter_survives_its_url() {

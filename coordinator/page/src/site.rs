@@ -26,9 +26,6 @@ pub const SECURITY_HEADERS: [(&str, &str); 5] = [
     ("cross-origin-resource-policy", "same-origin"),
 ];
 
-/// For the status page of a peer of version 0.2, which has its style inline and no script.
-const OLDER_POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
-
 /// Each asset's path, type and content.
 const ASSETS: [(&str, &str, &str); 4] = [
     ("page.css", "text/css; charset=utf-8", STYLE),
@@ -114,9 +111,6 @@ impl Site {
     /// `outcome` is that of an action that has just failed.
     async fn show(&self, route: &Route, outcome: Option<&str>) -> Response {
         match async { self.api.get(self.request(route)?).await }.await {
-            Ok(view) if !route.is_answered_by(&view) => {
-                failed(route, &Problem::new(ProblemKind::Unavailable, live::PEER_TOO_OLD), outcome)
-            }
             Ok(view) => Html(views::document(route, &view, self.has_actions(), outcome)).into_response(),
             Err(problem) => failed(route, &problem, outcome),
         }
@@ -177,9 +171,6 @@ impl Site {
 
 fn failed(route: &Route, problem: &Problem, outcome: Option<&str>) -> Response {
     let status = match problem.kind {
-        ProblemKind::OlderPeer => {
-            return ([(header::CONTENT_SECURITY_POLICY, OLDER_POLICY)], Html(problem.text.clone())).into_response();
-        }
         ProblemKind::NoCluster => StatusCode::OK,
         ProblemKind::NotFound => StatusCode::NOT_FOUND,
         ProblemKind::Invalid => StatusCode::BAD_REQUEST,

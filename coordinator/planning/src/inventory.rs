@@ -80,12 +80,10 @@ impl Inspected {
     /// Its answer to `discover`, or why it gave none.
     pub fn sightings(&self) -> Result<Vec<Sighting>, String> {
         self.obstacle_to_assignment().map_or(Ok(()), Err)?;
-        let discovery = self.inventory.discovery.clone().ok_or("its agent or its peer is older than 0.5")?;
+        let discovery = self.inventory.discovery.clone().ok_or("its answer lacks the services")?;
         let sighting = |found: v1::DiscoveredService| Sighting {
             node: self.name.clone(),
-            is_from_older_release: !discovery.has_links,
-            // An older agent does not say.
-            is_only_listed: found.only_listed || rollcall_ident::is_only_listed(&found.unit),
+            is_only_listed: found.only_listed,
             is_left_to_pacemaker: found.left_to_pacemaker,
             is_enabled: found.enabled,
             unit: found.unit,
@@ -112,11 +110,7 @@ fn installed(package: v1::InstalledPackage) -> Installed {
         version: package.version,
         offered: package.offered,
         available: package.available,
-        manager: match package.manager.as_str() {
-            "apt" => Some(Manager::Apt),
-            "dnf" => Some(Manager::Dnf),
-            _ => None,
-        },
+        manager: if package.manager == "dnf" { Manager::Dnf } else { Manager::Apt },
         epochs: package.epochs.into_iter().collect(),
         source_problem: unless_empty(package.source_problem),
         phased: unless_empty(package.phased),
@@ -130,7 +124,6 @@ fn unless_empty(text: String) -> Option<String> {
 
 /// A version of the package that these nodes have, with its manager and any epoch that they know.
 pub fn package_version(packages: &[&v1::InstalledPackage], version: &str) -> Option<v1::PackageVersion> {
-    // Agents before 0.4 name no manager.
     let manager = packages.iter().map(|package| &package.manager).max()?.clone();
     let lists_it = |package: &&&v1::InstalledPackage| {
         let mut listed = package.offered.iter().chain(&package.available).chain([&package.version]);

@@ -1,6 +1,6 @@
 //! Collects the facts of an upgrade or a patch, has `rollcall-upgrades` decide, and puts the plan into the API's messages.
 //!
-//! A peer hosts this code behind `UpgradeService`. The CLI hosts it for older peers, and for upgrades that need an upload.
+//! A peer hosts this code behind `UpgradeService`. The CLI hosts it for upgrades that need an upload.
 //! Each implements [`Cluster`].
 //!
 //! # Deliberately absent

@@ -7,7 +7,7 @@ use crate::Manager;
 /// One machine's packages and units.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Inventory {
-    /// The distribution, its release and the architecture. Empty if the agent can't install a manifest's packages.
+    /// The distribution, its release and the architecture.
     pub platform: String,
     /// The installed packages that were asked for, in the order of the question.
     pub packages: Vec<Installed>,
@@ -36,8 +36,8 @@ pub struct Installed {
     pub offered: Vec<String>,
     /// The other versions that the repositories have.
     pub available: Vec<String>,
-    /// `None` if the agent is too old to say.
-    pub manager: Option<Manager>,
+    /// Its package manager.
+    pub manager: Manager,
     /// With dnf: the epoch of each version, unless it is 0.
     pub epochs: BTreeMap<String, u32>,
     /// Why one of its sources could not be read, so that `offered` may lack a version.
@@ -101,8 +101,8 @@ impl Installed {
     #[must_use]
     pub fn with_epoch(&self, version: &str) -> String {
         match self.manager {
-            Some(Manager::Dnf) => format!("{}:{version}", self.epochs.get(version).unwrap_or(&0)),
-            Some(Manager::Apt) | None => version.to_owned(),
+            Manager::Dnf => format!("{}:{version}", self.epochs.get(version).unwrap_or(&0)),
+            Manager::Apt => version.to_owned(),
         }
     }
 }

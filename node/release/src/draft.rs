@@ -13,7 +13,7 @@ use crate::manifest_text::ManifestText;
 use crate::pack::pack;
 use crate::unpack::contents_of_folder;
 use crate::{
-    ArchiveFormat, Entry, EntryKind, FileError, Found, MANIFEST, Manifest, Problem, UnpackError, format_size, inspect,
+    ArchiveFormat, Entry, FileError, Found, MANIFEST, Manifest, Problem, UnpackError, format_size, inspect,
     run_program, walk,
 };
 
@@ -25,7 +25,6 @@ pub struct Draft {
     has_run_hook: bool,
     has_setup_hook: bool,
     run_problem: Option<String>,
-    has_private_files: bool,
     likely_secrets: Vec<PathBuf>,
     form: Form,
     /// The state of the files before they were checked.
@@ -130,7 +129,6 @@ impl Draft {
             has_setup_hook,
             // Such a hook may build or download the program.
             run_problem: run_program::problem_in(folder).filter(|_| !has_setup_hook),
-            has_private_files: entries.iter().any(|it| matches!(it.kind, EntryKind::File { is_private: true, .. })),
             contents: digest_of_contents(folder, &entries, &manifest.without_timestamp())?,
             manifest,
             has_run_hook: folder.join("hooks/run").is_file(),
@@ -174,12 +172,6 @@ impl Draft {
     #[must_use]
     pub fn run_problem(&self) -> Option<&str> {
         self.run_problem.as_deref()
-    }
-
-    /// Whether other users can't read some of its files.
-    #[must_use]
-    pub fn has_private_files(&self) -> bool {
-        self.has_private_files
     }
 
     /// The entries that often hold secrets and rarely belong in a release, such as `.git` and `.env`.

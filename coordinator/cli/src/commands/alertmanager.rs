@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args, Subcommand};
-use rollcall_ident::{Feature, Millis};
+use rollcall_ident::Millis;
 use rollcall_proto::v1;
 
 use crate::commands::notify::settings::{read, read_if_named};
@@ -12,7 +12,6 @@ use crate::input::args::{ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::{alerts, read_options};
-use crate::remote::peers::fetch_status;
 
 /// The `alertmanager` subcommands.
 #[derive(Debug, Subcommand)]
@@ -113,15 +112,13 @@ pub struct SetArgs {
 
 /// Runs a subcommand.
 pub async fn run(command: AlertmanagerCommand, app: &App) -> Outcome {
-    check_peers_know_options(&command, app).await?;
-    let outcome = match command {
+    match command {
         AlertmanagerCommand::Connect(args) => connect(args, app).await,
         AlertmanagerCommand::Test => test(app).await,
         AlertmanagerCommand::Set(args) => set(args, app).await,
         AlertmanagerCommand::Status { read } => status(&read, app).await,
         AlertmanagerCommand::Disconnect { write } => disconnect(write, app).await,
-    };
-    outcome.map_err(|failure| failure.or_too_old_for("`alertmanager`"))
+    }
 }
 
 async fn connect(args: ConnectArgs, app: &App) -> Outcome {
@@ -139,18 +136,6 @@ async fn connect(args: ConnectArgs, app: &App) -> Outcome {
     let revision = call.await?.revision;
     let line = format!("Alertmanager connected at revision {revision}; `rollcall alertmanager test` tries it");
     app.output.show_change(&Changed { revision }, &line).map(|()| Exit::Done)
-}
-
-/// An older peer would drop the field of such an option, and write the rest.
-async fn check_peers_know_options(command: &AlertmanagerCommand, app: &App) -> Result<(), Failure> {
-    let option = match command {
-        AlertmanagerCommand::Connect(args) if !args.header_file.is_empty() => "--header-file",
-        AlertmanagerCommand::Connect(args) if args.client_cert_file.is_some() => "--client-cert-file",
-        AlertmanagerCommand::Set(args) if args.heartbeat.is_some() => "--heartbeat",
-        _ => return Ok(()),
-    };
-    let level = fetch_status(&ReadArgs::default(), app).await?.feature_level;
-    if Feature::AlertSources.is_in(level) { Ok(()) } else { Err(Failure::peer_too_old(option)) }
 }
 
 impl ConnectArgs {

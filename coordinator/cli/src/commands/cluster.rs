@@ -180,13 +180,6 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
     if view.item.condition == "serving" && view.item.security_mode.as_ref().is_some_and(|mode| mode != "open") {
         let warn = |failure: &Failure| app.output.note(&format!("can't list the callers without a key: {failure}"));
         view.item.security = authority::fetch_status(read, app).await.inspect_err(warn).ok();
-        // Peers before 0.6 name their addresses only in this answer.
-        let addresses: Vec<_> = view.item.peers.iter().map(|peer| peer.address.clone()).collect();
-        if let Some(context) = app.client.context()
-            && let Err(error) = context.folder.save_endpoints(&addresses)
-        {
-            tracing::debug!(%error, "can't store the peers' addresses");
-        }
     }
     app.output.show(&view)?;
     Ok(match view.item.condition.as_str() {
@@ -218,7 +211,7 @@ async fn status(read: &ReadArgs, app: &App) -> Outcome {
 async fn set(name: Option<String>, page_url: Option<String>, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::SetProfileRequest { name, page_url, options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| clusters(channel).set_profile(request).await);
-    let revision = call.await.map_err(|failure| failure.or_too_old_for("`cluster set`"))?.revision;
+    let revision = call.await?.revision;
     app.output.show_change(&Changed { revision }, &format!("cluster changed at revision {revision}"))?;
     Ok(Exit::Done)
 }

@@ -111,7 +111,7 @@ async fn free_suspects(patch: RolloutId, packages: Vec<String>, write: WriteArgs
     let freed = if packages.is_empty() { "the versions".to_owned() } else { packages.join(", ") };
     let request = v1::FreeSuspectsRequest { rollout_id: patch.to_string(), packages, options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| channels(channel).free_suspects(request).await);
-    let revision = call.await.map_err(|failure| failure.or_too_old_for("suspect versions"))?.revision;
+    let revision = call.await?.revision;
     app.output.show_change(
         &Changed { revision },
         &format!("{freed} of {patch} may be installed again at revision {revision}"),

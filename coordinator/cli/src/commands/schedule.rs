@@ -127,7 +127,7 @@ pub async fn run(command: ScheduleCommand, app: &App) -> Outcome {
         ScheduleCommand::Start(args) => start(&args, app).await,
         ScheduleCommand::Remove(args) => remove(&args, app).await,
     };
-    done.map(|()| Exit::Done).map_err(|failure| failure.or_too_old_for("`rollcall schedule`"))
+    done.map(|()| Exit::Done)
 }
 
 async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
@@ -138,7 +138,6 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     if args.overdue_after.0.0 == 0 {
         return Err(Failure::Usage("--overdue-after 0s: expected a duration above zero, like 14d".to_owned()));
     }
-    args.rules.expect_support(app).await?;
     let (nodes, labels) = args.machines.selector.to_wire();
     let mut patch = args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app);
     patch.rules.get_or_insert_default().accept = args.accept.iter().map(ToString::to_string).collect();
@@ -168,16 +167,6 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     });
     let preview = preview.await?;
     let mut view = SchedulePreviewView::from(preview);
-    // An older peer would set the schedule without the ping.
-    if !request.ping_url.is_empty() && !view.schedule.has_ping {
-        return Err(Failure::peer_too_old("--ping-url-file"));
-    }
-    if !args.accept.is_empty() && view.schedule.accept.is_empty() {
-        return Err(Failure::peer_too_old("--accept"));
-    }
-    if args.on_failure == OnFailure::Rollback && view.schedule.on_failure != "rollback" {
-        return Err(Failure::peer_too_old("--on-failure rollback"));
-    }
     args.consent.show(&view.to_table(app.output.page()), app)?;
     if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {
         return app.output.show_change(&view, "this was a dry run; nothing was changed");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use clap::Args;
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 use rollcall_proto::v1::view_request::Query;
@@ -66,14 +66,9 @@ async fn fetch(query: v1::OverviewQuery, app: &App) -> Result<v1::View, Failure>
     app.client.call(request_for(query), async |channel, request| views(channel).get(request).await).await
 }
 
-/// The ids of the first few active tasks. A peer without views has no tasks either.
+/// The ids of the first few active tasks.
 pub async fn active_task_ids(app: &App) -> Result<Vec<String>, Failure> {
-    let tasks = match fetch(v1::OverviewQuery::default(), app).await.map(|view| view.content) {
-        Ok(Some(Content::Overview(overview))) => overview.tasks,
-        Ok(_) => return Err(Failure::incomplete_answer("the overview")),
-        Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => Vec::new(),
-        Err(failure) => return Err(failure),
-    };
+    let tasks = take_overview(&mut fetch(v1::OverviewQuery::default(), app).await?)?.tasks;
     let active = tasks.into_iter().filter_map(|task| task.rollout).filter(|task| task.ended_at.is_none());
     Ok(active.map(|task| task.rollout_id).collect())
 }
@@ -113,19 +108,10 @@ async fn complete(mut view: v1::View, query: &v1::OverviewQuery, app: &App) -> R
     Ok(At { revision: view.revision, item: StatusView::of(view, overview) })
 }
 
-/// An older peer sends no concerns, which must not read as "no concerns".
 fn take_overview(view: &mut v1::View) -> Result<v1::Overview, Failure> {
     let Some(Content::Overview(overview)) = view.content.take() else {
         return Err(Failure::incomplete_answer("the overview"));
     };
-    let answering = overview.peers.iter().find(|peer| peer.peer_id == view.answering_peer_id);
-    if let Some(old) = answering.filter(|peer| (1..Feature::Concerns.level()).contains(&peer.feature_level)) {
-        return Err(Failure::Refused {
-            reason: Failure::UNIMPLEMENTED.to_owned(),
-            message: format!("peer {} runs version {}, and `status` needs 0.4", old.peer_id, old.version),
-            hint: Some("upgrade the peers; until then, use `rollcall doctor` and `rollcall rollout status`".to_owned()),
-        });
-    }
     Ok(overview)
 }
 

@@ -12,7 +12,7 @@ pub async fn naming_halted<Answer>(
     change: impl Future<Output = Result<Answer, Failure>>,
     app: &App,
 ) -> Result<Answer, Failure> {
-    // A peer before 0.6 has no schedules, and the change must not depend on this read.
+    // The change must not depend on this read.
     let before = fetch_all(app).await.unwrap_or_default();
     let answer = change.await?;
     let working: Vec<&str> =

@@ -95,9 +95,6 @@ impl From<Refusal> for Failure {
 }
 
 impl Failure {
-    /// The refusal reason of a peer that is too old for a request.
-    pub const UNIMPLEMENTED: &str = "unimplemented";
-
     /// The process's exit code.
     pub fn code(&self) -> u8 {
         match self {
@@ -135,20 +132,6 @@ impl Failure {
         Self::Failed(format!("{:#}", error.into()))
     }
 
-    /// The peer does not know something that a later version has added.
-    pub fn peer_too_old(what: &str) -> Self {
-        Self::Refused {
-            reason: Self::UNIMPLEMENTED.to_owned(),
-            message: format!("this peer is too old for {what}; nothing was changed"),
-            hint: Some("upgrade all peers; `rollcall cluster status` shows their versions".to_owned()),
-        }
-    }
-
-    /// Explains the refusal of a peer that lacks the method. Keeps any other failure.
-    pub fn or_too_old_for(self, what: &str) -> Self {
-        if self.is_refusal(Self::UNIMPLEMENTED) { Self::peer_too_old(what) } else { self }
-    }
-
     /// A response lacks a required field.
     pub fn incomplete_answer(what: &str) -> Self {
         Self::Failed(format!(
@@ -162,8 +145,7 @@ impl fmt::Display for Failure {
         match self {
             Self::Refused { reason, message, hint } => {
                 match reason.as_str() {
-                    // Version 0.2.0 also begins the message with this reason.
-                    "refused" => write!(f, "refused: {}", message.trim_start_matches("refused: "))?,
+                    "refused" => write!(f, "refused: {message}")?,
                     _ => write!(f, "refused: {reason}: {}", message.trim_start_matches("already so: "))?,
                 }
                 hint.as_ref().map_or(Ok(()), |hint| write!(f, "\n  {hint}"))

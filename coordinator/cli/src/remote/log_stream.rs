@@ -38,8 +38,7 @@ pub async fn open(
     app: &App,
 ) -> Result<Streaming<v1::ReadLogsResponse>, Failure> {
     let request = v1::ReadLogsRequest { selection: Some(selection), node: node.to_owned(), local_only: false };
-    let opened = app.client.call(request, async |channel, request| logs(channel).read(request).await).await;
-    opened.map_err(|failure| failure.or_too_old_for("`rollcall logs`"))
+    app.client.call(request, async |channel, request| logs(channel).read(request).await).await
 }
 
 /// Reads one node's logs to their end.

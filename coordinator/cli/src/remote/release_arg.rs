@@ -45,22 +45,9 @@ impl ReleaseArg {
             Self::Full(ident) => return Ok(ident.to_string()),
             Self::Short(short) => short,
         };
-        let listing = match releases::fetch(group, &ReadArgs::default(), app).await {
-            Err(failure) if failure.is_refusal("unimplemented") => {
-                return Err(Failure::Usage(format!(
-                    "this peer is too old to look up {short:?}: write origin/name/version/release"
-                )));
-            }
-            listing => listing?,
-        };
-        // No group may use a stored release yet. Older peers store none.
-        let stored = match group {
-            None => list_stored(app, None).await.or_else(|failure| match failure {
-                Failure::Refused { .. } => Ok(Vec::new()),
-                failure => Err(failure),
-            })?,
-            Some(_) => Vec::new(),
-        };
+        let listing = releases::fetch(group, &ReadArgs::default(), app).await?;
+        // No group may use a stored release yet.
+        let stored = if group.is_none() { list_stored(app, None).await? } else { Vec::new() };
         let listed = listing.items.iter().map(|release| release.ident.as_str());
         choose(short, listed.chain(stored.iter().map(|release| release.ident.as_str())), app)
     }

@@ -2,10 +2,8 @@
 
 use insta::assert_snapshot;
 use rollcall_proto::v1::{
-    Node, Out, Phase, PlanRolloutResponse, PlannedRound, PlannedStep, PreviewGroupResponse, Redundancy, SetList,
-    TakeNodeOutResponse,
+    Node, Out, Phase, PlanRolloutResponse, PlannedRound, PlannedStep, Redundancy, SetList, TakeNodeOutResponse,
 };
-use tonic::Status;
 
 use crate::fake::Fake;
 use crate::{code, rollcall, run, samples, stderr, stdout};
@@ -36,11 +34,9 @@ fn node_out_says_what_remains() {
     let waived = [("group", "", 3, 2, 0), ("set", "a", 2, 1, 0), ("set", "b", 4, 2, 3), ("peers", "", 3, 2, 2)];
     let mut discounted = taken_out(false, &[("group", "", 9, 8, 5)]);
     discounted.node.as_mut().unwrap().services[0].discounted = true;
-    let answers = [
-        TakeNodeOutResponse { more_sets: 7, ..taken_out(false, &limited) },
-        TakeNodeOutResponse { disruption_open: true, ..taken_out(true, &waived) },
-        discounted,
-    ];
+    let mut disrupted = taken_out(true, &waived);
+    disrupted.node.as_mut().unwrap().disruption_open = true;
+    let answers = [TakeNodeOutResponse { more_sets: 7, ..taken_out(false, &limited) }, disrupted, discounted];
     let texts = answers.map(|answer| {
         fake.script().taken_out = answer;
         narrow(&fake, "node out redis-3 --until 7d --reason disk")
@@ -49,45 +45,6 @@ fn node_out_says_what_remains() {
 
     run(&fake.endpoint(), "node out redis-3 --until 2096-12-01T01:00:00Z --waive-majority");
     assert_eq!(fake.script().asked[3..], ["out redis-3 None false", "out redis-3 Some(4005162000) true"]);
-}
-
-#[test]
-fn older_peer_is_named_as_the_cause() {
-    let fake = Fake::start();
-    for command in ["node out", "node in"] {
-        fake.script().refusals = [Status::unimplemented("")].into();
-        let output = run(&fake.endpoint(), &format!("{command} redis-3"));
-        assert_eq!(code(&output), 1);
-        assert!(stderr(&output).contains(&format!("too old for `{command}`")), "{}", stderr(&output));
-    }
-}
-
-#[test]
-fn keys_that_an_older_peer_would_drop_are_refused_before_any_write() {
-    let fake = Fake::start();
-    let apply = |policy: &str| {
-        let file = format!("[group]\nname = 'redis.default'\n[policy]\nmax_unavailable = 10\n{policy}\n");
-        let arguments = ["--endpoints", &fake.endpoint(), "group", "apply", "-f", "-"];
-        rollcall().args(arguments).write_stdin(file).output().unwrap()
-    };
-    // Version 0.1 has no preview, and that of version 0.2 lacks the keys.
-    for preview in [None, Some(PreviewGroupResponse { group: Some(samples::group()), ..Default::default() })] {
-        fake.script().preview = preview;
-        for line in
-            ["max_unavailable_per_set = 1", "set_label = 'a'", "failure_domain = 'a'", "batch_per_domain = true"]
-        {
-            let (output, key) = (apply(line), line.split(' ').next().unwrap());
-            assert_eq!(code(&output), 1);
-            assert!(
-                stderr(&output).contains(&format!("too old for {key}; nothing was changed")),
-                "{}",
-                stderr(&output)
-            );
-        }
-    }
-    assert_eq!(fake.script().writes, []);
-    let defaults = "max_unavailable_per_set = 'none'\nset_label = ''\nfailure_domain = ''\nbatch_per_domain = false";
-    assert_eq!(code(&apply(defaults)), 0);
 }
 
 /// A plan with waves of these sizes. Each third of the members is in one zone.

@@ -1,5 +1,6 @@
 //! A fake cluster that answers from [`samples`](crate::samples), fails on demand and records requests.
 
+mod access;
 mod assignments;
 mod nodes;
 mod rollouts;
@@ -13,6 +14,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use rollcall_proto::v1::access_service_server::AccessServiceServer;
 use rollcall_proto::v1::assignment_service_server::AssignmentServiceServer;
 use rollcall_proto::v1::channel_service_server::{ChannelService, ChannelServiceServer};
 use rollcall_proto::v1::cluster_service_server::{ClusterService, ClusterServiceServer};
@@ -112,6 +114,7 @@ impl Fake {
         let address = listener.local_addr().unwrap();
         let service = Service(Arc::clone(&script));
         let server = Server::builder()
+            .add_service(AccessServiceServer::new(service.clone()))
             .add_service(GroupServiceServer::new(service.clone()))
             .add_service(AssignmentServiceServer::new(service.clone()))
             .add_service(RolloutServiceServer::new(service.clone()))
@@ -183,7 +186,6 @@ impl GroupService for Service {
         )
     }
 
-    // The next two answer like a peer of version 0.1, unless the script has a preview.
     async fn replace(&self, _: Request<ApplyGroupRequest>) -> Result<Response<ApplyGroupResponse>, Status> {
         Err(Status::unimplemented(""))
     }
@@ -413,7 +415,7 @@ impl ClusterService for Service {
     }
 
     async fn set_profile(&self, _: Request<SetProfileRequest>) -> Result<Response<SetProfileResponse>, Status> {
-        Err(Status::unimplemented("as in version 0.3"))
+        Err(Status::unimplemented(""))
     }
 
     async fn add_peer(&self, request: Request<AddPeerRequest>) -> Result<Response<AddPeerResponse>, Status> {

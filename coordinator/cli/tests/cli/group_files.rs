@@ -36,15 +36,3 @@ fn a_wrong_file_names_line_and_key_and_sends_nothing() {
     );
     assert!(fake.script().specs.is_empty());
 }
-
-#[test]
-fn new_options_write_nothing_on_an_older_peer() {
-    let fake = Fake::start();
-    for line in ["group apply -f - --dry-run", "group apply -f - --replace", "rollout start redis.default --to 7.2.1"] {
-        let mut command = rollcall();
-        command.args(["--endpoints", &fake.endpoint()]).args(line.split(' '));
-        let output = command.write_stdin("[group]\nname = \"redis.default\"\n").output().unwrap();
-        assert!(code(&output) != 0 && stderr(&output).contains(" old"), "{line}: {}", stderr(&output));
-    }
-    assert_eq!(fake.script().writes, []);
-}

@@ -1,11 +1,8 @@
 //! The commands that users of kubectl, systemctl, Nomad and Docker would try first.
 
-use rollcall_proto::v1::{Rollout, RolloutStatus};
-
 use self::Expected::{Hints, NoHint, Runs};
-use crate::fake::{Fake, dead_endpoint};
-use crate::samples::{rolling_back_rollout, rollout, succeeded_rollout};
-use crate::{code, rollcall, run, stderr, stdout};
+use crate::fake::dead_endpoint;
+use crate::{code, rollcall, run, stderr};
 
 enum Expected {
     /// It is a command, and calls the cluster.
@@ -126,28 +123,5 @@ fn every_verb_at_the_top_level_names_its_command() {
     for (family, verb) in verbs.into_iter().filter(|(_, verb)| !names.iter().any(|name| name == verb)) {
         let error = stderr(&rollcall().arg(verb).output().unwrap());
         assert!(hints_in(&error).contains(&format!("{family} {verb}")), "{family} {verb}: {error}");
-    }
-}
-
-#[test]
-fn rollback_aborts_an_update_or_undoes_it_but_never_goes_back_twice() {
-    let of_kind = |kind: &str, rollout| Rollout { kind: kind.to_owned(), ..rollout };
-    let rolled_back = Rollout { status: RolloutStatus::RolledBack.into(), ..rolling_back_rollout() };
-    for (line, latest, sent) in [
-        ("rollback redis", rollout(), "abort r1000"),
-        ("rollback redis", succeeded_rollout(), "undo redis.default "),
-        ("rollback redis", of_kind("catch_up", rollout()), "undo redis.default "),
-        ("rollback redis --to-revision 7", rolled_back.clone(), "undo redis.default r7"),
-        ("rollback redis", rolled_back, ""),
-        ("rollback redis", rolling_back_rollout(), ""),
-        ("rollback redis", of_kind("rollback", rollout()), ""),
-        ("rollback redis", of_kind("rollback", succeeded_rollout()), ""),
-    ] {
-        let fake = Fake::start();
-        fake.script().rollout = Some(latest);
-        let output = run(&fake.endpoint(), line);
-        let script = fake.script();
-        assert_eq!([script.verbs.concat(), script.asked.concat()].concat(), sent, "{}", stderr(&output));
-        assert_eq!(code(&output), i32::from(sent.is_empty()), "{}{}", stdout(&output), stderr(&output));
     }
 }

@@ -2,7 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
-mod alertmanager;
 mod answers;
 mod auditing;
 mod budgets;

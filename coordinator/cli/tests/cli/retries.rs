@@ -119,13 +119,6 @@ fn refused_connections_fail_at_once_unless_asked_to_wait() {
 }
 
 #[test]
-fn peer_without_logs_is_named_as_too_old() {
-    let output = run(&Fake::start().endpoint(), "logs redis");
-    assert_eq!(code(&output), 1);
-    assert!(stderr(&output).contains("this peer is too old for `rollcall logs`"), "{}", stderr(&output));
-}
-
-#[test]
 fn request_id_that_is_too_old_is_renewed_only_when_that_is_safe() {
     let details =
         ErrorDetails::with_error_info("request_too_old", "rollcall", [("leader_time_ms".into(), "77".into())]);

@@ -111,24 +111,6 @@ fn help_begins_with_the_everyday_commands() {
 }
 
 #[test]
-fn older_cluster_gets_nothing_that_it_would_ignore() {
-    let fake = Fake::start();
-    fake.script().feature_level = Some(6);
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("secret");
-    rollcall_tls::files::write_private(&file, "A: b").unwrap();
-    let file = file.display();
-    for (line, named) in [
-        (format!("notify add ops --url-file {file} --header-file {file}"), "too old for --header-file"),
-        ("notify change ops --enable".to_owned(), "too old for `notify change`"),
-        ("cluster set --name prod".to_owned(), "too old for `cluster set`"),
-    ] {
-        let output = run(&fake.endpoint(), &line);
-        assert!(code(&output) == 1 && stderr(&output).contains(named), "{line}: {}", stderr(&output));
-    }
-}
-
-#[test]
 fn completions_and_manual_pages_are_made() {
     let output = rollcall().args(["completions", "bash"]).output().unwrap();
     assert!(stdout(&output).contains("_rollcall"));

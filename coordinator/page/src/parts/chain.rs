@@ -45,8 +45,7 @@ pub fn causes(chain: &[v1::Explanation], now: Option<v1::Moment>) -> Markup {
 
 /// The link's advice, or nothing if no action is needed. A short wait lacks the advice that gives up a guarantee.
 fn timely_advice(link: &v1::Explanation, now: Option<v1::Moment>) -> String {
-    // A peer older than 0.4 sends only the sentence.
-    let Some(best) = link.advice.first() else { return link.released_by.clone() };
+    let Some(best) = link.advice.first() else { return String::new() };
     let is_early = best.action == "wait" && lasted_ms(now, link.since) < DRASTIC_AFTER_MS;
     let harmless: Vec<&str> =
         link.advice.iter().filter(|it| it.gives_up.is_empty()).map(|it| it.text.as_str()).collect();

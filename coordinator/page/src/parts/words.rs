@@ -146,7 +146,7 @@ pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
 pub fn purpose(rollout: &v1::Rollout) -> String {
     match (rollout.kind.as_str(), &rollout.task) {
         (kind @ ("restart" | "reboot" | "reload" | "finalize" | "drain"), _) => kind.to_owned(),
-        (kind, Some(task)) => format!("{kind}: {}", plain(title_of(task))),
+        (kind, Some(task)) => format!("{kind}: {}", plain(&task.title)),
         (kind, None) => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
     }
 }
@@ -189,11 +189,6 @@ pub fn subject(subject: &str) -> Markup {
         Some(("schedule", name)) => html! { "schedule " (schedule_link(name)) },
         _ => html! { (plain(subject)) },
     }
-}
-
-/// A task's job in a few words. A peer before 0.5 sends only the summary, which has the hash of a script.
-pub fn title_of(task: &v1::TaskDetails) -> &str {
-    if task.title.is_empty() { &task.summary } else { &task.title }
 }
 
 #[cfg(test)]

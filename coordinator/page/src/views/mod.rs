@@ -171,7 +171,7 @@ fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, outcome: Opti
     page(title, &head, &body)
 }
 
-/// The overview as one file that loads nothing and reloads itself. Version 0.2 of `rollcall dashboard` shows it.
+/// The overview as one file that loads nothing and reloads itself. `AccessService/StatusPage` returns it.
 #[must_use]
 pub fn standalone(overview: Result<v1::View, Problem>) -> String {
     let head = html! { meta http-equiv="refresh" content="5"; style { (PreEscaped(STYLE)) } };

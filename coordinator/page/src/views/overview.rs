@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use rollcall_proto::v1;
 
 use super::{Drawn, Input, alerts, schedule};
-use crate::parts::chain::{explanation, sentence};
+use crate::parts::chain::sentence;
 use crate::parts::codes::in_words;
 use crate::parts::words::{
     advice, badge, brief, group_link, moment, node_link, plain, purpose, rollout_link, status_in, subject,
@@ -21,10 +21,7 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     // The banner says it.
     let findings: Vec<&v1::Finding> = findings.filter(|finding| finding.check != "cluster_open").collect();
     let errors = findings.iter().filter(|finding| finding.severity == "error").count();
-    // A peer older than 0.4 sends no concerns.
-    let has_concerns = !overview.concerns.is_empty();
-    let urgent = if has_concerns { overview.concerns_total as usize } else { overview.needing_total as usize + errors };
-    let list = if has_concerns { concerns(input, overview) } else { needing(input, overview) };
+    let urgent = if overview.concerns.is_empty() { errors } else { overview.concerns_total as usize };
     let headline = match urgent {
         0 if !input.view.current => "The concerns are unknown".to_owned(),
         0 => "No concerns".to_owned(),
@@ -32,7 +29,7 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
         _ => format!("{urgent} concerns"),
     };
     let parts = vec![
-        ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (list) }),
+        ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (concerns(input, overview)) }),
         ("doctor", doctor(input, &findings, overview.doctor.is_some())),
         ("alerts", alerts::holding(input, overview.alerts.as_ref())),
         ("schedules", schedule::list(&overview.schedules)),
@@ -58,27 +55,6 @@ fn concerns(input: &Input<'_>, overview: &v1::Overview) -> Markup {
             (concerns::card(concern, input.view.now, &grounds, &input.actions(&actions)))
         }
         @if more > 0 { p { "And " (more) " more. " code { "rollcall status" } " lists them." } }
-    }
-}
-
-fn needing(input: &Input<'_>, overview: &v1::Overview) -> Markup {
-    let more = overview.needing_total as usize - overview.needing.len();
-    html! {
-        @for group in &overview.needing {
-            article.card.needs.(if group.needs == "blocked" { "bad" } else { "warn" }) id={ "needs-" (group.name) } {
-                @if group.needs == "adoption" {
-                    h3 { (group_link(&group.name)) " " (badge("awaiting_approval")) }
-                    p.why { "Its adoption waits for an approval" }
-                    p.advice { strong { "What to do: " } (advice(&format!("another person runs `rollcall adopt {} --approve`", group.name))) }
-                } @else {
-                    (heading(group))
-                    (explanation(&group.chain, input.view.now))
-                    (concerns::grounds(group))
-                    (input.actions(&group.actions))
-                }
-            }
-        }
-        @if more > 0 { p { "And " (more) " more. Groups with a rollout come first in the list below." } }
     }
 }
 

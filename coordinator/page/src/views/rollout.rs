@@ -92,9 +92,7 @@ pub(super) fn why(input: &Input<'_>, group: &v1::GroupSummary) -> Markup {
 
 pub(super) fn failures(group: &v1::GroupSummary, steps: &[v1::Step]) -> Markup {
     let kind = group.rollout.as_ref().map_or("", |rollout| &rollout.kind);
-    // A peer older than 0.4 also lists the cancelled ones.
-    let failed: Vec<&v1::Step> = steps.iter().filter(|step| !was_cancelled(step)).collect();
-    html! { @if !failed.is_empty() { h2 { "Failures" } @for step in failed { (failure(kind, step)) } } }
+    html! { @if !steps.is_empty() { h2 { "Failures" } @for step in steps { (failure(kind, step)) } } }
 }
 
 /// Until the approval, the changes stand beside its button.

@@ -23,7 +23,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::RolloutView) -> Option<Drawn
     let status = status_in(summary, rollout);
     let head = html! {
         h1 { (rollout.kind) " " (rollout.rollout_id) " " (badge(&status)) }
-        p.soft.subtitle { (plain(crate::title_of(task))) }
+        p.soft.subtitle { (plain(&task.title)) }
         (chosen_step(input, rollout, content))
         (why(input, summary))
         div.card #standings { (bar::standings(summary)) }

@@ -200,8 +200,6 @@ impl<'a> Estate<'a> {
             Err(NotAdopted::Unknown(format!(
                 "{other} can't tell, and may be its partner; --nodes can leave {other} out"
             )))
-        } else if first.pack.is_empty() && first.is_from_older_release && self.is_known_to_newer_agent(first) {
-            Err(NotAdopted::Unknown("it may have a partner with a pack; upgrade its agent to 0.6 first".to_owned()))
         } else if members.iter().map(|member| &member.node).collect::<BTreeSet<_>>().len() < members.len() {
             unsupported("a machine has several of its members, but a group has one on each machine")
         } else if first.pack.is_empty() && first.package.is_empty() && !members.iter().all(|member| member.is_enabled) {
@@ -244,18 +242,8 @@ impl<'a> Estate<'a> {
         }
         // Any member names the cluster, but each has its own links.
         let needed_count = if newcomer.links.is_empty() { 1 } else { group.member_count.max(1) };
-        let telling = members
-            .iter()
-            .filter(|member| member.is_recognized() || !member.is_from_older_release || newcomer.links.is_empty());
-        (telling.count() < needed_count)
+        (members.len() < needed_count)
             .then(|| format!("it may belong to {name}, of which a member is down or does not tell"))
-    }
-
-    /// Whether a newer agent has a pack for a unit of the same name, so that the two may be partners.
-    fn is_known_to_newer_agent(&self, older: &Sighting) -> bool {
-        let knows =
-            |other: &&Sighting| other.unit == older.unit && other.is_recognized() && !other.is_from_older_release;
-        self.by_node.values().flatten().any(knows)
     }
 
     /// A needed unit may get no group, so its own needs count too.

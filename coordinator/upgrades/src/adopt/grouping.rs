@@ -29,10 +29,8 @@ pub struct Sighting {
     pub is_only_listed: bool,
     /// It is disabled on a machine with Pacemaker.
     pub is_left_to_pacemaker: bool,
-    /// It is enabled. An agent before 0.7 does not tell.
+    /// It is enabled.
     pub is_enabled: bool,
-    /// Its agent or its peer is older than 0.6, and knows fewer packs and no links.
-    pub is_from_older_release: bool,
     /// Why the pack can't tell.
     pub problem: String,
     /// The settings without which it can't, each as `NAME=PLACEHOLDER`.

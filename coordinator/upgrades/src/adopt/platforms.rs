@@ -16,7 +16,7 @@ pub fn pins_across_platforms(nodes: &[Adoptee<'_>]) -> Option<Pins> {
         let (platform, pins) = (&node.inventory.platform, node.finding.pins.as_ref()?);
         let has_same_packages = pins.all().map(|pin| &pin.package).eq(first.all().map(|pin| &pin.package));
         let is_like_platform = by_platform.entry(platform).or_insert(node).finding.pins.as_ref() == Some(pins);
-        if platform.is_empty() || !has_same_packages || !is_like_platform {
+        if !has_same_packages || !is_like_platform {
             return None;
         }
     }
@@ -29,7 +29,7 @@ fn merged<'a>(package: &str, nodes: impl Iterator<Item = &'a Adoptee<'a>>) -> Op
     let installed = nodes.map(|node| Some((&node.inventory.platform, node.inventory.package(package)?)));
     let installed: Vec<_> = installed.collect::<Option<_>>()?;
     let highest = installed.iter().map(|(_, package)| package).max_by(|left, right| {
-        left.manager.unwrap_or_default().compare(&left.with_epoch(&left.version), &right.with_epoch(&right.version))
+        left.manager.compare(&left.with_epoch(&left.version), &right.with_epoch(&right.version))
     })?;
     let mut pin = Pin::new(package, &highest.version);
     if installed.iter().any(|(_, package)| package.version != pin.version) {

@@ -83,7 +83,6 @@ impl Search {
         match inventory.units.iter().find(|found| found.name == unit).and_then(|found| found.owner.as_deref()) {
             Some("") => Ok(Finding { pins: None, unit }),
             Some(owner) => Err(format!("the package {owner} ships {unit}; pass --package {owner}")),
-            None if self.packages.is_empty() => Err("its agent or its peer is older than 0.7".to_owned()),
             None => Err(missing_package),
         }
     }

@@ -95,6 +95,6 @@ fn excess_of(request: &Request<'_>, choice: &Choice) -> Option<Excess> {
 fn excess_on(machine: &Machine<'_>, pin: &Pin) -> Option<Excess> {
     let Some(installed) = machine.inventory.package(&pin.package) else { return Some(Excess::OtherPackage) };
     let wanted = installed.with_epoch(pin.version_on(&machine.inventory.platform));
-    let order = installed.manager.unwrap_or_default().compare(&wanted, &installed.with_epoch(&installed.version));
+    let order = installed.manager.compare(&wanted, &installed.with_epoch(&installed.version));
     order.is_lt().then_some(Excess::Downgrade)
 }

@@ -118,7 +118,7 @@ impl Survey<'_> {
     /// The manager whose rules order the versions.
     #[must_use]
     pub fn manager(&self) -> Manager {
-        let mut installed = self.machines.iter().flat_map(|machine| &machine.inventory.packages);
-        installed.find_map(|package| package.manager).unwrap_or_default()
+        let installed = self.machines.iter().flat_map(|machine| &machine.inventory.packages);
+        installed.map(|package| package.manager).next().unwrap_or_default()
     }
 }

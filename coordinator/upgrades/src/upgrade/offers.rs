@@ -66,7 +66,7 @@ impl<'a> Offers<'a> {
 
     /// Compares by the machines' package manager, with the epochs that they know.
     pub fn compare(&self, left: &str, right: &str) -> Ordering {
-        let manager = self.packages().find_map(|package| package.manager).unwrap_or_default();
+        let manager = self.packages().map(|package| package.manager).next().unwrap_or_default();
         match self.with_epoch(left).zip(self.with_epoch(right)) {
             Some((left, right)) => manager.compare(&left, &right),
             None => manager.compare(left, right),

@@ -155,5 +155,4 @@ fn one_release_describes_nodes_whose_versions_differ_only_between_platforms() {
     assert_eq!(described(&mixed).unwrap(), "10 (10 on new, 9 on old), 1 (1)");
     assert_eq!(described(&[("new", "web 9, mod 1"), ("old", "web 9, mod 1")]).unwrap(), "9 (9), 1 (1)");
     assert_eq!(described(&[("old", "web 8, mod 1"), ("old", "web 9, mod 1")]), None);
-    assert_eq!(described(&[("", "web 8, mod 1"), ("old", "web 9, mod 1")]), None, "an older agent names no platform");
 }

@@ -167,7 +167,7 @@ fn adopted_platforms_are_up_to_date_with_their_own_releases() {
 #[test]
 fn epochs_of_dnf_decide_which_version_is_the_highest() {
     let mut case = mixed_platforms();
-    (0..3).for_each(|index| case.inventory(index).packages[0].manager = Some(Manager::Dnf));
+    (0..3).for_each(|index| case.inventory(index).packages[0].manager = Manager::Dnf);
     case.inventory(0).packages[0].epochs.insert("9.2".to_owned(), 1);
     assert_eq!(case.choose().unwrap().pins.own.version, "9.2");
 }

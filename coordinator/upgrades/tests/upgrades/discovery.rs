@@ -152,13 +152,6 @@ fn proxy_is_not_adopted_alone_while_another_cannot_name_its_sites() {
 }
 
 #[test]
-fn older_agent_does_not_split_a_primary_from_its_replica() {
-    let mut found = sightings(&["a redis redis x", "b redis"]);
-    found[1].is_from_older_release = true;
-    assert_eq!(commands(&found), ["redis-2 --nodes a --pack redis", "it may have a partner with a pack"]);
-}
-
-#[test]
 fn later_unit_without_a_pack_joins_the_generic_group_of_its_name() {
     let found = sightings(&["b kafka"]);
     assert_eq!(commands_beside(&[group("bus.prod", "generic", "kafka")], &found), ["bus.prod --nodes b --unit kafka"]);

@@ -20,7 +20,7 @@ pub fn package(text: &str) -> Installed {
         version: upgrades.next().unwrap(),
         offered: upgrades.collect(),
         available: words(available),
-        manager: Some(Manager::Apt),
+        manager: Manager::Apt,
         ..Installed::default()
     }
 }

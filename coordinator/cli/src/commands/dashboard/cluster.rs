@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use crate::commands::rollout::verb::Verb;
 use crate::input::args::WriteArgs;
 use crate::input::failure::Failure;
-use crate::remote::client::{Client, access, alerts, nodes, rollouts, views};
+use crate::remote::client::{Client, alerts, nodes, rollouts, views};
 
 pub struct Cluster(Arc<Client>);
 
@@ -24,14 +24,7 @@ impl Cluster {
         call: impl AsyncFnOnce(&Client) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Problem> {
         let (client, runtime) = (self.0.clone(), Handle::current());
-        let run = move || {
-            runtime.block_on(async {
-                match call(&client).await {
-                    Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => Err(older_page(&client).await),
-                    result => result.map_err(problem),
-                }
-            })
-        };
+        let run = move || runtime.block_on(call(&client)).map_err(problem);
         tokio::task::spawn_blocking(run).await.map_err(|error| problem(Failure::failed(error)))?
     }
 }
@@ -48,18 +41,12 @@ impl Api for Cluster {
     }
 
     async fn updates(&self, request: v1::UpdatesRequest) -> Result<UpdatesStream, Problem> {
-        self.call(async move |client: &Client| {
-            let answers = client.call(request, async |to, it| views(to).updates(it).await).await;
-            let too_old = || Failure::Failed(Failure::peer_too_old("this view").to_string());
-            answers.map_err(|failure| if failure.is_refusal(Failure::UNIMPLEMENTED) { too_old() } else { failure })
-        })
-        .await
+        self.call(async move |client: &Client| client.call(request, async |to, it| views(to).updates(it).await).await)
+            .await
     }
 
     async fn write(&self, write: Write) -> Result<(), Problem> {
-        let written = self.call(async move |client: &Client| send(client, write).await).await;
-        let is_older = |it: &Problem| it.kind == ProblemKind::OlderPeer;
-        written.map_err(|it| if is_older(&it) { problem(Failure::peer_too_old("this action")) } else { it })
+        self.call(async move |client: &Client| send(client, write).await).await
     }
 
     fn prefer_another_peer(&self) {
@@ -105,12 +92,6 @@ impl From<rollcall_page::Verb> for Verb {
             Method::Stop => Self::Stop,
         }
     }
-}
-
-/// Fetches the status page of a peer of version 0.2.
-async fn older_page(client: &Client) -> Problem {
-    let page = client.call(v1::StatusPageRequest {}, async |to, it| access(to).status_page(it).await).await;
-    page.map_or_else(problem, |page| Problem { kind: ProblemKind::OlderPeer, text: page.html })
 }
 
 fn problem(failure: Failure) -> Problem {

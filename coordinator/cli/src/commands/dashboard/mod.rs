@@ -102,7 +102,7 @@ pub async fn run(args: DashboardArgs, app: &App) -> Outcome {
     until_interrupted(dashboard.serve()).await
 }
 
-/// Shows a wrong address or key before the link is printed. Peers of every version answer this call.
+/// Shows a wrong address or key before the link is printed.
 async fn check_access(app: &App) -> Result<(), Failure> {
     let call = async |channel, request| access(channel).status_page(request).await;
     app.client.call(v1::StatusPageRequest {}, call).await.map(drop)

@@ -1,6 +1,5 @@
 //! What `deploy` checks before it uploads anything.
 
-use rollcall_planning::Inspected;
 use rollcall_proto::v1;
 
 use super::{DeployArgs, NewMembers};
@@ -59,13 +58,7 @@ pub(super) async fn check_members(
     };
     let needs_link = !release.draft.has_setup_hook();
     let has_unit = query(args, group).deploy.is_some_and(|query| !query.unit.is_empty());
-    let is_old = |node: &&Inspected| node.problem().is_none() && node.inventory.deploy.is_none();
-    let old_agents = answers.iter().filter(is_old).map(|node| node.name.as_str());
-    if release.draft.has_private_files() {
-        warn_of(old_agents.clone().map(|node| (node, OPENS_PRIVATE_FILES.to_owned())), app);
-    }
     if needs_link && has_unit {
-        warn_of(old_agents.map(|node| (node, HAS_NO_LINK.to_owned())), app);
         let unchecked = answers.iter().filter(|node| node.problem().is_some() && !release.has_run_hook());
         warn_of(unchecked.map(|node| (node.name.as_str(), IS_UNCHECKED.to_owned())), app);
     }
@@ -82,10 +75,6 @@ pub(super) async fn check_members(
     )
 }
 
-const OPENS_PRIVATE_FILES: &str =
-    "its agent makes the release's private files readable by all; upgrade rollcall-node there";
-const HAS_NO_LINK: &str = "its agent gives the unit no path to the release, so the unit may restart its old program; \
-                           upgrade rollcall-node there";
 const IS_UNCHECKED: &str = "its unit can't be checked now, and may restart its old program; its agent checks that later \
                             only for a release with a hooks/run";
 

@@ -19,9 +19,6 @@ use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::groups;
 
-const OLDER_RELEASE: &str = "its agent or its peer is older than 0.6, so it may miss sites, needed units and the packs redis, \
-                             mariadb and keepalived; upgrade Rollcall before you adopt these";
-
 /// List the services that run on the machines and are not adopted, each with its adopt command
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -215,8 +212,6 @@ pub async fn run(args: DiscoverArgs, app: &App) -> Outcome {
             "warning: it is unknown what runs on these machines, so a cluster may lack members{unknown}"
         ));
     }
-    let older = answers.iter().filter(|node| node.inventory.discovery.as_ref().is_some_and(|found| !found.has_links));
-    warn_of(older.map(|node| (node.name.as_str(), OLDER_RELEASE.to_owned())), app);
     let discoveries = answers.iter().filter_map(|node| Some((node.name.as_str(), node.inventory.discovery.as_ref()?)));
     warn_of(
         discoveries.flat_map(|(node, found)| found.container_problems.iter().map(move |it| (node, it.clone()))),

@@ -1,7 +1,4 @@
 //! `rollcall group apply`: sends a group file and reports what it changed.
-//!
-//! `--dry-run` and `--replace` call methods of their own. An older peer refuses those, whereas it would ignore an
-//! unknown field and write.
 
 use std::path::PathBuf;
 
@@ -69,7 +66,6 @@ type BeforeAndAfter = (Option<GroupView>, v1::ApplyGroupResponse);
 pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: ApplyArgs, app: &App) -> Outcome {
     let (spec, members) = group_file::load(&file)?;
     let members = check_members(members, &write, app).await?;
-    check_peer_knows_keys(&spec, replace, app).await?;
     settings::check_config(&spec, app).await?;
     let windows = spec.windows.iter().flat_map(|list| &list.values);
     for warning in windows.filter_map(|window| time_zone_warning(&window.time_zone)) {
@@ -135,56 +131,6 @@ async fn check_members(
         Err(failure) if !failure.is_refusal("unknown_group") => Err(failure),
         _ => Ok(Some(request)),
     }
-}
-
-/// A peer of version 0.2 would drop the limits of sets and failure domains, and apply the rest, such as a raised
-/// `max_unavailable`. One of 0.3 would drop the lists of alerts, and one of 0.4 `needed_units` and the followed group. Their
-/// previews lack these keys. A newer peer refuses them itself until all peers are upgraded.
-async fn check_peer_knows_keys(spec: &v1::GroupSpec, replace: bool, app: &App) -> Result<(), Failure> {
-    let Some(policy) = &spec.policy else { return Ok(()) };
-    let has_values = |list: &Option<v1::StringList>| list.as_ref().is_some_and(|list| !list.values.is_empty());
-    let of_alerts = [
-        ("silence_alerts", has_values(&policy.silence_alerts)),
-        ("hold_on_alerts", has_values(&policy.hold_on_alerts)),
-        ("fail_on_alerts", has_values(&policy.fail_on_alerts)),
-        ("alert_watch_time", policy.alert_watch_time_ms() > 0),
-    ];
-    let needs_alerts = of_alerts.iter().any(|(_, is_used)| *is_used);
-    let of_level_8 = [
-        ("needed_units", has_values(&policy.needed_units)),
-        ("upgrade_from", !policy.upgrade_from().is_empty()),
-        ("upgrade_min_age", policy.upgrade_min_age_ms() > 0),
-        ("finalize_after", policy.finalize_after_ms() > 0),
-    ];
-    let needs_level_8 = of_level_8.iter().any(|(_, is_used)| *is_used);
-    let needs_level_9 = policy.scheduled_upgrades == Some(false);
-    let keys = [
-        ("scheduled_upgrades", needs_level_9),
-        ("max_unavailable_per_set", policy.max_unavailable_per_set.as_ref().is_some_and(|limit| limit != "none")),
-        ("set_label", !policy.set_label().is_empty()),
-        ("failure_domain", !policy.failure_domain().is_empty()),
-        ("batch_per_domain", policy.batch_per_domain()),
-    ];
-    let used: Vec<_> = keys
-        .into_iter()
-        .chain(of_level_8)
-        .chain(of_alerts)
-        .filter_map(|(key, is_used)| is_used.then_some(key))
-        .collect();
-    if used.is_empty() {
-        return Ok(());
-    }
-    let answered = match preview(spec, None, replace, app).await {
-        Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) => None,
-        outcome => outcome?.1.group.and_then(|group| group.spec?.policy),
-    };
-    let knows_keys = |policy: &v1::Policy| {
-        policy.max_unavailable_per_set.is_some()
-            && (!needs_alerts || policy.hold_on_alerts.is_some())
-            && (!needs_level_8 || policy.needed_units.is_some())
-            && (!needs_level_9 || policy.scheduled_upgrades.is_some())
-    };
-    answered.filter(knows_keys).map(drop).ok_or_else(|| Failure::peer_too_old(&used.join(", ")))
 }
 
 async fn apply(

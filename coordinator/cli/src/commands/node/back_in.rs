@@ -33,11 +33,10 @@ pub struct InArgs {
 
 /// Runs the command.
 pub async fn run(args: InArgs, app: &App) -> Outcome {
-    let too_old = |failure: Failure| failure.or_too_old_for("`node in`");
-    let before = nodes::fetch(&args.node, &ReadArgs::default(), app).await.map_err(too_old)?.item;
+    let before = nodes::fetch(&args.node, &ReadArgs::default(), app).await?.item;
     let request = v1::BringNodeInRequest { node: args.node, options: Some(args.write.into_wire()), force: args.force };
     let call = app.client.call(request, async |channel, request| nodes(channel).bring_in(request).await);
-    let response = call.await.map_err(too_old)?;
+    let response = call.await?;
     let is_returning = response.node.as_ref().is_some_and(|node| node.returning);
     if !before.drained && !before.returning {
         return node::show_changed(response, "is in again", app);

@@ -32,17 +32,11 @@ pub struct OutArgs {
 /// Runs `node out`.
 pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, app: &App) -> Outcome {
     let (until, options) = (until.map(When::into_wire), Some(write.into_wire()));
-    let earlier = nodes::fetch(&node, &ReadArgs::default(), app)
-        .await
-        .map_err(|failure| naming_version(failure, "node out"))?
-        .item
-        .out;
+    let earlier = nodes::fetch(&node, &ReadArgs::default(), app).await?.item.out;
     let request = v1::TakeNodeOutRequest { node, until, waive_majority, options };
     let call = app.client.call(request, async |channel, request| nodes(channel).take_out(request).await);
-    let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, disruption_open } =
-        call.await.map_err(|failure| naming_version(failure, "node out"))?;
-    // Peers before 0.4 say only here that a disruption is open.
-    let node = v1::Node { disruption_open, ..node.ok_or_else(|| Failure::incomplete_answer("the node"))? }.into();
+    let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, .. } = call.await?;
+    let node = node.ok_or_else(|| Failure::incomplete_answer("the node"))?.into();
     let item = TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets };
     if let Some(earlier) = earlier.filter(|earlier| Some(earlier) != item.node.out.as_ref()) {
         app.output.note(&format!("this replaces the earlier terms: {}", out_text(&earlier)));
@@ -55,7 +49,7 @@ pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, a
 pub async fn let_go(node: String, write: WriteArgs, app: &App) -> Outcome {
     let request = v1::LetNodeGoRequest { node, options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| nodes(channel).let_node_go(request).await);
-    let answer = call.await.map_err(|failure| naming_version(failure, "node let-go"))?;
+    let answer = call.await?;
     node::show_changed(answer, "may go down in its next turn, although other members are worse off", app)
 }
 
@@ -63,8 +57,4 @@ pub async fn let_go(node: String, write: WriteArgs, app: &App) -> Outcome {
 pub async fn fetch_members(group: &GroupName, read: &ReadArgs, app: &App) -> Result<Vec<OutMemberView>, Failure> {
     let nodes = nodes::fetch_all(Some(group), &ListArgs { read: read.clone(), limit: None }, app).await?;
     Ok(nodes.items.into_iter().filter_map(|node| OutMemberView::of(node, group.as_str())).collect())
-}
-
-fn naming_version(failure: Failure, command: &str) -> Failure {
-    if failure.is_refusal(Failure::UNIMPLEMENTED) { Failure::peer_too_old(&format!("`{command}`")) } else { failure }
 }

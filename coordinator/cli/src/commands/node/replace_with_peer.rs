@@ -3,7 +3,6 @@
 //! The peer is removed first, because that rotates the CA and the invitations must pin the new one. Repeating the command
 //! after that step only makes new invitations, which void the earlier ones.
 
-use rollcall_ident::Feature;
 use rollcall_proto::v1;
 use rollcall_tls::InvitationKind;
 use serde::Serialize;
@@ -85,14 +84,7 @@ pub async fn run(old: String, force: bool, groups: Vec<String>, out: &OutArgs, w
         note(&format!("The turn of {0} is revoked. `rollcall status` shows the work that it has paused.", node.name));
     }
     let node_secret = NewSecret::unreserved(InvitationKind::Node);
-    let is_linked = Feature::SingleReplacement.is_in(status.feature_level);
-    let of_peer =
-        v1::InviteRequest { replaces: if is_linked { old.clone() } else { String::new() }, ..Default::default() };
-    if !is_linked && lost_peer.is_none() {
-        note(
-            "warning: an earlier line still adds a voter; `rollcall invite list` and `rollcall invite revoke` end that",
-        );
-    }
+    let of_peer = v1::InviteRequest { replaces: old.clone(), ..Default::default() };
     // ORDER: the node's invitation voids the earlier one for the peer, and would also void the new one.
     let request = v1::InviteRequest { replaces: old, grant: grant(&[], groups), ..Default::default() };
     let for_node = invite::register(&node_secret, request, write.for_follow_up(), app).await?;
@@ -150,8 +142,6 @@ fn lost_peer(node: &NodeView, status: &v1::ClusterStatusResponse) -> Result<Opti
         ),
         _ if node.lost_peer_id.is_some() => Ok(None),
         [peer] => Ok(Some(peer.peer_id)),
-        // Older peers don't remember a removal. It leaves an even number of voters.
-        [] if !Feature::LostPeers.is_in(status.feature_level) && peers.len().is_multiple_of(2) => Ok(None),
         [] => refusal(
             "no_peer_on_node",
             format!("the cluster knows of no peer on the machine of {name}"),

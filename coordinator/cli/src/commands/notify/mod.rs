@@ -75,14 +75,13 @@ With a URL on another server, pass the header again, or --no-header.")]
 
 /// Runs a subcommand.
 pub async fn run(command: NotifyCommand, app: &App) -> Outcome {
-    let outcome = match command {
-        NotifyCommand::Add(args) => return add(*args, app).await,
-        NotifyCommand::Change(args) => return change(*args, app).await,
+    match command {
+        NotifyCommand::Add(args) => add(*args, app).await,
+        NotifyCommand::Change(args) => change(*args, app).await,
         NotifyCommand::List { list } => show_all(&list, app).await,
         NotifyCommand::Test { name } => test(name, &app.with_more_time(DELIVERY_TIMEOUT)).await,
         NotifyCommand::Remove { name, write } => remove(name, write, app).await,
-    };
-    outcome.map_err(|failure| failure.or_too_old_for("`notify`"))
+    }
 }
 
 async fn show_all(list: &ListArgs, app: &App) -> Outcome {

@@ -3,17 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
-use rollcall_ident::Feature;
 use rollcall_proto::v1;
 use rollcall_tls::secret_input::read_secret;
 
 use crate::commands::access::pattern;
 use crate::commands::access::secret_output::{OutArgs, SecretFile};
-use crate::input::args::{ReadArgs, WriteArgs, parse_group};
+use crate::input::args::{WriteArgs, parse_group};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::notifications;
-use crate::remote::peers::fetch_status;
 
 /// The arguments of `notify add`.
 #[derive(Debug, Args)]
@@ -139,12 +137,6 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
     let new_key = (format == "json" && signing_key_file.is_none()).then(|| NewKey::make(&out, app)).transpose()?;
     let signing_key = signing_key(new_key.as_ref(), signing_key_file.as_deref())?;
     let header = read_if_named("header", header_file.as_deref())?;
-    // An older peer would add the receiver without the header.
-    if !header.is_empty()
-        && !Feature::ReceiverChanges.is_in(fetch_status(&ReadArgs::default(), app).await?.feature_level)
-    {
-        return Err(Failure::peer_too_old("--header-file"));
-    }
     let kinds = without_empty(kinds);
     let options = Some(write.into_wire());
     let mail_from = mail_from.unwrap_or_default();
@@ -161,7 +153,7 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
         mail_to,
     };
     let call = app.client.call(request, async |channel, request| notifications(channel).add(request).await);
-    let changed = call.await.map_err(|failure| failure.or_too_old_for("`notify`"))?;
+    let changed = call.await?;
     show(&name, "added", changed, new_key, app)
 }
 
@@ -197,7 +189,7 @@ pub async fn change(args: ChangeArgs, app: &App) -> Outcome {
         options: Some(args.write.into_wire()),
     };
     let call = app.client.call(request, async |channel, request| notifications(channel).change(request).await);
-    let changed = call.await.map_err(|failure| failure.or_too_old_for("`notify change`"))?;
+    let changed = call.await?;
     show(&args.name, "changed", changed, new_key, app)
 }
 

@@ -284,10 +284,7 @@ pub async fn limits(args: LimitsArgs, app: &App) -> Outcome {
         let restricted = downloaders == Downloaders::Groups;
         let request = v1::RestrictDownloadsRequest { restricted, options: Some(write.into_wire()) };
         let call = app.client.call(request, async |channel, request| stores(channel).restrict_downloads(request).await);
-        call.await.map_err(|failure| match failure.is_refusal(Failure::UNIMPLEMENTED) {
-            true => Failure::peer_too_old("`--downloads`"),
-            false => failure,
-        })?;
+        call.await?;
     }
     app.output.show(&StoreLimitsView::from(store::read_usage(app, &ReadArgs::default()).await?))?;
     Ok(Exit::Done)

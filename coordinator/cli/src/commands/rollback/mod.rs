@@ -1,6 +1,5 @@
 //! `rollcall rollback`: takes back a group's latest update. `task::rollback` takes back a patch.
 
-mod before_level_8;
 mod view;
 
 use std::io::IsTerminal as _;
@@ -60,9 +59,6 @@ pub async fn run(args: RollbackArgs, app: &App) -> Outcome {
     let call = app.client.call(request, async |channel, request| rollouts(channel).plan_rollback(request).await);
     let plan = match call.await {
         Ok(plan) => RollbackView::of(&args.undo.group, plan),
-        Err(failure) if failure.is_refusal(Failure::UNIMPLEMENTED) || failure.is_refusal("level_too_low") => {
-            return before_level_8::run(args, app).await;
-        }
         // A repeated request gets its first answer.
         Err(Failure::Refused { .. }) if args.undo.write.request_id.is_some() && !args.dry_run => {
             return start(args.undo, String::new(), app).await;

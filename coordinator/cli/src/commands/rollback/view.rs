@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::display::output::{Page, View, escape_lines};
 
 /// What a rollback would do.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Serialize)]
 pub(super) struct RollbackView {
     pub revision: u64,
     pub group: String,
@@ -17,8 +17,7 @@ pub(super) struct RollbackView {
     pub replaced_rollout_ids: Vec<String>,
     pub aborts: bool,
     pub continues: bool,
-    /// `None` if the cluster is too old to say.
-    pub moves: Option<Vec<MoveView>>,
+    pub moves: Vec<MoveView>,
     pub later_tasks: Vec<LaterTaskView>,
 }
 
@@ -56,7 +55,7 @@ impl RollbackView {
             replaced_rollout_ids: plan.replaced_rollout_ids,
             aborts: plan.aborts,
             continues: plan.continues,
-            moves: Some(plan.moves.into_iter().map(as_move).collect()),
+            moves: plan.moves.into_iter().map(as_move).collect(),
             later_tasks: plan.later_tasks.into_iter().map(as_task).collect(),
         }
     }
@@ -86,11 +85,10 @@ impl View for RollbackView {
             )
         };
         let mut lines = vec![self.heading()];
-        match &self.moves {
-            None => lines.push("  the versions are unknown: the cluster lists them once all peers run 0.5".to_owned()),
-            Some(moves) if moves.is_empty() => lines.push("  no member has to change".to_owned()),
-            Some(moves) => lines.extend(moves.iter().map(line_of)),
+        if self.moves.is_empty() {
+            lines.push("  no member has to change".to_owned());
         }
+        lines.extend(self.moves.iter().map(line_of));
         lines.extend(self.later_tasks.iter().map(|LaterTaskView { rollout_id, kind, summary }| {
             format!("warning: the later {kind} {rollout_id} ({summary}) can't be taken back, and stays")
         }));

@@ -16,7 +16,7 @@ pub async fn run(verb: VerbArgs, alert: String, app: &App) -> Outcome {
     let passes = format!("{rollout_id} passes the alert {alert}");
     let request = v1::PassAlertRequest { rollout_id, alert, options: Some(verb.write.into_wire()) };
     let call = app.client.call(request, async |channel, request| alerts(channel).pass(request).await);
-    let revision = call.await.map_err(|failure| failure.or_too_old_for("`rollout pass-alert`"))?.revision;
+    let revision = call.await?.revision;
     if let Some(warning) = warning {
         app.output.note(&warning);
     }
@@ -27,7 +27,6 @@ pub async fn run(verb: VerbArgs, alert: String, app: &App) -> Outcome {
 async fn warning_on(rollout_id: &str, alert: &str, app: &App) -> Option<String> {
     let request = v1::ExplainRequest { subject: rollout_id.to_owned(), options: None };
     let call = app.client.call(request, async |channel, request| rollouts(channel).explain(request).await);
-    // An older peer sends no names.
     let unknown = v1::AlertNames { names: Vec::new(), incomplete: true };
     let v1::AlertNames { names, incomplete } = call.await.ok().and_then(|response| response.alerts).unwrap_or(unknown);
     if names.iter().any(|name| name == alert) {

@@ -49,7 +49,7 @@ async fn save_one(release: &v1::StoredRelease, folder: &Path, app: &App) -> Resu
     keep(unfinished, &file, folder)
 }
 
-/// Says that a snapshot lacks the stored releases. It is only a hint, and older peers have no store, so errors are ignored.
+/// Says that a snapshot lacks the stored releases. It is only a hint, so errors are ignored.
 pub async fn note_left_out(read: &ReadArgs, app: &App) {
     if store::read_usage(app, read).await.is_ok_and(|usage| usage.used_bytes > 0) {
         app.output.note("the snapshot does not hold the stored releases; `--releases DIR` saves them too");

@@ -44,7 +44,7 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
         node_ids: vec![node.node_id.clone()],
         ..Default::default()
     };
-    let planned = Task::plan(request, &args.roll, "`node drain`", app).await;
+    let planned = Task::plan(request, &args.roll, app).await;
     if node.drained && node.presence != "present" {
         return Err(Failure::Failed(format!(
             "{name} was drained, but its agent is not connected to confirm that it still is"
@@ -67,7 +67,7 @@ pub async fn run(args: DrainArgs, app: &App) -> Outcome {
     task.conclude(&task, outcome, app)
 }
 
-/// Below feature level 8, a cluster has only its record of the earlier drain.
+/// A drain that was logged below feature level 8 has left no facts to compare the machine with.
 fn cannot_drain_again(planned: &Result<Task, Failure>) -> bool {
     match planned {
         Ok(task) => task.machines.iter().any(|machine| machine.skipped.as_deref() == Some("out")),

@@ -75,17 +75,15 @@ struct Task {
 }
 
 impl Task {
-    /// Asks what `request` would do, and narrows it to the machines that it selects now. `command` names the command
-    /// for an older peer's refusal.
-    async fn plan(request: v1::TaskRequest, roll: &Roll, command: &str, app: &App) -> Result<Self, Failure> {
+    /// Asks what `request` would do, and narrows it to the machines that it selects now.
+    async fn plan(request: v1::TaskRequest, roll: &Roll, app: &App) -> Result<Self, Failure> {
         let is_patch = request.unattended_patch.is_some()
             || matches!(request.job, Some(v1::Job { kind: Some(v1::job::Kind::Patch(_)) }));
         let doing = if is_patch { "refreshing the package lists" } else { "asking the cluster" };
         // The actor decides whose approval counts. A plan must not use up the request id of the start.
         let planned = v1::TaskRequest { options: Some(roll.write.for_follow_up().into_wire()), ..request.clone() };
         let open = async || app.client.call(planned.clone(), async |channel, it| tasks(channel).plan(it).await).await;
-        let mut plans =
-            gather(doing, open, app).await.map_err(|failure| with_unknown_job_explained(failure, command))?;
+        let mut plans = gather(doing, open, app).await?;
         plans.stable_sort_by_key(|machine| natural_key(&machine.node_name));
         let terms = request.unattended_patch.as_ref().and_then(|patch| patch.terms);
         let survey = survey_of(&plans, terms.is_some_and(|terms| terms.keep_going));
@@ -151,13 +149,5 @@ impl Task {
             app.output.show_change(document, "")?;
         }
         outcome
-    }
-}
-
-/// An older peer has no tasks, or does not know the job and says that the request lacks one.
-fn with_unknown_job_explained(failure: Failure, command: &str) -> Failure {
-    match &failure {
-        Failure::Refused { message, .. } if message.starts_with("job: ") => Failure::peer_too_old(command),
-        _ => failure.or_too_old_for(command),
     }
 }

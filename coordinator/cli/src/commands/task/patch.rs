@@ -30,8 +30,7 @@ Examples:
 
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`.
 `rollcall rollback ID` takes it back. The exit code is 0 if it succeeds or nothing is pending, and 1
-if it pauses, or if a machine is not updated, is offline or has an older agent. Ctrl-C ends only the
-watching.
+if it pauses, or if a machine is not updated or is offline. Ctrl-C ends only the watching.
 
 A machine is in one patch at a time, so a plain patch does not start beside a paused one. A patch
 refuses to start if apt's sources point to another release of the distribution. A machine that is
@@ -72,7 +71,6 @@ pub struct PatchArgs {
 
 /// Runs the command.
 pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
-    args.rules.expect_support(app).await?;
     args.machines.parallel = args.machines.parallel.or(args.rules.ungrouped_parallel);
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
@@ -139,12 +137,7 @@ async fn plan(args: &PatchArgs, app: &App) -> Result<Task, Failure> {
 }
 
 async fn plan_everywhere(request: v1::TaskRequest, args: &PatchArgs, app: &App) -> Result<Task, Failure> {
-    let command = match (args.keep_going, args.until) {
-        (true, _) => "`rollcall patch --keep-going`",
-        (false, Some(_)) => "`rollcall patch --until`",
-        (false, None) => "`rollcall patch`",
-    };
-    let task = Task::plan(request, &args.roll, command, app).await?;
+    let task = Task::plan(request, &args.roll, app).await?;
     task.survey.check_planned()?;
     Ok(task)
 }

@@ -39,7 +39,7 @@ pub async fn run(patch: RolloutId, args: PatchRollbackArgs, roll: &Roll, app: &A
     let rollback = v1::PatchRollback { rollout_id: patch.to_string(), packages: args.package, ..Default::default() };
     let request =
         args.machines.request(Kind::Rollback(v1::RollbackJob { rollback: Some(rollback), ..Default::default() }));
-    let mut task = Task::plan(request, roll, "`rollcall rollback` of a patch", app).await?;
+    let mut task = Task::plan(request, roll, app).await?;
     let busy_count = task.survey.busy_count();
     let unplanned_count = task.participants().filter(|machine| machine.patch.is_none()).count();
     roll.consent.show(&plan_text(&task, busy_count > 0 && unplanned_count == 0, app.output.page()), app)?;

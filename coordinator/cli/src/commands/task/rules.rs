@@ -1,11 +1,8 @@
 //! The options that `patch` and `schedule set` share.
 
 use clap::ValueEnum;
-use rollcall_ident::Feature;
-use rollcall_planning::Cluster as _;
 use rollcall_proto::v1;
 
-use crate::input::failure::Failure;
 use crate::remote::app::App;
 
 /// Which updates a patch installs, and what it may disturb.
@@ -36,15 +33,6 @@ enum Reboot {
 }
 
 impl RuleArgs {
-    /// An older peer would ignore an option that it does not know.
-    pub async fn expect_support(&self, app: &App) -> Result<(), Failure> {
-        let is_raised = self.ungrouped_parallel.is_some_and(|count| count > 1);
-        if is_raised && !Feature::UngroupedParallel.is_in(app.now().await?.feature_level) {
-            return Err(Failure::peer_too_old("--ungrouped-parallel"));
-        }
-        Ok(())
-    }
-
     /// The job has no versions.
     pub fn to_job(&self, remove_old_kernels: bool, app: &App) -> v1::PatchJob {
         let reboot = match self.reboot {

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use rollcall_ident::{Feature, GroupName};
+use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use serde::Serialize;
 
@@ -13,12 +13,10 @@ use crate::display::table::counted;
 use crate::display::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
 use crate::display::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
 use crate::flows::guided::Roll;
-use crate::input::args::{Format, ReadArgs};
+use crate::input::args::Format;
 use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::{log_stream, peers};
-
-const NOW: &str = "`rollcall run --now`";
+use crate::remote::log_stream;
 
 /// Run a command as root on machine after machine, with its services drained
 #[derive(Debug, clap::Args)]
@@ -85,17 +83,8 @@ struct RunView<'a> {
 pub async fn run(args: RunArgs, app: &App) -> Outcome {
     refuse_contradictions(&args)?;
     let job = job(&args, app)?;
-    // Older peers would run the command without the reload.
-    if args.reload && !Feature::Reloads.is_in(peers::fetch_status(&ReadArgs::default(), app).await?.feature_level) {
-        return Err(Failure::Failed("--reload needs version 0.5 on all peers".to_owned()));
-    }
-    let mut task = if args.now {
-        let request = args.machines.request(v1::job::Kind::RunNow(job.clone()));
-        Task::plan(request, &args.roll, NOW, app).await?
-    } else {
-        let request = args.machines.request(v1::job::Kind::Run(job.clone()));
-        Task::plan(request, &args.roll, "`rollcall run`", app).await?
-    };
+    let kind = if args.now { v1::job::Kind::RunNow(job.clone()) } else { v1::job::Kind::Run(job.clone()) };
+    let mut task = Task::plan(args.machines.request(kind), &args.roll, app).await?;
     let page = app.output.page();
     let machine_count = task.participants().count();
     if machine_count == 0 {

@@ -11,7 +11,7 @@ use crate::display::table::some_of;
 use crate::display::view::{InstallationView, InstalledView, time};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::client::{clusters, events};
+use crate::remote::client::events;
 
 /// BOUND: one page.
 const PAGE: u32 = 2_000;
@@ -19,14 +19,6 @@ const PAGE: u32 = 2_000;
 pub(super) async fn run(args: &UpdatesArgs, app: &App) -> Outcome {
     if args.since.is_some_and(|since| since.time() > Timestamp::now()) {
         return Err(Failure::Usage("--since is in the future".to_owned()));
-    }
-    let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale: true }) };
-    let status = app.client.call(request, async |channel, request| clusters(channel).status(request).await).await?;
-    if !Feature::UpdateEvidence.is_in(status.feature_level) {
-        let level = Feature::UpdateEvidence.level();
-        return Err(Failure::Failed(format!(
-            "the cluster records installations from feature level {level} on; upgrade every peer"
-        )));
     }
     let (_, labels) = args.selector.to_wire();
     let has_labels = !labels.is_empty();
@@ -55,11 +47,11 @@ pub(super) async fn run(args: &UpdatesArgs, app: &App) -> Outcome {
     let covers_since =
         args.since.is_none_or(|since| start.is_some_and(|start| start.seconds <= since.time().as_second()));
     let is_by_machine = args.by == Some(Arrangement::Machine);
-    let unheard = present.iter().filter(|machine| machine.away || !machine.records_installations);
+    let unheard = present.iter().filter(|machine| machine.away);
     let unheard_nodes: Vec<String> = unheard.map(|machine| machine.node_name.clone()).collect();
     if !unheard_nodes.is_empty() {
         let nodes = some_of(app.output.page(), &unheard_nodes, ", ");
-        app.output.note(&format!("incomplete for {nodes}: its agent is away, or too old to record installations"));
+        app.output.note(&format!("incomplete for {nodes}: its agent is away"));
     }
     if present.is_empty() && items.is_empty() {
         app.output.note("no node is selected; `rollcall node list` shows the nodes");

@@ -108,8 +108,7 @@ pub async fn run(args: UpdatesArgs, app: &App) -> Outcome {
 async fn ask(request: v1::UpdatesRequest, app: &App) -> Result<UpdateReport, Failure> {
     let open = async || app.client.call(request.clone(), async |channel, it| views(channel).updates(it).await).await;
     let add = |report: &mut UpdateReport, answer| report.add(answer, Timestamp::now().as_second());
-    let asked = fold_answers("asking the nodes", open, add, app).await;
-    let mut report = asked.map_err(|failure| failure.or_too_old_for("`rollcall updates`"))?;
+    let mut report = fold_answers("asking the nodes", open, add, app).await?;
     report.sort();
     Ok(report)
 }

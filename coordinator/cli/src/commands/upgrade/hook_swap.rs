@@ -90,7 +90,7 @@ pub(super) async fn run(
         if args.roll.write.expected_revision.is_some() {
             return Err(Failure::Usage("a change of the pack takes no --expected-revision".to_owned()));
         }
-        if let Some(why) = pack_change::obstacle(name, &base.release, &recipe, app).await? {
+        if let Some(why) = pack_change::obstacle(&base.release, &recipe)? {
             return Err(pack_change::refusal(&base.subject, &recipe.pack().name, &why));
         }
         if !edits.values.contains_key(USER_SETTING) {
@@ -225,7 +225,7 @@ async fn obstacle(
         group.members.iter().find(|member| is_it(member)).map(|member| member.node_name.clone())
     };
     if let Some(node) = named(&|member| member.pack.is_none()) {
-        return Ok(Some(format!("the peers or the agent of {node} are older than 0.5")));
+        return Ok(Some(format!("{node} has not reported its pack")));
     } else if let Some(node) = named(&|member| member.drift.is_some()) {
         return Ok(Some(format!("{node} has drifted from its release")));
     }

@@ -1,4 +1,4 @@
-//! What a group needs for another built-in pack: the pack's name, its user, and agents that can swap to it.
+//! What a group needs for another built-in pack: the pack's name, its user, and a release that agents can swap.
 
 use rollcall_ident::{GroupName, StableSort as _};
 use rollcall_planning::upgrade::Subject;
@@ -12,9 +12,6 @@ use crate::commands::adopt::USER_SETTING;
 use crate::commands::pack::parse_pack;
 use crate::input::failure::Failure;
 use crate::remote::app::App;
-
-/// Earlier agents restart a service to change its pack.
-const FIRST_AGENT_VERSION: [u32; 2] = [0, 6];
 
 /// The value of `--pack`.
 #[derive(Debug, Clone)]
@@ -68,15 +65,8 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
     let mut units: Vec<String> = adoptions.map(|adoption| adoption.unit.clone()).collect();
     units.stable_sort();
     units.dedup();
-    // An agent before 0.7 looks for units only together with packages.
-    let packages = recipe.settings.manifest_pins()?.iter().flat_map(|pin| pin.names().to_vec()).collect();
-    let query = v1::InventoryQuery {
-        group: group.to_owned(),
-        packages,
-        units,
-        user: usual.clone(),
-        ..v1::InventoryQuery::default()
-    };
+    let query =
+        v1::InventoryQuery { group: group.to_owned(), units, user: usual.clone(), ..v1::InventoryQuery::default() };
     let answers = app.inspect(query).await?;
     let members = answers.iter().filter_map(|answer| {
         let inventory = answer.answer().ok()?;
@@ -91,12 +81,7 @@ pub(super) async fn choose_user(subject: &Subject, recipe: &mut Recipe, app: &Ap
 }
 
 /// Why some agent would restart its service to get from `release` to `wanted`.
-pub(super) async fn obstacle(
-    group: &GroupName,
-    release: &PackRelease,
-    wanted: &Recipe,
-    app: &App,
-) -> Result<Option<String>, Failure> {
+pub(super) fn obstacle(release: &PackRelease, wanted: &Recipe) -> Result<Option<String>, Failure> {
     let present = &release.recipe;
     if !present.has_manifest_pins() && !release.ident.is_unpackaged() {
         return Ok(Some("its release has the old form".to_owned()));
@@ -104,11 +89,7 @@ pub(super) async fn obstacle(
     if present.settings.manifest_pins()? != wanted.settings.manifest_pins()? {
         return Ok(Some(format!("the pack {} pins other packages", wanted.pack().name)));
     }
-    let is_old = |node: &v1::Node| {
-        node.agent_version.split('.').map_while(|part| part.parse::<u32>().ok()).lt(FIRST_AGENT_VERSION)
-    };
-    let old = app.nodes(group).await?.into_iter().find(is_old);
-    Ok(old.map(|node| format!("the agent of {} is older than 0.6", node.name)))
+    Ok(None)
 }
 
 /// The old hooks may not guard the service, so they never restart it for a change of the pack.

@@ -1,12 +1,11 @@
 //! Gets the plan of an upgrade, and starts it.
 //!
-//! A peer plans it if only versions change. This command hosts the same planner for older peers, for a release that it must
-//! upload, and for several groups that go to a named version together.
+//! A peer plans it if only versions change. This command hosts the same planner for a release that it must upload, and for
+//! several groups that go to a named version together.
 
 use std::time::Duration;
 
-use rollcall_ident::{Feature, GroupName, ReleaseIdent};
-use rollcall_planning::Cluster as _;
+use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_planning::upgrade::{Base, Edits, Lists, NEEDS_UPLOAD, Planning, Subject};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
@@ -84,9 +83,9 @@ pub(super) async fn plan(name: &GroupName, args: &UpgradeArgs, app: &App) -> Res
     edits.is_pack_swapped = swap.is_separate();
     let mut table = VersionsTable { roll: &args.roll, app, is_shown: false };
     let is_for_peer = edits.is_empty() && base.release.recipe.has_manifest_pins() && companions(name, args).is_empty();
-    if is_for_peer && Feature::PlannedUpgrades.is_in(app.now().await?.feature_level) {
+    if is_for_peer {
         match at_peer(name, args, &mut table, app).await {
-            Err(failure) if failure.is_refusal(NEEDS_UPLOAD) || failure.is_refusal(Failure::UNIMPLEMENTED) => {}
+            Err(failure) if failure.is_refusal(NEEDS_UPLOAD) => {}
             Err(failure) if failure.is_refusal("role_missing") => return Err(refusal.map_or(failure, naming_patcher)),
             planned => return Ok((swap, planned.map_err(Failure::with_planner_wording)?)),
         }

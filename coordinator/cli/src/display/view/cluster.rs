@@ -26,7 +26,7 @@ pub struct ClusterView {
     pub log_entries: u64,
     pub now_at: Option<String>,
     pub now_at_cluster_ms: Option<u64>,
-    /// `open`, `securing` or `secure`. `None` for a blank or older peer.
+    /// `open`, `securing` or `secure`. `None` for a blank peer.
     pub security_mode: Option<String>,
     /// `None` for an open cluster, and without a leader.
     pub security: Option<SecurityView>,

@@ -35,7 +35,7 @@ pub struct FindingView {
     pub text: String,
     /// The advice as one sentence.
     pub advice: Option<String>,
-    /// The suggested fixes, best first. Empty from a peer older than 0.4.
+    /// The suggested fixes, best first.
     pub advice_list: Vec<AdviceView>,
 }
 

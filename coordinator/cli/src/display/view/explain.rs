@@ -25,7 +25,7 @@ pub struct ExplanationView {
     pub since_at_cluster_ms: Option<u64>,
     /// The advice as one sentence.
     pub released_by: Option<String>,
-    /// What would unblock it, best first. Empty from a peer older than 0.4.
+    /// What would unblock it, best first.
     pub advice: Vec<AdviceView>,
     /// 0 is the subject that was asked for.
     pub depth: u32,

@@ -14,7 +14,7 @@ pub struct StartedView {
     pub start: StartView,
 }
 
-/// The fields that every command which starts a rollout prints. They are empty if the peer has version 0.1.
+/// The fields that every command which starts a rollout prints.
 #[derive(Debug, Serialize)]
 pub struct StartView {
     replaces: Option<ReplacedView>,

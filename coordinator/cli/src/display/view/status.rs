@@ -197,12 +197,7 @@ impl TaskSummaryView {
         let rollout = RolloutSummaryView::of(&summary)?;
         let active = summary.rollout.filter(|rollout| rollout.ended_at.is_none())?;
         let task = active.task?;
-        Some(Self {
-            kind: active.kind,
-            title: rollcall_page::title_of(&task).to_owned(),
-            summary: task.summary,
-            rollout,
-        })
+        Some(Self { kind: active.kind, title: task.title.clone(), summary: task.summary, rollout })
     }
 }
 

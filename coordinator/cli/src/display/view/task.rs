@@ -1,7 +1,6 @@
 //! Tasks: patches, runs and drains, which are rollouts over a list of machines.
 
 use jiff::Timestamp;
-use rollcall_page::title_of;
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use serde::Serialize;
@@ -127,7 +126,7 @@ pub fn is_missed(kind: &str, skipped: &str) -> bool {
 
 impl From<v1::TaskDetails> for TaskView {
     fn from(task: v1::TaskDetails) -> Self {
-        let title = title_of(&task).to_owned();
+        let title = task.title.clone();
         let v1::TaskDetails { job, parallel, groups, summary, like, terms, left_count, .. } = task;
         let view = Self {
             summary,
@@ -228,14 +227,8 @@ impl From<v1::MachineStep> for MachineStepView {
 
 impl From<v1::MachinePlan> for MachinePlanView {
     fn from(plan: v1::MachinePlan) -> Self {
-        let mut service_effects = plan.service_effects;
-        // An older peer names only the groups.
-        if service_effects.is_empty() {
-            let unknown = |group: &String| format!("{group}: its drain and its check are unknown");
-            service_effects = plan.drained_groups.iter().map(unknown).collect();
-        }
         Self {
-            service_effects,
+            service_effects: plan.service_effects,
             node_id: plan.node_id,
             node_name: plan.node_name,
             skipped: empty_as_none(plan.skipped),

@@ -66,7 +66,7 @@ pub struct InstalledView {
     pub history_starts_at: Option<String>,
     /// False if that is later than `--since`, or a node is unheard.
     pub complete: bool,
-    /// Those whose agents are away, or too old to record installations.
+    /// Those whose agents are away.
     pub unheard_nodes: Vec<String>,
     pub items: Vec<InstallationView>,
     #[serde(skip)]

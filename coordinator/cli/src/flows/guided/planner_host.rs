@@ -58,13 +58,13 @@ impl Cluster for App {
     async fn quarantine(&self) -> Result<Vec<v1::QuarantinedRelease>, Failure> {
         let request = v1::ListQuarantineRequest::default();
         let call = self.client.call(request, async |channel, request| channels(channel).list_quarantine(request).await);
-        Ok(unless_refused(call.await)?.releases)
+        Ok(call.await?.releases)
     }
 
     async fn limit(&self) -> Result<Vec<String>, Failure> {
         let call =
             self.client.call(v1::WhoAmIRequest {}, async |channel, request| access(channel).who_am_i(request).await);
-        Ok(unless_refused(call.await)?.grant.unwrap_or_default().groups)
+        Ok(call.await?.grant.unwrap_or_default().groups)
     }
 
     fn note(&self, text: &str) {
@@ -72,21 +72,10 @@ impl Cluster for App {
     }
 }
 
-/// An older peer may lack the call. The cluster enforces the quarantine and the limit itself, so the plan does without them.
-fn unless_refused<T: Default>(answer: Result<T, Failure>) -> Result<T, Failure> {
-    match answer {
-        Err(Failure::Refused { .. }) => Ok(T::default()),
-        answer => answer,
-    }
-}
-
-/// Lists the releases of a package such as `local/web`. A peer that has no store lists none.
+/// Lists the releases of a package such as `local/web`.
 pub async fn stored_releases(package: Option<&str>, read: &ReadArgs, app: &App) -> Result<Stored, Failure> {
     let Some(package) = package.and_then(|package| package.parse().ok()) else { return Ok(Stored::default()) };
-    match list_with(app, Some(&package), read).await {
-        Err(Failure::Refused { .. }) => Ok(Stored::default()),
-        listed => Ok(listed?.items.into_iter().collect()),
-    }
+    Ok(list_with(app, Some(&package), read).await?.items.into_iter().collect())
 }
 
 /// The stored release that holds a group's settings.

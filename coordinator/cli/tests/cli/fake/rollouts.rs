@@ -140,11 +140,15 @@ impl RolloutService for Service {
     }
 
     async fn plan_rollback(&self, _: Request<PlanRollbackRequest>) -> Result<Response<PlanRollbackResponse>, Status> {
-        Err(Status::unimplemented("a peer of version 0.4"))
+        self.answer(|_| PlanRollbackResponse { revision: REVISION, aborts: true, ..Default::default() })
     }
 
     async fn roll_back(&self, _: Request<RollBackRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        Err(Status::unimplemented("a peer of version 0.4"))
+        self.answer(|script| StartRolloutResponse {
+            revision: REVISION,
+            rollout: script.rollout.clone(),
+            started: None,
+        })
     }
 
     async fn explain(&self, _: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {

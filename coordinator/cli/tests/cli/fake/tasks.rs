@@ -55,7 +55,7 @@ impl LogService for Service {
         let request = request.into_inner();
         let tasks = &mut self.0.lock().unwrap().tasks;
         if tasks.logs.is_empty() {
-            return Err(Status::unimplemented("as in version 0.3"));
+            return Err(Status::unimplemented(""));
         }
         let answer = tasks.logs.get_mut(&request.node).and_then(VecDeque::pop_front);
         tasks.readings.push(request);
@@ -77,7 +77,8 @@ impl ViewService for Service {
 
     async fn get(&self, _: Request<ViewRequest>) -> Result<Response<View>, Status> {
         let view = self.0.lock().unwrap().tasks.views.first().cloned();
-        view.map(Response::new).ok_or_else(|| Status::unimplemented("as in version 0.2"))
+        let idle = || View { content: Some(view::Content::Overview(Overview::default())), ..View::default() };
+        Ok(Response::new(view.unwrap_or_else(idle)))
     }
 
     async fn watch(&self, _: Request<ViewRequest>) -> Result<Response<Self::WatchStream>, Status> {

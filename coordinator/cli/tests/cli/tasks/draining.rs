@@ -22,13 +22,12 @@ fn view(revision: u64, node: Node) -> View {
 fn drain_says_when_the_machine_can_be_switched_off() {
     let steps = vec![step("m6", &[Phase::Draining, Phase::Succeeded], MachineStep::default())];
     let done = task(job::Kind::Drain(DrainJob::default()), RolloutStatus::Succeeded, steps);
-    let fake = cluster(vec![MachinePlan { drained_groups: texts(&["db.default"]), ..machine("m6") }], vec![done]);
+    let plan = MachinePlan { service_effects: texts(&["db.default: is drained"]), ..machine("m6") };
+    let fake = cluster(vec![plan], vec![done]);
     let text = stdout(&exits(&fake, "node drain m6 --yes --until 2100-01-01T00:00:00Z --waive-majority", 0));
-    for said in [
-        "db.default: its drain and its check are unknown",
-        "goes out until 2100-01-01 00:00 UTC, with the majority waived",
-        "switch it off",
-    ] {
+    for said in
+        ["db.default: is drained", "goes out until 2100-01-01 00:00 UTC, with the majority waived", "switch it off"]
+    {
         assert!(text.contains(said), "{text}");
     }
     let job = DrainJob { until_ms: Some(4_102_444_800_000), waive_majority: true };
@@ -54,7 +53,7 @@ fn drain_starts_nothing_on_a_node_that_is_offline() {
 }
 
 #[test]
-fn cluster_below_level_8_answers_a_repeated_drain_from_its_record() {
+fn repeated_drain_is_answered_from_a_record_without_facts() {
     let fake = cluster(vec![skipped("m6", "out")], Vec::new());
     fake.script().node = drained();
     assert_eq!(document(&exits(&fake, "node drain m6 --yes -o json", 0))["changed"], false);

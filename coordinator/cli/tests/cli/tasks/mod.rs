@@ -10,7 +10,6 @@ use std::process::Output;
 
 use rollcall_proto::v1::*;
 use serde_json::Value;
-use tonic::Status;
 
 use crate::fake::Fake;
 use crate::samples::{ago, node_id};
@@ -58,6 +57,7 @@ fn task(job: job::Kind, status: RolloutStatus, steps: Vec<Step>) -> Rollout {
         job: Some(Job { kind: Some(job) }),
         parallel: 1,
         summary: summary.to_owned(),
+        title: summary.to_owned(),
         ..Default::default()
     };
     Rollout {
@@ -99,16 +99,6 @@ fn started(fake: &Fake) -> (TaskRequest, job::Kind) {
     let [request] = fake.script().tasks.started.clone().try_into().unwrap();
     let job = request.job.clone().unwrap().kind.unwrap();
     (request, job)
-}
-
-#[test]
-fn older_peer_is_named_as_the_cause() {
-    for (line, named) in [("patch", "`rollcall patch`"), ("run -- true", "`rollcall run`")] {
-        let fake = Fake::start();
-        fake.script().refusals.push_back(Status::unimplemented(""));
-        let error = stderr(&exits(&fake, line, 1));
-        assert!(error.contains(&format!("too old for {named}; nothing was changed")), "{error}");
-    }
 }
 
 #[test]

@@ -187,7 +187,7 @@ fn keep_going_starts_past_a_machine_without_a_plan_and_fails_if_that_is_left() {
     assert_snapshot!(stdout(&output) + &stderr(&output));
 
     let request = fake.script().tasks.started[0].clone();
-    assert_eq!(request.job, None, "an older peer would start a plain patch");
+    assert_eq!(request.job, None);
     let unattended = request.unattended_patch.unwrap();
     assert_eq!(unattended.terms, Some(PatchTerms { keep_going: true, until_ms: Some(4_070_930_400_000) }));
     assert_eq!(unattended.unplanned_node_ids, [node_id("m2")]);

@@ -39,7 +39,11 @@ fn failing_on_m2() -> Fake {
     let paused = run_of(RolloutStatus::Paused, vec![step("m1", SUCCEEDED, exited(0)), failed, queued("m3")]);
     let states =
         vec![run_of(RolloutStatus::Running, first), Rollout { pause_causes: texts(&["step_failed"]), ..paused }];
-    let with_db = |name| MachinePlan { drained_groups: texts(&["db.default"]), ..machine(name) };
+    let with_db = |name| MachinePlan {
+        drained_groups: texts(&["db.default"]),
+        service_effects: texts(&["db.default: is drained"]),
+        ..machine(name)
+    };
     cluster(vec![with_db("m1"), with_db("m2"), machine("m3")], states)
 }
 

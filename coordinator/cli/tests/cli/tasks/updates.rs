@@ -97,7 +97,6 @@ fn installed_packages_are_complete_only_from_the_start_of_the_history() {
         Event { node_name: node.to_owned(), installation, ..event(day) }
     };
     let fake = Fake::start();
-    fake.script().feature_level = Some(8);
     fake.script().events =
         vec![event(1), Event { feature_level: 8, ..event(3) }, installed(4, "m1"), installed(6, "m2")];
     let text = words(&exits(&fake, "updates --installed --since 2026-01-03", 0));
@@ -110,7 +109,7 @@ fn installed_packages_are_complete_only_from_the_start_of_the_history() {
     let text = words(&exits(&fake, "updates --installed --since 2026-01-02", 1));
     assert!(text.contains("m1, m2 incomplete: the history of installations starts at 2026-01-03"), "{text}");
 
-    fake.script().tasks.updates = vec![named("m3", &[])];
+    fake.script().tasks.updates = vec![NodeUpdates { away: true, ..named("m3", &[]) }];
     let json = document(&exits(&fake, "updates --installed -o json", 0));
     assert_eq!((&json["complete"], &json["unheard_nodes"][0]), (&false.into(), &"m3".into()));
 
