@@ -7,15 +7,6 @@ use rollcall_upgrades::{NodeTexts, Refusal};
 
 use crate::{Inspected, PackRelease, Stored};
 
-/// The cluster's level and time.
-#[derive(Debug, Clone, Copy)]
-pub struct ClusterNow {
-    /// The feature level.
-    pub feature_level: u32,
-    /// The cluster time.
-    pub time_ms: u64,
-}
-
 /// Reads a cluster with the rights of the caller.
 #[allow(async_fn_in_trait, reason = "only the peer's futures must be Send, and the compiler sees that they are")]
 pub trait Cluster {
@@ -25,8 +16,8 @@ pub trait Cluster {
     /// Whether the cluster has refused the call, so that a retry would not help.
     fn is_refusal(error: &Self::Error) -> bool;
 
-    /// Its level and its time.
-    async fn now(&self) -> Result<ClusterNow, Self::Error>;
+    /// The cluster time.
+    async fn time_ms(&self) -> Result<u64, Self::Error>;
 
     /// A group with all its members, if it exists.
     async fn group(&self, name: &GroupName) -> Result<Option<v1::GetGroupResponse>, Self::Error>;

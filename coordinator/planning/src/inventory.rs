@@ -1,12 +1,10 @@
 //! Converts the agents' answers to the types with which `adopt` and `upgrade` decide.
 
-use std::collections::BTreeMap;
-
-use rollcall_ident::{GroupName, StableSort as _, natural_key};
+use rollcall_ident::{StableSort as _, natural_key};
 use rollcall_proto::v1;
 use rollcall_release::recipes::Pack;
 use rollcall_upgrades::adopt::Sighting;
-use rollcall_upgrades::{Agent, Form, Installed, Inventory, Manager, Successor, Unit};
+use rollcall_upgrades::{Installed, Inventory, Manager, Successor, Unit};
 
 use crate::Cluster;
 
@@ -134,21 +132,4 @@ pub fn package_version(packages: &[&v1::InstalledPackage], version: &str) -> Opt
         None => version.to_owned(),
     };
     Some(v1::PackageVersion { manager, version })
-}
-
-/// The form that the cluster and the agents of these nodes can use. A node without an answer is a member of `group`.
-pub async fn usable_form<C: Cluster>(group: &GroupName, nodes: &[Inspected], cluster: &C) -> Result<Form, C::Error> {
-    let level = cluster.now().await?.feature_level;
-    let mut versions = BTreeMap::new();
-    if nodes.iter().any(|node| node.problem().is_some()) {
-        versions = cluster.nodes(group).await?.into_iter().map(|node| (node.node_id, node.agent_version)).collect();
-    }
-    let agents = nodes.iter().map(|node| {
-        let agent = match node.problem() {
-            None => Agent::Answered(&node.inventory.platform),
-            Some(_) => Agent::LastSeen(versions.get(&node.id).map_or("", String::as_str)),
-        };
-        (node.name.as_str(), agent)
-    });
-    Ok(Form::for_cluster(level, agents))
 }

@@ -14,7 +14,7 @@ pub mod schedule_command;
 mod stored;
 pub mod upgrade;
 
-pub use cluster::{Cluster, ClusterNow};
-pub use inventory::{Inspected, package_version, usable_form};
+pub use cluster::Cluster;
+pub use inventory::{Inspected, package_version};
 pub use lock_wait::{LockWait, NodeAnswer};
 pub use stored::{PackRelease, Stored, bare_release, hop_from_wire, hop_to_wire};

@@ -12,7 +12,6 @@
 
 pub mod adopt;
 mod check;
-mod form;
 mod inventory;
 mod node_texts;
 pub mod patch;
@@ -23,7 +22,6 @@ mod version;
 mod version_sets;
 
 pub use check::Check;
-pub use form::{Agent, Form, OldFormCause};
 pub use inventory::{Installed, Inventory, Successor, Unit};
 pub use node_texts::NodeTexts;
 pub use pins::{Pin, Pins};

@@ -28,7 +28,6 @@ macro_rules! scenarios {
 }
 
 scenarios! {
-    apt: upgrades_and_downgrades_without_the_repository, problems_are_named;
     etcd: rolls_without_losing_a_write, checks_refuse;
     generic: checks_judge_the_service, commands_run_around_the_installation, configuration_reaches_no_command;
     patroni: rolls_without_losing_a_write, checks_refuse;

@@ -6,6 +6,7 @@ mod nodes;
 mod rollouts;
 pub mod store;
 mod tasks;
+mod upgrades;
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -26,6 +27,7 @@ use rollcall_proto::v1::rollout_service_server::RolloutServiceServer;
 use rollcall_proto::v1::store_service_server::StoreServiceServer;
 use rollcall_proto::v1::task_service_server::TaskServiceServer;
 use rollcall_proto::v1::token_service_server::{TokenService, TokenServiceServer};
+use rollcall_proto::v1::upgrade_service_server::UpgradeServiceServer;
 use rollcall_proto::v1::view_service_server::ViewServiceServer;
 use rollcall_proto::v1::window_service_server::{WindowService, WindowServiceServer};
 use rollcall_proto::v1::*;
@@ -88,7 +90,6 @@ pub struct Script {
     /// The answers of its members, and what they were asked.
     pub inventories: Vec<Inventory>,
     pub queries: Vec<InventoryQuery>,
-    pub feature_level: Option<u32>,
 }
 
 /// A running fake; ends when it is dropped.
@@ -126,6 +127,7 @@ impl Fake {
             .add_service(StoreServiceServer::new(service.clone()))
             .add_service(TaskServiceServer::new(service.clone()))
             .add_service(LogServiceServer::new(service.clone()))
+            .add_service(UpgradeServiceServer::new(service.clone()))
             .add_service(ViewServiceServer::new(service.clone()))
             .add_service(ClusterServiceServer::new(service))
             .serve_with_incoming(TcpListenerStream::new(listener));
@@ -401,7 +403,7 @@ impl ClusterService for Service {
             cluster_id: "c1000000-0000-4000-8000-000000000001".to_owned(),
             revision: REVISION,
             now: samples::ago(0),
-            feature_level: script.feature_level.unwrap_or(1),
+            feature_level: 1,
             leader_peer_id: 1,
             answering_peer_id: 2,
             peers: samples::peers(),

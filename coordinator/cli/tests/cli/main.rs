@@ -10,6 +10,7 @@ mod events;
 mod fake;
 mod group_files;
 mod guesses;
+mod old_form;
 mod own_packs;
 mod own_programs;
 mod packs;

@@ -163,13 +163,11 @@ fn user_in_a_plain_manifest_is_a_setting() {
 #[test]
 fn wrong_calls_say_what_to_do() {
     let folder = with_new_pack();
-    let old_form = format!("./db {IDENT} --depot depot --old-agents");
     for (arguments, message) in [
         ("db", "for the folder, write ./db"),
         ("./db/hooks", "it has no adopt.toml"),
         ("new db", "./db already exists"),
         ("new a\"b", "only letters, digits"),
-        (&old_form, "can't install packages in its hooks"),
     ] {
         let refused = pack(folder.path(), arguments);
         assert!(code(&refused) != 0 && stderr(&refused).contains(message), "{arguments}: {}", stderr(&refused));

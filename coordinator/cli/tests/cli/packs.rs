@@ -7,6 +7,7 @@ use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
 
+use crate::old_form::{OLD_FORM, unpack_old_form};
 use crate::{code, rollcall, stderr, stdout};
 
 const IDENT: &str = "acme/db/1.0/20260101000000";
@@ -244,20 +245,32 @@ fn rabbitmq_3_12_is_refused_after_an_early_3_11() {
 }
 
 #[test]
-fn renewal_drops_the_package_code_unless_an_added_file_uses_it() {
-    for (local, keeps_code) in
-        [("echo version=$version\n# install_packages\n", false), ("install_packages a=1\n", true)]
-    {
-        let depot = tempfile::tempdir().unwrap();
-        let words = ["pack", "etcd", IDENT, "--depot", ".", "--set", "version=3", "--old-agents"];
-        rollcall().current_dir(depot.path()).args(words).assert().success();
-        fs::write(depot.path().join(IDENT).join("local.sh"), local).unwrap();
-        let output = renew(depot.path(), IDENT);
-        let new = depot.path().join(stdout(&output).trim());
-        assert_eq!(new.join("common/apt.sh").exists(), keeps_code);
-        assert_eq!(toml_of(&new, "rollcall.toml")["packages"].is_null(), keeps_code);
-        assert_eq!(stderr(&output).contains("its local.sh chooses or installs packages"), keeps_code);
-        assert_eq!(fs::read_to_string(new.join("local.sh")).unwrap(), local);
+fn renewal_drops_the_package_code_of_the_old_form_and_refuses_an_added_file_that_uses_it() {
+    for old in OLD_FORM {
+        for (local, refused_code) in [
+            ("echo version=$version\n# install_packages\n", None),
+            ("write_file() { cat >\"$1\"; }\necho | write_file note\n", None),
+            ("echo | write_file note\n", Some("write_file")),
+            ("install_packages a=1\n", Some("install_packages")),
+        ] {
+            let depot = tempfile::tempdir().unwrap();
+            unpack_old_form(depot.path());
+            fs::write(depot.path().join(old).join("local.sh"), local).unwrap();
+            let output = renew(depot.path(), old);
+            if let Some(word) = refused_code {
+                let refusal = format!("local.sh chooses or installs packages itself, with `{word}`");
+                assert!(code(&output) == 1 && stderr(&output).contains(&refusal), "{}", stderr(&output));
+                continue;
+            }
+            assert_eq!(code(&output), 0, "{}", stderr(&output));
+            let new = depot.path().join(stdout(&output).trim());
+            assert_eq!(toml_of(&new, "rollcall.toml")["packages"][0]["name"], "web");
+            assert_eq!(fs::read_to_string(new.join("local.sh")).unwrap(), local);
+            for entry in fs::read_dir(new.join("common")).unwrap() {
+                let name = entry.unwrap().file_name().into_string().unwrap();
+                assert!(!name.starts_with("apt") && !name.starts_with("dnf"), "{old} has passed on {name}");
+            }
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::fake::Fake;
+use crate::old_form::{OLD_FORM, unpack_old_form};
 use crate::{code, rollcall, run, samples, stderr, stdout};
 
 const RELEASE: &str = "acme/redis/1/20260101000000";
@@ -23,11 +24,27 @@ impl Adopted {
     fn with_files(files: &[(&str, &str)]) -> Self {
         let adopted = Self { fake: Fake::start(), folder: tempfile::tempdir().unwrap() };
         let settings = "--set package=web --set version=1 --set check_port=80 --set drain_command=lb-s3cr3t";
-        adopted.succeed(&format!("pack generic {RELEASE} --depot . --old-agents {settings}"));
-        files.iter().for_each(|(name, text)| fs::write(adopted.folder.path().join(RELEASE).join(name), text).unwrap());
-        adopted.succeed(&format!("package upload {RELEASE}"));
+        adopted.succeed(&format!("pack generic {RELEASE} --depot . {settings}"));
+        adopted.running(RELEASE, files)
+    }
+
+    /// The same with a recorded release of the old form. The members have its version, and are offered version 3.
+    fn of_old_form(release: &str, files: &[(&str, &str)]) -> Self {
+        let adopted = Self { fake: Fake::start(), folder: tempfile::tempdir().unwrap() };
+        unpack_old_form(adopted.folder.path());
+        let adopted = adopted.running(release, files);
+        for inventory in &mut adopted.fake.script().inventories {
+            release.split('/').nth(2).unwrap().clone_into(&mut inventory.packages[0].version);
+            inventory.packages[0].offered = vec!["3".to_owned()];
+        }
+        adopted
+    }
+
+    fn running(self, release: &str, files: &[(&str, &str)]) -> Self {
+        files.iter().for_each(|(name, text)| fs::write(self.folder.path().join(release).join(name), text).unwrap());
+        self.succeed(&format!("package upload {release}"));
         let members =
-            ["redis-3", "redis-4", "redis-5"].map(|name| samples::member(name, RELEASE, Health::Healthy, false));
+            ["redis-3", "redis-4", "redis-5"].map(|name| samples::member(name, release, Health::Healthy, false));
         let assignment = Assignment { adopted: vec![Adoption::default()], ..Assignment::default() };
         let package = InstalledPackage {
             name: "web".to_owned(),
@@ -37,22 +54,21 @@ impl Adopted {
         };
         let inventory =
             Inventory { platform: "debian-12/amd64".to_owned(), packages: vec![package], ..Inventory::default() };
-        let mut script = adopted.fake.script();
+        let mut script = self.fake.script();
         script.group = Some(Group {
             spec: samples::group().spec,
-            target: RELEASE.to_owned(),
+            target: release.to_owned(),
             members: members.to_vec(),
             assignment: Some(assignment),
             ..Group::default()
         });
         script.inventories = vec![inventory; 3];
-        script.feature_level = Some(7);
         script.preview = Some(PreviewGroupResponse::default());
         script.rollout = None;
         script.store.is_listed = true;
         script.writes.clear();
         drop(script);
-        adopted
+        self
     }
 
     fn new() -> Self {
@@ -71,12 +87,12 @@ impl Adopted {
         output
     }
 
-    /// Starts an upgrade, and returns its warnings and the folder of the release that it has uploaded.
-    fn upgrade(&self, options: &str) -> (String, std::path::PathBuf) {
-        let output = self.succeed(format!("upgrade redis --yes --no-watch {options}").trim());
+    /// Starts an upgrade, and returns the folder of the release that it has uploaded.
+    fn upgrade(&self, options: &str) -> std::path::PathBuf {
+        self.succeed(format!("upgrade redis --yes --no-watch {options}").trim());
         let ident = self.fake.script().store.offer.ident.clone();
         self.succeed(&format!("package download {ident} uploaded --unpack"));
-        (stderr(&output), self.folder.path().join("uploaded"))
+        self.folder.path().join("uploaded")
     }
 }
 
@@ -85,36 +101,49 @@ fn manifest_of(release: &std::path::Path) -> Value {
 }
 
 #[test]
-fn next_upgrade_moves_a_group_to_the_new_form_with_a_version_for_each_platform() {
+fn upgrade_writes_a_version_for_each_platform() {
     let adopted = Adopted::new();
     let mut script = adopted.fake.script();
     script.inventories[2].platform = "debian-13/arm64".to_owned();
     script.inventories[2].packages[0].offered = vec!["3".to_owned()];
     drop(script);
-    let (warnings, release) = adopted.upgrade("--set install_timeout=2h");
+    let release = adopted.upgrade("--set install_timeout=2h");
     let manifest = manifest_of(&release);
     let platforms = json!({"debian-12/amd64": "2", "debian-13/arm64": "3"});
     assert_eq!(manifest["packages"], json!([{"name": "web", "version": "3", "platforms": platforms}]));
     assert_eq!(manifest["hooks"]["install"]["timeout"], "2h");
-    assert!(!release.join("common/apt.sh").exists() && !warnings.contains("old form"), "{warnings}");
     let script = "ROLLCALL_PLATFORM=debian-12/amd64; . ./settings.sh; echo $version $check_port $drain_command";
     let seen = std::process::Command::new("sh").current_dir(&release).args(["-c", script]).output().unwrap();
     assert_eq!(stdout(&seen), "2 80 lb-s3cr3t\n");
 }
 
 #[test]
-fn old_agent_old_cluster_or_own_package_code_keeps_the_old_form() {
-    let old_agent = Adopted::new();
-    old_agent.fake.script().inventories[1].platform.clear();
-    let old_cluster = Adopted::new();
-    old_cluster.fake.script().feature_level = Some(6);
-    let own_code = Adopted::with_files(&[("local.sh", "extra_packages=\"web-doc=$version\"\n")]);
-    for (adopted, cause) in [(old_agent, "agent of redis-4"), (old_cluster, "feature level 6"), (own_code, "local.sh")]
+fn release_of_the_old_form_is_upgraded_to_the_usual_form_with_its_settings() {
+    for old in OLD_FORM {
+        let adopted = Adopted::of_old_form(old, &[("local.sh", "weight=5\n")]);
+        let release = adopted.upgrade("");
+        assert_eq!(manifest_of(&release)["packages"], json!([{"name": "web", "version": "3"}]), "{old}");
+        assert!(!release.join("common/apt.sh").exists(), "{old}");
+        let script = ". ./settings.sh; . ./local.sh; echo $version $weight $drain_command";
+        let seen = std::process::Command::new("sh").current_dir(&release).args(["-c", script]).output().unwrap();
+        assert_eq!(stdout(&seen), "3 5 echo drained >>/mnt/drained\n", "{old}");
+    }
+}
+
+#[test]
+fn upgrade_refuses_a_release_whose_own_code_installs_packages_and_names_the_file() {
+    for own_code in
+        [("local.sh", "extra_packages=\"web-doc=$version\"\n"), ("modules.sh", "install_packages web-module=1\n")]
     {
-        let (warnings, release) = adopted.upgrade("");
-        assert!(warnings.contains("old form") && warnings.contains(cause), "{warnings}");
-        assert!(manifest_of(&release).get("packages").is_none() && release.join("common/apt.sh").exists());
-        assert!(fs::read_to_string(release.join("settings.sh")).unwrap().contains("\nversion='2'\n"));
+        let of_old_form = OLD_FORM.map(|old| Adopted::of_old_form(old, &[own_code]));
+        for adopted in of_old_form.into_iter().chain([Adopted::with_files(&[own_code])]) {
+            for line in ["upgrade redis --dry-run", "upgrade redis --yes"] {
+                let output = adopted.run(line);
+                let refusal = format!("{} chooses or installs packages itself", own_code.0);
+                assert!(code(&output) == 1 && stderr(&output).contains(&refusal), "{line}: {}", stderr(&output));
+            }
+            assert_eq!(adopted.fake.script().writes, []);
+        }
     }
 }
 

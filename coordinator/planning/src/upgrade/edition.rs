@@ -2,7 +2,7 @@
 
 use rollcall_ident::PackageName;
 use rollcall_release::recipes::{Pack, PackDraft, Recipe, RecipeError, Values};
-use rollcall_upgrades::{Form, Pins};
+use rollcall_upgrades::Pins;
 
 /// What an upgrade changes beside the versions. Only the CLI has any, because they need an upload.
 #[derive(Debug, Clone, Default)]
@@ -29,8 +29,6 @@ impl Edits {
 /// A release that is still to be written. Its functions block, and need the files of the base.
 #[derive(Debug, Clone)]
 pub struct Edition {
-    /// Who installs its packages.
-    pub form: Form,
     pub(super) base: Recipe,
     pub(super) recipe: Recipe,
     pub(super) package: PackageName,
@@ -44,18 +42,19 @@ impl Edition {
     /// # Errors
     /// More than the versions must change, or the base's author has edited the lines that hold them.
     pub fn copy(&self) -> Result<PackDraft, RecipeError> {
-        let obstacle = match &self.form {
-            _ if self.has_edits => "the upgrade changes more than versions".to_owned(),
-            Form::Old(cause) => format!("the new release needs the old form: {cause}"),
-            Form::New if !self.base.has_manifest_pins() => "the group's release has the old form".to_owned(),
-            Form::New => return PackDraft::copy_of(&self.base, &self.recipe, &self.package),
+        let obstacle = if self.has_edits {
+            "the upgrade changes more than versions"
+        } else if !self.base.has_manifest_pins() {
+            "the group's release has the old form"
+        } else {
+            return PackDraft::copy_of(&self.base, &self.recipe, &self.package);
         };
-        Err(RecipeError::Failed(obstacle))
+        Err(RecipeError::Failed(obstacle.to_owned()))
     }
 
     /// Writes the release anew, with the pack of this program.
     pub fn write(&self) -> Result<PackDraft, RecipeError> {
-        PackDraft::new(&self.recipe, &self.package, &self.pins, &self.form)
+        PackDraft::new(&self.recipe, &self.package, &self.pins)
     }
 
     /// Whether a version that is a setting names another package, as that of PostgreSQL does with its series.

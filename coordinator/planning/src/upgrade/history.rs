@@ -21,7 +21,7 @@ pub(super) async fn fetch<C: Cluster>(
     package: &str,
     cluster: &C,
 ) -> Result<(History, u64), C::Error> {
-    let now_ms = cluster.now().await?.time_ms;
+    let now_ms = cluster.time_ms().await?;
     let mut history = History::default();
     for group in groups {
         for rollout in cluster.rollouts(group).await? {

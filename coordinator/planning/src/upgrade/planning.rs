@@ -3,12 +3,12 @@
 use rollcall_ident::{GroupName, SettingChange};
 use rollcall_proto::v1::{self, Health, UpgradeVerdict};
 use rollcall_release::recipes::{Recipe, RecipeError};
+use rollcall_upgrades::Pin;
 use rollcall_upgrades::upgrade::{Choice, Decision, Excess, Facts, Group, Hops, Intent, Request, Survey, Wish};
-use rollcall_upgrades::{Form, Pin};
 
 use super::subject::is_present;
 use super::{Base, Edition, Edits, Subject, members, moved_groups, wish};
-use crate::{Cluster, Inspected, bare_release, hop_from_wire, package_version, usable_form};
+use crate::{Cluster, Inspected, bare_release, hop_from_wire, package_version};
 
 /// Which package lists the members answer from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,6 @@ impl Planning {
         let mut versions = wish::version_settings(&wish, &recipe, survey.manager(), cluster).await?;
         versions.retain(|key, _| !edits.values.contains_key(key));
         recipe.set(&versions)?;
-        let form = recipe.form(usable_form(&subject.name, &answers, cluster).await?);
 
         let hops = hops_of(&base, &recipe, edits, package);
         let group = group.without_members_in_trouble(&hops, &current);
@@ -83,7 +82,6 @@ impl Planning {
             packages: &edits.packages,
             wish: &wish,
             changes_settings: is_edited || !versions.is_empty(),
-            form: &form,
         };
         let decision = Decision::make(&Facts { request, hops: &hops, allows_one_way: intent.allows_one_way })?;
         warn_of(&base, &decision, &hops, cluster);
@@ -92,7 +90,7 @@ impl Planning {
         let upgrade = v1::PackageUpgrade { version, named: decision.is_named };
         let mut plan = outline(&base, &decision, &wish, &recipe);
         plan.members = Some(versions_of(&survey, package));
-        let edition = edition_of(&base, recipe, &decision, form, edits)?;
+        let edition = edition_of(&base, recipe, &decision, edits)?;
         let changes = edition.iter().flat_map(|edition| present.changes_in(&edition.recipe));
         plan.setting_changes =
             changes.map(|SettingChange { key, from, to }| v1::SettingChange { key, from, to }).collect();
@@ -170,18 +168,15 @@ fn edition_of(
     base: &Base,
     mut recipe: Recipe,
     decision: &Decision,
-    form: Form,
     edits: &Edits,
 ) -> Result<Option<Edition>, RecipeError> {
     let choice = &decision.choice;
-    let is_usable = form == Form::New || !base.release.recipe.has_manifest_pins();
-    if choice.is_up_to_date || (choice.keeps_release && is_usable) {
+    if choice.is_up_to_date || choice.keeps_release {
         return Ok(None);
     }
     recipe.set_one_way(decision.is_one_way);
     recipe.settings.pin(&choice.pins)?;
     Ok(Some(Edition {
-        form,
         base: base.release.recipe.clone(),
         recipe,
         package: base.release.ident.package().clone(),

@@ -9,7 +9,7 @@ use rollcall_proto::v1::store_service_client::StoreServiceClient;
 use rollcall_proto::v1::upload_request::Kind;
 use rollcall_release::Draft;
 use rollcall_release::recipes::{Pack, PackDraft, Recipe};
-use rollcall_upgrades::{Form, Pin, Pins};
+use rollcall_upgrades::{Pin, Pins};
 use tokio::time::sleep;
 
 use super::Operator;
@@ -134,7 +134,7 @@ pub(super) fn is_patch_paused_by_drain(night: &Night, result: &v1::Occurrence) -
 fn first_release() -> anyhow::Result<(v1::ReleaseOffer, Vec<u8>)> {
     let ident = GROUPS[0].release(0);
     let pins = Pins { own: Pin::new(PACKAGE, ident.version()), extra: Vec::new() };
-    let written = PackDraft::new(&Recipe::of(&Pack::generic()), ident.package(), &pins, &Form::New)?;
+    let written = PackDraft::new(&Recipe::of(&Pack::generic()), ident.package(), &pins)?;
     let draft = Draft::open(&written.folder, ident.release())?;
     let packed = draft.archive(&ident, MAX_ARCHIVE_BYTES)?;
     let mut archive = vec![0; usize::try_from(packed.bytes)?];

@@ -7,7 +7,7 @@ use rollcall_ident::ReleaseIdent;
 
 use super::versions::Platforms;
 use super::{Group, Proven, Survey};
-use crate::{Form, Inventory, Manager, NodeTexts, Pin, Pins, Refusal, ident_version};
+use crate::{Inventory, Manager, NodeTexts, Pin, Pins, Refusal, ident_version};
 
 /// Which versions a command asks for.
 #[derive(Debug, Clone)]
@@ -42,8 +42,6 @@ pub struct Request<'a> {
     pub wish: &'a Wish,
     /// Whether the command changes a setting.
     pub changes_settings: bool,
-    /// The form of a new release.
-    pub form: &'a Form,
 }
 
 /// A version that the machines of one platform get.

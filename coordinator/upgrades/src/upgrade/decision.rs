@@ -1,7 +1,7 @@
 //! Chooses the versions of an upgrade within its pack's hops, and says whether they are only newer.
 
 use super::{Choice, Hops, Machine, Next, Request, Wish};
-use crate::{Form, Pin, Refusal};
+use crate::{Pin, Refusal};
 
 /// What a decision depends on.
 #[derive(Debug, Clone, Copy)]
@@ -79,9 +79,6 @@ impl Decision {
 }
 
 fn excess_of(request: &Request<'_>, choice: &Choice) -> Option<Excess> {
-    if *request.form != Form::New {
-        return Some(Excess::OldForm);
-    }
     let keeps_packages = request.current.own.package == choice.pins.own.package
         && request.current.all().all(|pin| choice.pins.get(&pin.package).is_some());
     if !keeps_packages {

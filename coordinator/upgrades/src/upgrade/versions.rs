@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::offers::Offers;
 use super::{Machine, Proven, Request, Wish};
-use crate::{Form, NodeTexts, Pin, Pins, Refusal};
+use crate::{NodeTexts, Pin, Pins, Refusal};
 
 /// The machines that get the same versions, by their platform.
 pub(super) struct Platforms<'a> {
@@ -16,9 +16,7 @@ impl<'a> Platforms<'a> {
     pub fn of(request: &'a Request<'a>) -> Self {
         let mut machines = BTreeMap::<_, Vec<_>>::new();
         for machine in &request.survey.machines {
-            // The hooks of the old form install one version everywhere.
-            let platform = if *request.form == Form::New { machine.inventory.platform.as_str() } else { "" };
-            machines.entry(platform).or_default().push(*machine);
+            machines.entry(machine.inventory.platform.as_str()).or_default().push(*machine);
         }
         Self { request, machines }
     }
@@ -139,10 +137,10 @@ impl<'a> Platforms<'a> {
         package: &str,
         version_on: impl Fn(&str, &Offers<'a>) -> Result<&'a str, Refusal>,
     ) -> Result<Pin, Refusal> {
-        let Request { group, survey, current, form, .. } = self.request;
+        let Request { group, survey, current, .. } = self.request;
         let everywhere = self.everywhere(package)?;
         // A member that was not asked may be the only one of its platform.
-        let keeps_platforms = survey.machines.len() < group.members.len() && **form == Form::New;
+        let keeps_platforms = survey.machines.len() < group.members.len();
         let earlier = current.get(package).filter(|_| keeps_platforms);
         let mut platforms = earlier.map(|pin| pin.platforms.clone()).unwrap_or_default();
         for (platform, machines) in &self.machines {

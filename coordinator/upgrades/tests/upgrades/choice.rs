@@ -1,7 +1,7 @@
 //! Which versions an upgrade takes, and when a group is up to date.
 
 use rollcall_upgrades::upgrade::{Proven, Wish};
-use rollcall_upgrades::{Form, Manager, OldFormCause, Refusal, Successor};
+use rollcall_upgrades::{Manager, Refusal, Successor};
 
 use crate::support::{Case, DEBIAN_13, named, package, pins, release, words};
 
@@ -137,12 +137,10 @@ fn each_platform_gets_its_own_version_and_the_highest_names_the_release() {
     let case = mixed_platforms();
     assert_eq!(case.outcome(), "web 9.2 on debian-12/amd64, 10.2 on debian-13/arm64");
     assert_eq!(case.choose().unwrap().pins.own.version, "10.2");
-    let only_one = Case { wish: named("9.2"), ..case.clone() };
+    let only_one = Case { wish: named("9.2"), ..case };
     assert_eq!(only_one.outcome(), "web 9.2 on debian-12/amd64, 10.1 on debian-13/arm64");
     let warnings = only_one.choose().unwrap().passed_over.to_string();
     assert_eq!(warnings, "\n  m2, m3: debian-13/arm64 has no web 9.2, so it stays at 10.1");
-    let old_form = Case { form: Form::Old(OldFormCause::Level(6)), ..case };
-    assert!(matches!(old_form.choose(), Err(Refusal::NoCommonVersion { .. })));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Which rights an upgrade needs, and which release it builds on.
 
 use rollcall_upgrades::upgrade::{Decision, Excess, Facts, Hop, Hops, Request, UnfinishedTarget, Wish};
-use rollcall_upgrades::{Form, OldFormCause, Refusal, Successor};
+use rollcall_upgrades::{Refusal, Successor};
 
 use crate::support::{Case, named, pins, words};
 
@@ -13,9 +13,9 @@ fn hops() -> Hops {
 }
 
 fn decide(case: &Case) -> Result<Decision, Refusal> {
-    let Case { group, current, packages, wish, form, .. } = case;
+    let Case { group, current, packages, wish, .. } = case;
     let request =
-        Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false, form };
+        Request { group, survey: &group.survey(true).unwrap(), current, packages, wish, changes_settings: false };
     Decision::make(&Facts { request, hops: &hops(), allows_one_way: true })
 }
 
@@ -35,7 +35,6 @@ fn only_newer_versions_of_the_same_packages_are_routine() {
     assert_eq!(excess_of(&plain), None);
     assert_eq!(excess_of(&Case { wish: named("2"), ..plain.clone() }), None);
     assert_eq!(excess_of(&Case::new("web=2", &["web 2 3"])), Some(Excess::OneWay));
-    assert_eq!(excess_of(&Case { form: Form::Old(OldFormCause::Level(6)), ..plain.clone() }), Some(Excess::OldForm));
     assert_eq!(excess_of(&Case { wish: named("4"), ..plain.clone() }), Some(Excess::Downgrade));
     let one_is_ahead = Case::new("web=1", &["web 1 1.2 1.1", "web 1.2 / 1.1"]);
     assert_eq!(excess_of(&Case { wish: named("1.1"), ..one_is_ahead }), Some(Excess::Downgrade));

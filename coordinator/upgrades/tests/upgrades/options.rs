@@ -1,6 +1,6 @@
 //! Checks, forms, settings and versions.
 
-use rollcall_upgrades::{Agent, Check, Form, OldFormCause, SettingChange, ident_version};
+use rollcall_upgrades::{Check, SettingChange, ident_version};
 
 #[test]
 fn a_check_is_a_url_a_port_or_a_command() {
@@ -34,23 +34,6 @@ fn a_check_is_a_url_a_port_or_a_command() {
         (" ", "empty"),
     ] {
         assert!(text.parse::<Check>().unwrap_err().contains(cause), "{text}");
-    }
-}
-
-#[test]
-fn old_cluster_or_one_old_agent_keeps_the_old_form() {
-    let form = |level, agent| Form::for_cluster(level, [("m1", Agent::Answered("debian-12/amd64")), ("m2", agent)]);
-    for agent in [
-        Agent::Answered("rhel-9/x86_64"),
-        Agent::LastSeen("0.4.0"),
-        Agent::LastSeen("0.10.1"),
-        Agent::LastSeen("1.0.0"),
-    ] {
-        assert_eq!(form(7, agent), Form::New, "{agent:?}");
-        assert_eq!(form(6, agent), Form::Old(OldFormCause::Level(6)));
-    }
-    for agent in [Agent::Answered(""), Agent::LastSeen("0.3.9"), Agent::LastSeen("")] {
-        assert_eq!(form(7, agent), Form::Old(OldFormCause::Agents(vec!["m2".to_owned()])), "{agent:?}");
     }
 }
 

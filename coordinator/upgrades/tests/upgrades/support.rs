@@ -2,7 +2,7 @@
 
 use rollcall_ident::ReleaseIdent;
 use rollcall_upgrades::upgrade::{Choice, Group, Member, Request, Wish};
-use rollcall_upgrades::{Form, Installed, Inventory, Manager, Pin, Pins, Refusal, ident_version};
+use rollcall_upgrades::{Installed, Inventory, Manager, Pin, Pins, Refusal, ident_version};
 
 pub const DEBIAN_12: &str = "debian-12/amd64";
 pub const DEBIAN_13: &str = "debian-13/arm64";
@@ -57,7 +57,6 @@ pub struct Case {
     pub packages: Vec<String>,
     pub wish: Wish,
     pub changes_settings: bool,
-    pub form: Form,
 }
 
 impl Case {
@@ -77,7 +76,7 @@ impl Case {
         });
         let members = members.collect();
         let group = Group { name: "web.default".to_owned(), target, members, ..Group::default() };
-        Self { group, current, packages: Vec::new(), wish: Wish::Newest, changes_settings: false, form: Form::New }
+        Self { group, current, packages: Vec::new(), wish: Wish::Newest, changes_settings: false }
     }
 
     pub fn inventory(&mut self, index: usize) -> &mut Inventory {
@@ -90,9 +89,9 @@ impl Case {
     }
 
     pub fn choose(&self) -> Result<Choice, Refusal> {
-        let Self { group, current, packages, wish, changes_settings, form } = self;
+        let Self { group, current, packages, wish, changes_settings } = self;
         let survey = &group.survey(matches!(wish, Wish::Named { .. }))?;
-        Choice::make(&Request { group, survey, current, packages, wish, changes_settings: *changes_settings, form })
+        Choice::make(&Request { group, survey, current, packages, wish, changes_settings: *changes_settings })
     }
 
     /// The chosen versions, or the refusal.

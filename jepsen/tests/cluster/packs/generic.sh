@@ -80,6 +80,13 @@ check_urls() {
     says 2 "http://localhost:8081/: .*[Cc]onnect" 1 health-check "$1"
 }
 
+# install_version N: the agent does this before the hook `install`.
+install_version() {
+    apt-get -qq update
+    apt-get -qq --allow-downgrades -o DPkg::Options::=--force-downgrade install {server,tools}="1:$1" >/dev/null
+    assert_installed "$1"
+}
+
 commands_run_around_the_installation() {
     set_up
     publish 2
@@ -94,16 +101,16 @@ commands_run_around_the_installation() {
     : >accepted
     says 1 "validate_command exited with 1: line 7 is wrong test failed" 1 preflight
     # A service that is down has nothing to lose, and the new version may repair it.
-    says 0 "downloaded server=1:2 tools=1:2" 1 preflight ROLLCALL_PID=
+    says 0 "" 1 preflight ROLLCALL_PID=
     echo 1:1 >accepted
-    says 0 downloaded 1 preflight
+    says 0 "" 1 preflight
+    says 1 "but the manifest pins server=1:3" 1 install ROLLCALL_PACKAGES=server=1:3
+    install_version 2
     says 1 "after the installation of server 1:2, validate_command exited with 1" 1 install
-    assert_installed 2
     prints $'^status log_file=\nstatus version=1:2\nserver.service runs$' hook 1 health-check
     release=3 prints "status drift=server 1:2 is installed, but the release has 1:1" hook 1 health-check
-    rm -r repository
+    install_version 1
     release=3 says 0 "" 1 install
-    assert_installed 1
     prints '^1:1 1:1 1:2 1:1$' sh -c 'cut -f 2 validated | paste -sd " "'
 
     use "drain_command=echo \"it's \$(id -un)\"; exit \$(cat $SITE/code)" "undrain_command=echo back in the pool; exit \$(cat $SITE/code)"
@@ -116,9 +123,11 @@ commands_run_around_the_installation() {
     says 1 "drain_command is not a shell command" 1 preflight
     use "drain_command=lbctl out"
     says 1 "drain_command runs lbctl, which this machine does not have" 1 preflight
-    use version=1:2
+    exits 2 "version needs the setting package" pack 99 version=1:2
+    use
+    echo version=1:2 >"depot/$(ident $release)/local.sh"
     says 1 "version needs the setting package" 1 preflight
-    says 1 'needs driver = "systemd"' 1 preflight ROLLCALL_UNIT=
+    release=3 says 1 'needs driver = "systemd"' 1 preflight ROLLCALL_UNIT=
 }
 
 configuration_reaches_no_command() {

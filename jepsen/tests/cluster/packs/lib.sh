@@ -45,10 +45,20 @@ ident() {
     echo "acme/db/$1/20260101000000"
 }
 
-# pack RELEASE KEY=VALUE…: most tests run hooks without an agent, so the hooks install the packages.
+# pack RELEASE KEY=VALUE…
 pack() {
     local settings=("${@:2}")
-    rollcall pack "$PACK" "$(ident "$1")" --depot depot --old-agents "${settings[@]/#/--set=}" >/dev/null
+    rollcall pack "$PACK" "$(ident "$1")" --depot depot "${settings[@]/#/--set=}" >/dev/null
+}
+
+# manifest_pins FOLDER: what the agent gives a release's `preflight` and `install` as ROLLCALL_PACKAGES. Of several names, it takes the first.
+manifest_pins() {
+    grep -qxF '[[packages]]' "$1/rollcall.toml" || return 0
+    /usr/bin/python3 -c '
+import sys, tomllib
+for pin in tomllib.load(sys.stdin.buffer)["packages"]:
+    name = pin["name"] if isinstance(pin["name"], str) else pin["name"][0]
+    print(name + "=" + pin["version"])' <"$1/rollcall.toml" | paste -sd ' '
 }
 
 # A self-signed certificate for 127.0.0.1, which serves as CA, server and client certificate.
@@ -142,15 +152,15 @@ await_writes() {
 
 # Single hooks, without an agent
 
-# hook N NAME [VARIABLE=VALUE…] [WRAPPER…]: runs a hook of $release as the agent does.
+# hook N NAME [VARIABLE=VALUE…] [WRAPPER…]: runs a hook of $release as the agent does, but installs no package.
 hook() (
     exec_hook "$@"
 )
 
 exec_hook() {
-    local user=$SERVICE_USER folder=$SITE/depot/acme/db/$release/20260101000000 key value
+    local user=$SERVICE_USER folder=$SITE/depot/acme/db/$release/20260101000000 key value pins=''
     [ -d "data-$1" ] || install -d -o "$user" "data-$1"
-    [[ $2 != preflight && $2 != install ]] || user=root
+    [[ $2 != preflight && $2 != install ]] || user=root pins=$(manifest_pins "$folder")
     while IFS='=' read -r key value; do
         export "ROLLCALL_CONFIG_${key^^}=$value"
     done < <(node_config "$1")
@@ -159,7 +169,7 @@ exec_hook() {
     exec setpriv --reuid "$user" --regid "$user" --clear-groups env HOME="$SITE/data-$1" \
         ROLLCALL_PKG_PATH="$folder" ROLLCALL_PKG_IDENT="${folder#*/depot/}" ROLLCALL_DATA_DIR="$SITE/data-$1" \
         ROLLCALL_GROUP=db.default ROLLCALL_NODE="node-$1" ROLLCALL_ROLLOUT=r1 ROLLCALL_REASON=update \
-        ROLLCALL_PID="$pid" ROLLCALL_LISTEN="$(addresses_of "$pid")" \
+        ROLLCALL_PID="$pid" ROLLCALL_LISTEN="$(addresses_of "$pid")" ROLLCALL_PACKAGES="$pins" \
         ROLLCALL_CONFIG_{RECONNECT,STILL_SLOTS}_SECONDS=0 "${@:3}" "$folder/hooks/$2" </dev/null
 }
 

@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # lib.sh and apt.sh read and set these variables.
-# The agent's package transactions, with the real apt and dpkg in a private root. The scenarios of apt.sh and full/apt.sh
-# run here with the agent's worker in place of a release's own package code.
-. "$TESTS/full/apt.sh"
+# The agent's package transactions, with the real apt and dpkg in a private root.
+. "$TESTS/apt.sh"
 . "$TESTS/worker.sh"
+. "$TESTS/way-back.sh"
 
 kept_packages_need_no_repository() {
     set_up
@@ -38,6 +38,25 @@ refusals_are_named() {
     says 1 "has not finished installing other" 1 preflight
     dpkg --log=/dev/null --configure other
     assert_installed 1
+}
+
+check_offline() {
+    mv repository away
+    says 1 "apt is offline.*does not know server=1:2" 1 preflight
+    mv away repository
+    apt-get -qq update
+    mv repository/server_2_all.deb .
+    says 1 "apt is offline or can't download server=1:2" 1 preflight
+    mv server_2_all.deb repository
+}
+
+check_lock() {
+    mkfifo locked unlock
+    apt-get -qq -o "DPkg::Pre-Invoke::=echo >$SITE/locked; cat $SITE/unlock" reinstall other >/dev/null &
+    read -r <locked
+    says 75 "apt is locked.*process $! \(apt-get\)" 1 preflight
+    echo >unlock
+    wait $!
 }
 
 # Version 2 upgrades a library and brings a new package.
@@ -124,10 +143,3 @@ power_cuts_leave_dpkg_whole() {
     done
     [ $stage -ge 6 ] || die "there were only $stage stages"
 }
-
-dropped_versions_are_rebuilt() { test_dropped_version_is_rebuilt; }
-damaged_files_leave_no_way_back() { test_damaged_files_leave_no_way_back; }
-the_cache_has_the_way_back() { test_apts_own_cache_has_the_way_back; }
-a_file_repository_may_vanish() { test_file_repository_may_vanish; }
-all_architectures_go_back() { test_all_architectures_go_back; }
-held_packages_stay_held() { test_held_packages_roll_and_stay_held; }

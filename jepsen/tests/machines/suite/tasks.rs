@@ -235,6 +235,13 @@ fn adoption_keeps_a_version_that_is_newer_than_the_groups() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn stored_releases_of_the_old_form_run_roll_back_and_are_upgraded() {
+    SystemdMachines::start()
+        .run(". adoption.sh; . old-form.sh; store_old_form; run_old_form; roll_old_form_back; upgrade_old_form");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn reinstalled_member_drains_with_the_hooks_of_its_group() {
     SystemdMachines::start().run(". adoption.sh; drain_reinstalled_member");
 }

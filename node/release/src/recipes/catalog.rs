@@ -29,8 +29,15 @@ pub const REVISION_FILE: &str = "common/revision";
 /// The pack for any package.
 pub const GENERIC: &str = "generic";
 
-/// The folder whose files replace and extend `common` in a release of the old form.
-const OLD_FORM: &str = "old-form";
+/// The code with which the hooks of a release of the old form install its packages. No new release gets it.
+const OLD_FORM_FILES: [&str; 6] = [
+    "common/apt-kept.sh",
+    "common/apt-marks.sh",
+    "common/apt-rebuild.sh",
+    "common/apt-way-back.sh",
+    "common/apt.sh",
+    "common/dnf.sh",
+];
 
 /// The types of the settings that belong to the release alone.
 const RELEASE_TYPES: &str = "common/release-types.toml";
@@ -196,21 +203,22 @@ impl Pack {
     }
 
     /// The pack's own files and the common ones, by their paths in a release.
-    pub fn files(&self, is_old_form: bool) -> impl Iterator<Item = (String, &str)> {
+    pub fn files(&self) -> impl Iterator<Item = (String, &str)> {
         let own = self.own_files().into_iter().filter(|(path, _)| ![RULES, TRIAL].contains(path));
-        let common = built_in_folder("common").chain(built_in_folder(OLD_FORM).filter(|_| is_old_form));
         let copy = self.folder.as_deref().into_iter().flat_map(Folder::files);
         let mut files: BTreeMap<String, &str> = own.map(|(path, text)| (path.to_owned(), text)).collect();
-        for (path, text) in common {
+        for (path, text) in built_in_folder("common") {
             files.insert(format!("common/{path}"), text);
         }
         files.extend(copy.map(|(path, text)| (format!("{COPY}/{path}"), text)));
         files.into_iter()
     }
 
-    /// Whether a release of either form gets a file with this path from the pack.
+    /// Whether a release of either form has a file with this path from the pack.
     pub fn has_file(&self, path: &str) -> bool {
-        [SETTINGS_FILE, REVISION_FILE].contains(&path) || self.files(true).any(|(own, _)| own == path)
+        [SETTINGS_FILE, REVISION_FILE].contains(&path)
+            || OLD_FORM_FILES.contains(&path)
+            || self.files().any(|(own, _)| own == path)
     }
 
     /// The setting with the name of the service's own package.

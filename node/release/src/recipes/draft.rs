@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use rollcall_ident::{PackageName, ReleaseIdent};
-use rollcall_upgrades::{Form, Pins, ident_version};
+use rollcall_upgrades::{Pins, ident_version};
 
 use super::error::RecipeError;
 use super::pinning::VERSION;
@@ -24,35 +24,36 @@ pub struct PackDraft {
 
 impl PackDraft {
     /// The release of `recipe` with these pins.
-    pub fn new(recipe: &Recipe, package: &PackageName, pins: &Pins, form: &Form) -> Result<Self, RecipeError> {
+    pub fn new(recipe: &Recipe, package: &PackageName, pins: &Pins) -> Result<Self, RecipeError> {
         let mut recipe = recipe.clone();
         recipe.settings.pin(pins)?;
-        Self::write(recipe, &format!("{package}/{}", ident_version(&pins.own.version)), form)
+        Self::write(recipe, &format!("{package}/{}", ident_version(&pins.own.version)))
     }
 
     /// The release of `recipe` for a unit that no package ships.
-    pub fn without_packages(recipe: &Recipe, package: &PackageName, form: &Form) -> Result<Self, RecipeError> {
-        Self::write(recipe.clone(), &format!("{package}/{}", ReleaseIdent::UNPACKAGED), form)
+    pub fn without_packages(recipe: &Recipe, package: &PackageName) -> Result<Self, RecipeError> {
+        Self::write(recipe.clone(), &format!("{package}/{}", ReleaseIdent::UNPACKAGED))
     }
 
     /// The release of `recipe` with the pins that it has, under the version of `earlier`.
-    pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent, form: &Form) -> Result<Self, RecipeError> {
-        Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()), form)
+    pub fn of_same_packages(recipe: &Recipe, earlier: &ReleaseIdent) -> Result<Self, RecipeError> {
+        Self::write(recipe.clone(), &format!("{}/{}", earlier.package(), earlier.version()))
     }
 
     /// A copy of the release that `base` was read from. It takes only the pins and the one-way mark of `new`.
     pub fn copy_of(base: &Recipe, new: &Recipe, package: &PackageName) -> Result<Self, RecipeError> {
+        base.check_own_code()?;
         let name = format!("{package}/{}", ident_version(new.settings.get(VERSION)));
         let depot = PrivateFolder::new()?;
         version_copy::write(base, new, &name, depot.path())?;
         Ok(Self { folder: depot.path().to_owned(), recipe: Recipe::read(depot.path(), &name)?, _depot: depot })
     }
 
-    fn write(recipe: Recipe, name: &str, form: &Form) -> Result<Self, RecipeError> {
+    fn write(recipe: Recipe, name: &str) -> Result<Self, RecipeError> {
         let ident = format!("{name}/19700101000000").parse();
         let ident = ident.map_err(|_| RecipeError::Failed(format!("can't name a release {name:?}")))?;
         let depot = PrivateFolder::new()?;
-        let folder = recipe.release(&ident, name, form)?.store(depot.path())?;
+        let folder = recipe.release(&ident, name)?.store(depot.path())?;
         Ok(Self { folder, recipe, _depot: depot })
     }
 }

@@ -16,8 +16,8 @@ const LOCAL_SCRIPT: &str = "local.sh";
 /// BOUND: a larger file is no script.
 const MAX_SCRIPT_BYTES: u64 = 1 << 20;
 
-/// Files and functions that install packages only in the old form, or that only it has.
-const PACKAGE_CODE: [&str; 10] = [
+/// The files and functions with which the hooks of the old form install packages.
+const PACKAGE_CODE: [&str; 7] = [
     "common/packages.sh",
     "common/apt",
     "common/dnf",
@@ -25,10 +25,10 @@ const PACKAGE_CODE: [&str; 10] = [
     "install_packages",
     "load_package_manager",
     "report_no_way_back",
-    "output_lines",
-    "print_lines",
-    "write_file",
 ];
+
+/// Further functions of those files. An author may have own ones with these names.
+const PACKAGE_HELPERS: [&str; 3] = ["output_lines", "print_lines", "write_file"];
 
 /// The added scripts, each with its name and its text.
 #[derive(Debug, Clone, Default)]
@@ -49,20 +49,25 @@ impl OwnCode {
         Ok(Self(scripts))
     }
 
-    /// The script that needs the hooks to install the packages: it uses their code, or sets a version.
-    pub fn that_needs_old_form(&self, settings: &Settings) -> Option<String> {
+    /// The first script that uses the package code of the old form or sets a version, with the word that does so.
+    pub fn package_code<'a>(&'a self, settings: &'a Settings) -> Option<(&'a str, String)> {
+        let is_own = |helper: &&str| {
+            let definition = format!("{helper}()");
+            self.lines(settings).any(|(_, line)| line.replace(' ', "").starts_with(&definition))
+        };
+        let helpers = PACKAGE_HELPERS.into_iter().filter(|helper| !is_own(helper));
+        let words: Vec<&str> = PACKAGE_CODE.into_iter().chain(helpers).collect();
         let assignments: Vec<_> = settings.pin_keys().into_iter().map(|key| format!("{key}=")).collect();
-        let sets_pin = |line: &str| {
+        let assignment_in = |line: &str| {
             let mut commands =
                 line.split([';', '&', '|', ')', '{']).map(|command| command.trim().trim_start_matches("then "));
-            commands.any(|command| assignments.iter().any(|assignment| command.starts_with(assignment)))
+            commands.find_map(|command| assignments.iter().find(|assignment| command.starts_with(*assignment)).cloned())
         };
-        let is_sourced = |name: &str| name == LOCAL_SCRIPT || name == SCRIPT;
-        let mut lines = self.lines(settings);
-        let found = lines.find(|(name, line)| {
-            PACKAGE_CODE.iter().any(|code| line.contains(code)) || (is_sourced(name) && sets_pin(line))
-        });
-        found.map(|(name, _)| name.to_owned())
+        self.lines(settings).find_map(|(name, line)| {
+            let is_sourced = name == LOCAL_SCRIPT || name == SCRIPT;
+            let used = words.iter().find(|word| line.contains(**word)).map(|word| (*word).to_owned());
+            Some((name, used.or_else(|| assignment_in(line).filter(|_| is_sourced))?))
+        })
     }
 
     /// Whether it may read this key of the service configuration.

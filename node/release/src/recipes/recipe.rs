@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_upgrades::{Form, OldFormCause, SettingChange};
+use rollcall_upgrades::SettingChange;
 
 use super::catalog::{MANIFEST, Pack, README, REVISION_FILE, SCRIPT};
 use super::error::RecipeError;
@@ -151,8 +151,7 @@ impl Recipe {
     pub fn reads_config(&self, key: &str) -> bool {
         let is_setting = |other: &str| rollcall_toml::variable_for(other) == rollcall_toml::variable_for(key);
         let variable = rollcall_toml::variable_for(key);
-        let is_in_code =
-            || !self.pack().is_built_in() && self.pack().files(false).any(|(_, text)| text.contains(&variable));
+        let is_in_code = || !self.pack().is_built_in() && self.pack().files().any(|(_, text)| text.contains(&variable));
         self.pack().config_keys().into_iter().any(is_setting)
             || self.own_code.may_read(key, &self.settings)
             || is_in_code()
@@ -191,36 +190,32 @@ impl Recipe {
         }
     }
 
-    /// Whether the release that was read has the new form.
+    /// Whether the release that was read pins packages in its manifest. One of the old form does not.
     pub fn has_manifest_pins(&self) -> bool {
         self.manifest.has_packages()
     }
 
-    /// `wanted`, unless the author's own code needs the old form.
-    pub fn form(&self, wanted: Form) -> Form {
-        match self.own_code.that_needs_old_form(&self.settings) {
-            Some(file) if wanted == Form::New => Form::Old(OldFormCause::OwnCode(file)),
-            _ => wanted,
-        }
-    }
-
-    /// The release in this form. Its manifest names it `name`, which may lack the timestamp.
-    pub fn release(&self, ident: &ReleaseIdent, name: &str, form: &Form) -> Result<Release, RecipeError> {
-        let is_old = *form != Form::New;
-        let has_old_form = self.pack().is_built_in()
-            && self.pack().files(true).any(|(path, text)| path == "hooks/install" && text.contains("install_packages"));
-        if let (Form::Old(cause), false) = (form, has_old_form) {
-            let name = &self.pack().name;
-            return Err(RecipeError::Failed(format!("the pack {name} can't install packages in its hooks: {cause}")));
-        }
+    /// The release. Its manifest names it `name`, which may lack the timestamp.
+    pub fn release(&self, ident: &ReleaseIdent, name: &str) -> Result<Release, RecipeError> {
+        self.check_own_code()?;
         let (settings_file, script) = self.settings.to_files()?;
-        let packages = if is_old { Vec::new() } else { self.settings.manifest_pins()? };
-        let mut files: BTreeMap<_, _> = self.pack().files(is_old).map(|(path, text)| (path, text.to_owned())).collect();
+        let packages = self.settings.manifest_pins()?;
+        let mut files: BTreeMap<_, _> = self.pack().files().map(|(path, text)| (path, text.to_owned())).collect();
         files.insert(MANIFEST.to_owned(), self.manifest.clone().render(name, &packages));
         files.insert(SCRIPT.to_owned(), script);
         files.insert(REVISION_FILE.to_owned(), format!("{}\n", self.pack().revision()));
         files.insert(SETTINGS_FILE.to_owned(), settings_file);
         Ok(Release { ident: ident.clone(), files, base: self.base.clone() })
+    }
+
+    /// Refuses an author's code that chooses or installs packages, because the agent installs those of the manifest.
+    pub(super) fn check_own_code(&self) -> Result<(), RecipeError> {
+        let Some((file, code)) = self.own_code.package_code(&self.settings) else { return Ok(()) };
+        Err(RecipeError::Failed(format!(
+            "the release's {file} chooses or installs packages itself, with `{code}`; only the agent does that\n  \
+             remove that code in a copy of the release, and pin the packages with \
+             `rollcall pack --renew IDENT --depot DIR --set KEY=VALUE`"
+        )))
     }
 }
 

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use rollcall_ident::ReleaseIdent;
-use rollcall_upgrades::Form;
 
 use super::error::RecipeError;
 use super::recipe::Recipe;
@@ -22,12 +21,12 @@ pub fn read(depot: &Path, release: &ReleaseIdent) -> Result<Recipe, RecipeError>
 }
 
 /// The release under the next free timestamp after `old`. Equal depots therefore get the same ident.
-pub fn renew(recipe: &Recipe, depot: &Path, old: &ReleaseIdent, form: &Form) -> Result<Release, RecipeError> {
+pub fn renew(recipe: &Recipe, depot: &Path, old: &ReleaseIdent) -> Result<Release, RecipeError> {
     let mut ident = old.clone();
     loop {
         ident =
             next_second(&ident).ok_or_else(|| RecipeError::Failed(format!("no timestamp follows that of {old}")))?;
-        let release = recipe.release(&ident, &ident.to_string(), form)?;
+        let release = recipe.release(&ident, &ident.to_string())?;
         if release.is_stored_in(depot) || release.existing_form(depot).is_none() {
             return Ok(release);
         }

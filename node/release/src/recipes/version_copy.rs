@@ -87,7 +87,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::path::PathBuf;
 
-    use rollcall_upgrades::{Form, Pin, Pins};
+    use rollcall_upgrades::{Pin, Pins};
 
     use super::*;
     use crate::recipes::{Pack, PackDraft};
@@ -101,7 +101,7 @@ mod tests {
     }
 
     fn written(recipe: &Recipe, pins: &Pins) -> PackDraft {
-        PackDraft::new(recipe, &"local/web".parse().unwrap(), pins, &Form::New).unwrap()
+        PackDraft::new(recipe, &"local/web".parse().unwrap(), pins).unwrap()
     }
 
     fn copied(base: &PackDraft, pins: &Pins, is_one_way: bool) -> PackDraft {

@@ -10,7 +10,7 @@ mod view;
 use std::collections::BTreeMap;
 
 use rollcall_ident::{GroupName, PackageName, ReleaseIdent, UnitName};
-use rollcall_planning::{PackRelease, usable_form};
+use rollcall_planning::PackRelease;
 use rollcall_proto::v1;
 use rollcall_release::recipes::{GENERIC, Pack, Recipe};
 use rollcall_upgrades::SettingChange;
@@ -21,7 +21,7 @@ use self::releases::{Releases, earlier_release};
 use self::search::{Found, adoptees, find_services};
 pub(super) use self::view::policy_text;
 use self::view::{AdoptView, NodeView};
-use crate::commands::pack::{parse_pack, warn_of_old_form};
+use crate::commands::pack::parse_pack;
 use crate::display::view::{AssignmentView, GroupView, MemberView};
 use crate::flows::guided::{
     ConsentArgs, SelectorArgs, SettingArgs, assign, await_first_checks, await_members, changes_text, declare_group, say,
@@ -139,15 +139,14 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let is_unnamed = is_first && args.settings.packages(&Pack::generic(), &[])?.is_empty();
     let pack = if is_unnamed { Some(detection::choose_pack(args, &request, app).await?) } else { args.pack.clone() };
     let mut recipe = recipe_for(args, pack.as_ref(), earlier.as_ref())?;
-    let (answers, found) = find_services(args, (&recipe, earlier.as_ref()), &request, group, app).await?;
+    let found = find_services(args, (&recipe, earlier.as_ref()), &request, group, app).await?;
     if is_first && recipe.pack().name == GENERIC {
         detection::warn_of_better_pack(args, &request, &found, app).await;
     }
     choose_user(args, earlier.as_ref(), &found, &mut recipe)?;
-    let form = recipe.form(usable_form(name, &answers, app).await?);
     let target: Option<ReleaseIdent> = group.and_then(|group| group.target.as_ref()?.parse().ok());
     let target_release = earlier.as_ref().filter(|_| target.is_some());
-    let mut releases = Releases::make(&found, (&recipe, &package, &form), target_release, &args.write, app).await?;
+    let mut releases = Releases::make(&found, (&recipe, &package), target_release, &args.write, app).await?;
     let mut catch_ups = CatchUps::default();
     (view.nodes, request.adopted) = describe(&found, &releases, target.as_ref(), &catch_ups);
     request.unit = current.and_then(|current| current.unit.clone()).or_else(|| most_common_unit(&request.adopted));
@@ -167,7 +166,6 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     view.awaits_approval = is_needed && !view.changed;
     let policy = policy_changes(args, group, recipe.pack(), earlier.as_ref().filter(|_| target.is_none()));
     if view.changed {
-        warn_of_old_form(&form, app);
         if !confirm(args, &policy, view, app)? {
             return Ok(Exit::Done);
         }

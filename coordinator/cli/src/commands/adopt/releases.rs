@@ -8,7 +8,7 @@ use rollcall_planning::{PackRelease, bare_release, package_version};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{PackDraft, Recipe};
 use rollcall_upgrades::adopt::pins_across_platforms;
-use rollcall_upgrades::{Form, Pin, Pins, SettingChange};
+use rollcall_upgrades::{Pin, Pins, SettingChange};
 
 use super::catch_up::CatchUps;
 use super::search::{Found, adoptees};
@@ -49,21 +49,20 @@ impl<'a> Releases<'a> {
     /// Makes the releases, and uploads none.
     pub async fn make(
         found: &[Found],
-        (recipe, package, form): (&Recipe, &PackageName, &Form),
+        (recipe, package): (&Recipe, &PackageName),
         target: Option<&'a PackRelease>,
         write: &WriteArgs,
         app: &App,
     ) -> Result<Self, Failure> {
-        let common_pins = pins_across_platforms(&adoptees(found)).filter(|_| target.is_none() && *form == Form::New);
-        let is_usable = |target: &&PackRelease| *form == Form::New || !target.recipe.has_manifest_pins();
-        let target = target.filter(|target| target.recipe.changes_in(recipe).is_empty()).filter(is_usable);
+        let common_pins = pins_across_platforms(&adoptees(found)).filter(|_| target.is_none());
+        let target = target.filter(|target| target.recipe.changes_in(recipe).is_empty());
         let mut releases = Self { drafts: BTreeMap::new(), target, common_pins };
         for found in found {
             if let Some(finding) = found.finding.as_ref().filter(|_| releases.of(found).is_none()) {
                 let pins = releases.common_pins.clone().or_else(|| finding.pins.clone());
                 let draft = Draft::open(match &pins {
-                    Some(pins) => PackDraft::new(recipe, package, pins, form)?,
-                    None => PackDraft::without_packages(recipe, package, form)?,
+                    Some(pins) => PackDraft::new(recipe, package, pins)?,
+                    None => PackDraft::without_packages(recipe, package)?,
                 })?;
                 let ident = upload(app, &draft.release, true, write).await?.ident;
                 releases.drafts.insert(pins, (draft, ident));

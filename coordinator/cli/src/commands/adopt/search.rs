@@ -32,14 +32,14 @@ pub(super) fn adoptees(found: &[Found]) -> Vec<Adoptee<'_>> {
     adoptees.collect()
 }
 
-/// Returns all answers, and the nodes with their services. Members that can't be asked are not among those.
+/// Returns the nodes with their services. Members that can't be asked are not among those.
 pub(super) async fn find_services(
     args: &AdoptArgs,
     (recipe, earlier): (&Recipe, Option<&PackRelease>),
     request: &v1::AssignRequest,
     group: Option<&GroupView>,
     app: &App,
-) -> Result<(Vec<Inspected>, Vec<Found>), Failure> {
+) -> Result<Vec<Found>, Failure> {
     let search = search_for(args, recipe, earlier, group)?;
     let packages = [search.packages.clone(), search.extra_packages.clone()].concat();
     let user = recipe.values().remove(USER_SETTING).unwrap_or_default();
@@ -69,8 +69,7 @@ pub(super) async fn find_services(
         finding: is_assigned(node).then(|| findings.next()).flatten(),
         running: member_of(group, node).and_then(|member| member.release.as_ref()?.parse().ok()),
     });
-    let found = found.collect();
-    Ok((answers, found))
+    Ok(found.collect())
 }
 
 /// What the options omit comes from the group, and then from the pack.

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use clap::{ArgGroup, Args, Subcommand};
 use rollcall_ident::ReleaseIdent;
 use rollcall_release::recipes::{Pack, Recipe, Release, parse_assignments, renewal};
-use rollcall_upgrades::{Form, OldFormCause};
 
 pub use self::argument::parse_pack;
 use self::view::{PackView, PacksView, WrittenView};
@@ -57,10 +56,6 @@ pub struct PackArgs {
     /// Change a setting; repeat it for more settings, or for more lines of `options`
     #[arg(long, value_name = "KEY=VALUE", requires = "release")]
     set: Vec<String>,
-
-    /// Let the hooks install the packages, as agents before 0.4 need it
-    #[arg(long, requires = "release")]
-    old_agents: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -84,18 +79,16 @@ pub fn run(args: &PackArgs, app: &App) -> Outcome {
     };
     let with_options = |mut recipe: Recipe| {
         recipe.set(&parse_assignments(&args.set)?)?;
-        let form = recipe.form(if args.old_agents { Form::Old(OldFormCause::Requested) } else { Form::New });
-        warn_of_old_form(&form, app);
-        Ok::<_, Failure>((recipe, form))
+        Ok::<_, Failure>(recipe)
     };
     match (&args.pack, args.ident.as_ref().or(args.renew.as_ref()), &depot) {
         (Some(pack), Some(ident), Some(depot)) => {
-            let (recipe, form) = with_options(Recipe::of(pack))?;
-            store(recipe.release(ident, &ident.to_string(), &form)?, depot)?;
+            let recipe = with_options(Recipe::of(pack))?;
+            store(recipe.release(ident, &ident.to_string())?, depot)?;
         }
         (None, Some(old), Some(depot)) => {
-            let (recipe, form) = with_options(renewal::read(depot, &old.bare())?)?;
-            store(renewal::renew(&recipe, depot, &old.bare(), &form)?, depot)?;
+            let recipe = with_options(renewal::read(depot, &old.bare())?)?;
+            store(renewal::renew(&recipe, depot, &old.bare())?, depot)?;
         }
         (Some(pack), ..) => app.output.show(&PackView::of(pack))?,
         (None, ..) => {
@@ -104,16 +97,6 @@ pub fn run(args: &PackArgs, app: &App) -> Outcome {
         }
     }
     Ok(Exit::Done)
-}
-
-/// Says why a new release has the old form, unless a person has asked for that.
-pub fn warn_of_old_form(form: &Form, app: &App) {
-    match form {
-        Form::New | Form::Old(OldFormCause::Requested) => {}
-        Form::Old(cause) => app.output.note(&format!(
-            "warning: the release has the old form, whose hooks install packages without regard to other services: {cause}"
-        )),
-    }
 }
 
 /// Adds the current time to an ident without a timestamp.

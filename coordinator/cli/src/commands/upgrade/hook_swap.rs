@@ -10,7 +10,6 @@ use rollcall_planning::upgrade::{Base, Edits};
 use rollcall_planning::{Cluster as _, PackRelease, bare_release};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{PackDraft, Recipe, VERSION};
-use rollcall_upgrades::Form;
 
 use super::{UpgradeArgs, pack_change};
 use crate::commands::adopt::{USER_SETTING, policy_text};
@@ -146,7 +145,6 @@ async fn swap(
     if with_settings.settings.manifest_pins().ok() == recipe.settings.manifest_pins().ok() {
         recipe = with_settings;
     }
-    let form = recipe.form(Form::New);
     // A wrong check fails on every member, and each member tries the new one itself.
     let may_be_unhealthy = recipe.settings.guards() != base.recipe.settings.guards() || base.ident.is_unpackaged();
     if recipe.settings.get(VERSION).is_empty() && !base.ident.is_unpackaged() {
@@ -156,7 +154,7 @@ async fn swap(
     }
     recipe.set_one_way(false);
     let (draft, write) =
-        (Draft::open(PackDraft::of_same_packages(&recipe, &base.ident, &form)?)?, args.roll.write.for_follow_up());
+        (Draft::open(PackDraft::of_same_packages(&recipe, &base.ident)?)?, args.roll.write.for_follow_up());
     let planned = upload(app, &draft.release, true, &write).await?.ident;
     // The version stays, so the peers' guard against downgrades has nothing to judge.
     let upgrade = Some(v1::PackageUpgrade { version: None, named: true });

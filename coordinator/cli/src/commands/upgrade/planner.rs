@@ -14,7 +14,6 @@ use rollcall_upgrades::upgrade::Intent;
 use super::UpgradeArgs;
 use super::hook_swap::{self, Swap};
 use super::view::versions_table;
-use crate::commands::pack::warn_of_old_form;
 use crate::display::view::{At, PlanView};
 use crate::flows::guided::{Roll, announce, fold_stream, spinner};
 use crate::input::failure::Failure;
@@ -189,7 +188,6 @@ async fn complete_here(
     let mut draft = None;
     if !awaits_swap && !planning.is_up_to_date() {
         if let Some(edition) = &planning.edition {
-            warn_of_old_form(&edition.form, app);
             let written = Draft::open(edition.copy().or_else(|_| edition.write())?)?;
             target = upload(app, &written.release, true, &args.roll.write).await?.ident;
             draft = Some(Box::new(written));

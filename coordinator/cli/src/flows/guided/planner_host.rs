@@ -1,7 +1,7 @@
 //! Answers the planner's questions through the API.
 
 use rollcall_ident::{GroupName, ReleaseIdent};
-use rollcall_planning::{Cluster, ClusterNow, Inspected, PackRelease, Stored, bare_release};
+use rollcall_planning::{Cluster, Inspected, PackRelease, Stored, bare_release};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{PrivateFolder, RecipeError};
 
@@ -21,9 +21,9 @@ impl Cluster for App {
         matches!(failure, Failure::Refused { .. })
     }
 
-    async fn now(&self) -> Result<ClusterNow, Failure> {
+    async fn time_ms(&self) -> Result<u64, Failure> {
         let status = peers::fetch_status(&ReadArgs::default(), self).await?;
-        Ok(ClusterNow { feature_level: status.feature_level, time_ms: status.now.map_or(0, |now| now.cluster_time_ms) })
+        Ok(status.now.map_or(0, |now| now.cluster_time_ms))
     }
 
     async fn group(&self, name: &GroupName) -> Result<Option<v1::GetGroupResponse>, Failure> {

@@ -97,6 +97,13 @@ test_query_finds_the_units() {
     prints '^manager apt,$' query_on_m1 --unit '--version' --unit '$(reboot)' --
 }
 
+# build_rpm NAME VERSION [HEADER_LINE]
+build_rpm() {
+    printf '%s\n' "Name: $1" "Version: $2" "Release: 1" "Summary: test" "License: none" "BuildArch: noarch" "${3:-}" \
+        %description %files >package.spec
+    on m1 rpmbuild --quiet -bb --define "_rpmdir /mnt/rpms" /mnt/package.spec
+}
+
 test_generic_and_query_with_dnf() {
     PACK=generic
     local version name=a-server-whose-name-is-so-long-that-dnf-breaks-the-line-after-it
@@ -129,8 +136,9 @@ test_generic_and_query_with_dnf() {
 
     for version in 10 1; do
         pack $version package=$name version=$version-1 "validate_command=rpm -q --qf '%{VERSION} ' $name >>/mnt/validated"
-        prints downloaded hook_on_m1 $version preflight ROLLCALL_PID=1
-        prints installed hook_on_m1 $version install
+        hook_on_m1 $version preflight ROLLCALL_PID=1
+        on m1 dnf -qy install $name-$version-1
+        hook_on_m1 $version install
         prints "^status log_file=.status version=$version-1.etcd.service runs\$" hook_on_m1 $version health-check ROLLCALL_PID=1
     done
     prints '^1 10 10 1 $' cat validated

@@ -136,9 +136,8 @@ test_redis_mistake_in_the_units_file_is_found_before_the_stop() {
     printf '%s\n' "Package: redis-server" "Version: 6:6.2.6-1" "Architecture: all" "Maintainer: test" "Description: test" \
         >"$SITE/m1/package/DEBIAN/control"
     dpkg-deb -Znone --build "$SITE/m1/package" other.deb
-    publish other.deb
     pack 3 version=6:6.2.6-1 allow_downgrade=true
-    exits 1 "Redis 6.2.6 would not start: cluster-port in line 3" hook_on_m1 3 preflight \
+    exits 1 "Redis 6.2.6 would not start: cluster-port in line 3" hook_on_m1 3 preflight ROLLCALL_PACKAGE_FILES=/mnt/other.deb \
         ROLLCALL_UNIT=redis-server.service ROLLCALL_UNIT_COMMAND=$'/usr/bin/redis-server\n/etc/redis/redis.conf'
 
     echo "maxmemory 1 gb" >>"$config"

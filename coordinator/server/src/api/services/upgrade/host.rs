@@ -3,7 +3,7 @@
 use futures::{FutureExt as _, TryStreamExt as _};
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_planning::upgrade::NEEDS_UPLOAD;
-use rollcall_planning::{Cluster, ClusterNow, Inspected, LockWait, PackRelease, Stored};
+use rollcall_planning::{Cluster, Inspected, LockWait, PackRelease, Stored};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
 use rollcall_release::recipes::RecipeError;
@@ -83,10 +83,9 @@ impl Cluster for Host {
         matches!(error, PlanError::Call(status) if matches!(status.code(), Code::PermissionDenied | Code::NotFound))
     }
 
-    async fn now(&self) -> Result<ClusterNow, PlanError> {
+    async fn time_ms(&self) -> Result<u64, PlanError> {
         let view = self.view()?;
-        let time_ms = self.api.now(&self.consensus, &view).cluster_time.0;
-        Ok(ClusterNow { feature_level: view.state.feature_level(), time_ms })
+        Ok(self.api.now(&self.consensus, &view).cluster_time.0)
     }
 
     async fn group(&self, name: &GroupName) -> Result<Option<v1::GetGroupResponse>, PlanError> {

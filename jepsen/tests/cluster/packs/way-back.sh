@@ -1,10 +1,7 @@
-# The way back with apt: kept and rebuilt packages, holds, and groups that share a package.
+# The way back with apt: kept and rebuilt packages, and holds. It needs apt.sh and worker.sh.
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # lib.sh and apt.sh read and set these variables.
 # shellcheck disable=SC2016 # dpkg-query expands its format.
-
-# shellcheck source=/dev/null
-. "$TESTS/apt.sh"
 
 KEPT=$ROOT/var/cache/apt/rollcall/db.default
 
@@ -80,7 +77,7 @@ describe_installation() {
     dpkg-query --control-show server postinst
 }
 
-test_dropped_version_is_rebuilt() {
+dropped_versions_are_rebuilt() {
     set_up_with_files
     echo "requirepass $SECRET" >"$ROOT/etc/server.conf"
     chmod 640 "$ROOT/etc/server.conf"
@@ -100,7 +97,7 @@ test_dropped_version_is_rebuilt() {
     prints '^3$' cat "$ROOT/etc/plain"
 }
 
-test_damaged_files_leave_no_way_back() {
+damaged_files_leave_no_way_back() {
     set_up_with_files
     cp -a "$ROOT/usr/bin/server" original
     echo damaged >"$ROOT/usr/bin/server"
@@ -121,7 +118,7 @@ test_damaged_files_leave_no_way_back() {
     go_to 2
 }
 
-test_apts_own_cache_has_the_way_back() {
+the_cache_has_the_way_back() {
     set_up
     publish 2
     cp repository/server_1_all.deb original.deb
@@ -132,7 +129,7 @@ test_apts_own_cache_has_the_way_back() {
     go_to 1
 }
 
-test_file_repository_may_vanish() {
+a_file_repository_may_vanish() {
     set_up
     sed -i s/copy:/file:/ "$ROOT/etc/apt/sources.list"
     build library 1 ""
@@ -146,35 +143,7 @@ test_file_repository_may_vanish() {
     go_to 2
 }
 
-# Version 3 upgrades two libraries and brings a new package. Version 2 can live with only one of these changes.
-test_dependencies_go_back_where_needed() {
-    set_up
-    for name in strict loose; do build $name 1 ""; done
-    publish 2 "Pre-Depends: strict (= 1:1), loose"
-    write_index
-    go_to 2
-    for name in strict loose; do build $name 2 ""; done
-    build split 1 "Breaks: server (<< 1:3)"
-    publish 3 "Pre-Depends: strict (= 1:2), loose (>= 1:2), split"
-    drop 'strict_1_*'
-    drop 'loose_1_*'
-    rm -f "$KEPT"/{strict,loose}_*
-    # Each library lacks a file, so neither can be rebuilt.
-    for name in strict loose; do
-        echo "/$name" >>"$DPKG_ADMINDIR/info/$name.list"
-    done
-    has_no_way_back 3 ".*is missing"
-    sed -i '$d' "$DPKG_ADMINDIR/info/strict.list"
-    go_to 3
-    drop '*.deb'
-    go_to 2
-    assert_version strict 1
-    assert_version loose 2
-    prints '^loose.strict.tools$' apt-mark showauto
-    go_to 3
-}
-
-test_all_architectures_go_back() {
+all_architectures_go_back() {
     set_up
     local native foreign=s390x version
     native=$(dpkg --print-architecture)
@@ -201,7 +170,7 @@ assert_marks() {
     prints '^tools$' apt-mark showauto
 }
 
-test_held_packages_roll_and_stay_held() {
+held_packages_stay_held() {
     set_up
     publish 2
     publish 3 "" false
@@ -225,56 +194,4 @@ test_held_packages_roll_and_stay_held() {
     prepare 5
     release=5 says 0 installed 1 install
     prints '^other.server.tools$' apt-mark showhold
-}
-
-# crash_in_install RELEASE: its package script kills the hook with apt and dpkg, as a power cut would.
-crash_in_install() {
-    prepare "$1"
-    touch crash
-    release=$1 exits 137 "" hook 1 install setsid --wait
-    prints '^$' apt-mark showhold
-}
-
-test_marks_and_the_way_back_survive_a_crash() {
-    set_up
-    publish 2 "" "! rm $SITE/crash || kill -KILL \$(ps -o pid= -s \$(cat $SITE/session)) 0"
-    echo "[ \"\${0##*/}\" != install ] || echo \$\$ >$SITE/session" >"depot/$(ident 2)/local.sh"
-    drop '*_1_*'
-    apt-mark hold server tools
-    selection=h
-    crash_in_install 2
-    release=2 says 0 installed 1 install
-    assert_installed 2
-    assert_marks
-    go_to 1
-
-    # After an abort, the agent does not repeat the hook.
-    crash_in_install 2
-    go_to 1
-    assert_marks
-}
-
-test_groups_share_the_way_back() {
-    set_up
-    for version in 2 3; do publish $version; done
-    drop '*_1_*'
-    go_to 2
-    go_to 2 ROLLCALL_GROUP=second.default
-    go_to 3
-    prints '^server_1%3a2_all.deb.server_1%3a3_all.deb$' env -C "$KEPT" sh -c 'ls server*.deb'
-    drop '*.deb'
-    go_to 1 ROLLCALL_GROUP=second.default
-    go_to 3 ROLLCALL_GROUP=third.default
-}
-
-# The previous release has the package code of version 0.2, which this takes from the history.
-test_hooks_of_version_0_2_roll_back() {
-    set_up
-    rm -r "depot/$(ident 1)"/*
-    git -C "$TESTS/../../../.." archive 72ce1d5:node/packs/redis-cluster | tar -x -C "depot/$(ident 1)"
-    git -C "$TESTS/../../../.." archive 72ce1d5:node/packs common | tar -x -C "depot/$(ident 1)"
-    sed -i "s/^version=.*/version=1:1/; s/^package=.*/package=server/" "depot/$(ident 1)/settings.sh"
-    publish 2
-    drop '*_1_*'
-    for version in 2 1 2; do go_to $version; done
 }
