@@ -55,5 +55,5 @@ query() {
         (.packages[] | .name as $name | .offer | "offered \($name) \(.offered[])", "available \($name) \(.available[])",
             "phased \($name) \(.phased // empty)", "successor \($name) \(.successor.name // empty)",
             "epoch \($name) \(.epochs | to_entries[] | "\(.key) \(.value)")", "problem \($name) \(.source_problem // empty)"),
-        "unit \(.units[] | join(" "))" | . + ","' <<<"$answer"
+        (.units[] | "unit \(.name) \(.state)") | . + ","' <<<"$answer"
 }

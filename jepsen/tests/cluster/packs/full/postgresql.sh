@@ -29,8 +29,8 @@ test_health_check_reports_version_and_database() {
     local version identifier
     version=$(postgres --version | cut -d " " -f 3)
     identifier=$(pg_controldata data-1/db | sed -n 's/^Database system identifier: *//p')
-    prints "^status version=$version"$'\nstatus sets=cluster-[0-9]+\nstatus primary=true\n'"status sole_primary_of=$identifier"$'\n' hook 1 health-check
-    prints $'status primary=true\nprimary, accepts' hook 1 health-check ROLLCALL_CONFIG_ACCEPT=two-primaries
+    prints "^status version=$version"$'\nstatus sets=cluster-[0-9]+\nstatus primary=true\nstatus outage=[^\n]+\n'"status sole_primary_of=$identifier"$'\n' hook 1 health-check
+    prints $'status primary=true\nstatus outage=[^\n]+\nprimary, accepts' hook 1 health-check ROLLCALL_CONFIG_ACCEPT=two-primaries
     pack 2 expected_version=15.0
     release=2 prints "status drift=version $version runs, but the release has 15.0" hook 1 health-check
     pack 3 version=15.0-1
