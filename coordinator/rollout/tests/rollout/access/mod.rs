@@ -50,6 +50,7 @@ scenarios!(
     publishers,
     suspects,
     schedules,
+    upgrades,
     two_persons,
     assigning,
     adopting,
@@ -58,15 +59,10 @@ scenarios!(
     recovery
 );
 
-#[test]
-fn patcher_starts_only_routine_upgrades() {
-    Scenario::run(include_str!("../../access/upgrades.txt"));
-}
-
-/// The logs to record for feature level 4. A recovery is not a log entry.
+/// The logs to record. A recovery is not a log entry, so each ends before its first one.
 pub fn logs() -> Vec<Vec<(Revision, LogEntry)>> {
-    let replayable = SCENARIOS.iter().filter(|script| !script.contains("\nrecover"));
-    replayable.map(|script| Scenario::run(script)).chain([request_ids()]).map(|scenario| scenario.world.log).collect()
+    let replayable = SCENARIOS.iter().filter_map(|script| script.split("\nrecover").next());
+    replayable.map(Scenario::run).chain([request_ids()]).map(|scenario| scenario.world.log).collect()
 }
 
 fn request_ids() -> Scenario {

@@ -9,8 +9,8 @@ use rollcall_ident::{Fence, PeerId};
 use rollcall_rollout::{JobKind, PauseCause, Reply, Rollout, RolloutKind, RolloutOf, Stage, TurnRule, WaitingOn};
 use strum::VariantNames as _;
 
-use super::UPGRADE;
 use super::fleet::Fleet;
+use super::{Log, UPGRADE};
 use crate::access::script::Scenario;
 use crate::script;
 use crate::support::{group, release};
@@ -258,7 +258,13 @@ fn status_of<Of: RolloutOf>(rollout: &Rollout<Of>) -> String {
     rollout.pause_causes.iter().fold(rollout.status.to_string(), |text, cause| format!("{text} {cause}"))
 }
 
-fn assert_column_holds(name: &str) {
+/// The logs to record: those of the work that nobody watches.
+pub fn logs() -> Vec<Log> {
+    ["scheduled", "keep-going"].into_iter().flat_map(assert_column_holds).collect()
+}
+
+/// Returns the log of each scenario.
+fn assert_column_holds(name: &str) -> Vec<Log> {
     let kind = KINDS.iter().find(|kind| kind.name == name).unwrap();
     let mut fresh = Fleet::new();
     fresh.expect(UPGRADE);
@@ -267,18 +273,23 @@ fn assert_column_holds(name: &str) {
         Cell::Scenario(lines) => {
             let mut trial = Trial { kind, fleet: fresh.clone(), mark: Fence(0), peers: Vec::new() };
             lines.iter().for_each(|line| trial.perform(line));
+            Some(trial.fleet.world.log)
         }
         Cell::SecureScenario(lines) => {
-            Scenario::run(SECURE_CLUSTER).expect(&lines.join("\n").replace("BEGIN", kind.begin));
+            let mut scenario = Scenario::run(SECURE_CLUSTER);
+            scenario.expect(&lines.join("\n").replace("BEGIN", kind.begin));
+            Some(scenario.world.log)
         }
-        Cell::Reason => {}
+        Cell::Reason => None,
     };
+    let mut logs = Vec::new();
     let fails = |guard: &Guard| {
         let mut own = guard.cells.iter().filter(|(kinds, _)| kinds.iter().any(|it| it == name));
-        own.any(|(_, cell)| catch_unwind(AssertUnwindSafe(|| run(cell))).is_err())
+        own.any(|(_, cell)| catch_unwind(AssertUnwindSafe(|| logs.extend(run(cell)))).is_err())
     };
     let failed: Vec<String> = read_matrix().0.into_iter().filter(fails).map(|guard| guard.name).collect();
     assert!(failed.is_empty(), "{name} fails these guards: {failed:?}");
+    logs
 }
 
 macro_rules! columns {

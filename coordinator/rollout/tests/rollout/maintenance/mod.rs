@@ -93,7 +93,12 @@ pub fn logs() -> Vec<Log> {
         [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
     let packs = [run(UPGRADE, KEPT_PROCESSES), run(UPGRADE, PROGRESS)].concat();
     let noise = [run(UPGRADE, PLANNED_STOPS), run(SUBSCRIBED, PAUSE_ORIGINS), run(SUBSCRIBED, DEGRADED)].concat();
-    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs, noise].concat()
+    let guards = [demotions(), matrix::logs()].concat();
+    [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs, noise, guards].concat()
+}
+
+fn demotions() -> Vec<Log> {
+    run(&format!("{SUBSCRIBED}; group channel=stable"), DEMOTIONS)
 }
 
 #[test]
@@ -309,7 +314,7 @@ fn scenarios_with_degraded_groups_hold() {
 
 #[test]
 fn scenarios_with_demoted_releases_hold() {
-    run(&format!("{SUBSCRIBED}; group channel=stable"), DEMOTIONS);
+    demotions();
 }
 
 #[test]

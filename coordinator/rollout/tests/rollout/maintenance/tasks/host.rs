@@ -67,7 +67,8 @@ impl Host {
     /// The words are `quick`, or any of `downloads`, `no-mirror`, `slow`, `fails`, `lost`, `wrong-kernel`, `restless`,
     /// a group that it breaks, and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that
     /// only reboots, `lock-held` fails an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds
-    /// its update missing from the patch. `held` leaves out one more update.
+    /// its update missing from the patch. `held` leaves out one more update. With `harmless-script`, a package's script
+    /// fails, and the installation succeeds.
     ///
     /// While `PACKAGE[=VERSION]` is installed, its script fails with `script:` before it, a unit with `breaks:`, and the first group's
     /// service with `sickens:`. `names:` makes it the evidence, and `no-copy:` keeps it from going back. A rollback does not plan with
@@ -241,7 +242,8 @@ impl Host {
         if self.goes("restless") {
             return TaskProgress::NeedsTurn(Arc::new(self.needs.clone()));
         }
-        let done = std::mem::take(&mut self.needs);
+        let mut done = std::mem::take(&mut self.needs);
+        done.failed_scripts.extend(self.goes("harmless-script").then(|| "libssl3: exit code 1".to_owned()));
         self.needs.platform.clone_from(&done.platform);
         if std::mem::take(&mut self.hides_reboot) {
             self.needs.reboot = "reboot-required".to_owned();

@@ -44,6 +44,9 @@ pub fn logs() -> Vec<Log> {
         .chain(schedules::logs())
         .chain(needless_groups::logs())
         .chain(rollbacks::logs())
+        .chain(remainders::logs())
+        .chain(scheduled_upgrades::upgrades_after_a_security_update())
+        .chain([same_package::held_up_upgrade()])
         .collect()
 }
 

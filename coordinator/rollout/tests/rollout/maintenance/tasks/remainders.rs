@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use rollcall_ident::{KeyId, UserName};
 use rollcall_rollout::{
-    Applied, LackedUpdate, MachineScan, PendingUpdates, Proposal, PutOff, Report, ScannedUpdate, ScheduleVerb,
-    SealedUrl, SealingKeyId, UpdateObstacle,
+    Applied, Command, LackedUpdate, MachineScan, MessageFormat, NotifyCommand, PendingUpdates, Proposal, PutOff,
+    Report, ScannedUpdate, ScheduleVerb, SealedUrl, SealingKeyId, SubscriptionPatch, UpdateObstacle,
 };
 
-use super::super::UPGRADE;
 use super::super::fleet::Fleet;
+use super::super::{Log, UPGRADE};
 use super::keep_going::run_file;
 use crate::level_change::restored;
 use crate::support::{World, agent};
@@ -129,6 +129,10 @@ fn level_9_waits_for_no_scan_and_has_no_ping_and_no_monthly_calendar() {
 
 #[test]
 fn schedule_of_level_9_gets_the_guards_and_says_so_once() {
+    schedule_across_the_raise();
+}
+
+fn schedule_across_the_raise() -> Log {
     let puts_off_risks = |fleet: &Fleet| {
         let schedule = fleet.world.state.schedules().values().next().unwrap();
         schedule.patch_with(&fleet.world.state, Default::default()).terms.puts_off_risks
@@ -143,6 +147,29 @@ fn schedule_of_level_9_gets_the_guards_and_says_so_once() {
         "clock 1d; schedule no-work; ? queue ops => [finished]; ? schedule last => do not restart or reboot what",
     );
     fleet.expect("clock 1d; schedule no-work; ? queue ops => [finished]");
+    fleet.world.log
+}
+
+#[test]
+fn mail_names_the_scripts_that_have_failed() {
+    mail_about_a_failed_script();
+}
+
+fn mail_about_a_failed_script() -> Log {
+    let mut fleet = fleet_with("2nd-tue 03:00 3h");
+    let secrets = Some((MessageFormat::Mail, SealingKeyId::File(KeyId([1; 32])), vec![7]));
+    let patch = SubscriptionPatch { secrets, ..SubscriptionPatch::default() };
+    let change = NotifyCommand::Change { name: "ops".parse().unwrap(), patch };
+    fleet.world.propose(Command::Notify(change.into())).outcome.unwrap();
+    fleet.expect("needs abcd redis.default; job a harmless-script; clock 8d; clock 3h");
+    fleet.expect("schedule work; settle; schedule scans; ? schedule last => scripts of packages have failed: libssl3");
+    fleet.expect("? queue ops => finished");
+    fleet.world.log
+}
+
+/// The logs to record, beside those of the scenarios.
+pub fn logs() -> Vec<Log> {
+    vec![schedule_across_the_raise(), mail_about_a_failed_script()]
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_rollout::{Adoption, AssignmentPatch, Command};
 
-use super::super::UPGRADE;
 use super::super::fleet::Fleet;
+use super::super::{Log, UPGRADE};
 use crate::support::{group, release, shared_machines};
 
 /// `a` has the only member of one group, and `b` that of the other. The window has just opened.
@@ -69,11 +69,16 @@ fn level_9_takes_both_members_down_at_once() {
 
 #[test]
 fn member_that_is_down_holds_up_the_other_group_of_one() {
+    held_up_upgrade();
+}
+
+pub fn held_up_upgrade() -> Log {
     let mut fleet = two_groups_of_one("generic");
     fleet.expect("sick a");
     start_upgrades(&mut fleet, "generic");
     fleet.expect("settle; ? release b => 1; ? explain b => redis.default on a, which is down");
     fleet.expect("in redis.default; well a; settle; in etcd.main; ? release b => 5");
+    fleet.world.log
 }
 
 #[test]

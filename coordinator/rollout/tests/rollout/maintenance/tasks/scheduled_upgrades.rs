@@ -121,6 +121,11 @@ fn fault_that_no_check_has_seen_yet_does_not_count_against_the_version() {
 
 #[test]
 fn security_update_from_before_the_upgrade_is_unknown_if_it_may_be_excluded() {
+    upgrades_after_a_security_update();
+}
+
+pub fn upgrades_after_a_security_update() -> Vec<Log> {
+    let mut logs = Vec::new();
     for (option, check) in [
         ("", "? schedule last => not security"),
         (" exclude=linux-*", "? schedule last => unknown whether security updates remain on a"),
@@ -132,7 +137,9 @@ fn security_update_from_before_the_upgrade_is_unknown_if_it_may_be_excluded() {
         fleet.world.report("a", Report::Pending(pending.into())).unwrap();
         fleet.expect("schedule no-work; schedule upgrade 1 4; settle; ? schedule last => has upgraded 1 group");
         fleet.expect(check);
+        logs.push(fleet.world.log);
     }
+    logs
 }
 
 proptest! {

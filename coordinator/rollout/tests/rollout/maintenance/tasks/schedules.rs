@@ -23,7 +23,7 @@ use crate::support::{MIDNIGHT, World};
 
 const NIGHTLY: &str = "schedule set daily 03:00 3h";
 
-const OPTIONS: [&str; 4] = ["name=", "nodes=", "exclude=", "unasked="];
+const OPTIONS: [&str; 5] = ["name=", "nodes=", "exclude=", "accept=", "unasked="];
 
 pub const TIMES: &[&str] = &[
     "clock 1h",
@@ -41,7 +41,7 @@ fn nightly() -> UserName {
 }
 
 /// Performs what follows `schedule`: `set DAYS START LENGTH [ZONE] [nodes=PATTERN] [name=NAME] [exclude=PATTERN] [exclusive]
-/// [security] [rollback]`,
+/// [security] [rollback] [accept=RISK]`,
 /// `start` or `remove`, or what the leader has found: `work [VERSION]`, `no-work` or `problem`, each with an optional `unasked=NODE`.
 /// `scanning NODES`, `scans FINDING…`, `ping` and `pinged [PROBLEM]` are in `remainders.rs`. `lacks NODE` reports a security update.
 pub fn perform(world: &mut World, words: &[&str]) -> Applied {
@@ -63,6 +63,7 @@ pub fn perform(world: &mut World, words: &[&str]) -> Applied {
             let rules = PatchRules {
                 excluded,
                 is_security_only: words.contains(&"security"),
+                accepted_risks: option("accept=").into_iter().map(str::to_owned).collect(),
                 rolls_back_on_failure: words.contains(&"rollback"),
                 ..PatchRules::default()
             };
