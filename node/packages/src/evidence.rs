@@ -185,4 +185,10 @@ mod tests {
         assert!(Installation::oldest_in(folder.path()).unwrap_err().to_string().contains("1.damaged can't be read"));
         assert_eq!(Installation::oldest_in(folder.path()), Ok(None));
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<Baseline>(BASELINE_FILE);
+        crate::store::assert_records_load::<Installation>(&file_of(Path::new(""), 7).to_string_lossy());
+    }
 }

@@ -193,4 +193,9 @@ mod tests {
         history.begin(&occasion("r2", "3"), &[change("server", "2", "3")]);
         assert_eq!(history.unfinished().unwrap().changes, [change("server", "1", "3"), change("library", "1", "2")]);
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<History>(FILE);
+    }
 }

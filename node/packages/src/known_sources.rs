@@ -57,3 +57,13 @@ pub(crate) fn note_dead_source(folder: &Path, has_dead_source: bool) -> Result<(
         _ => Ok(()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<BTreeMap<String, BTreeSet<String>>>(&format!("dnf.{FILE}"));
+    }
+}

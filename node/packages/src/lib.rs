@@ -26,6 +26,8 @@ mod plan;
 mod planning;
 mod platform;
 mod processes;
+#[cfg(test)]
+mod recorded;
 mod running_services;
 mod shelf;
 mod store;

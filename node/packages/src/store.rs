@@ -58,6 +58,12 @@ pub(crate) fn load_json<T: DeserializeOwned>(path: &Path, loss: &str) -> Result<
     serde_json::from_value(json).map(Some).map_err(|error| damaged(error.to_string()))
 }
 
+/// Asserts that each recorded file with this name loads as a `T`, and loses nothing.
+#[cfg(test)]
+pub(crate) fn assert_records_load<T: Serialize + DeserializeOwned>(name: &str) {
+    crate::recorded::assert_json_is_kept(name, |file| load_json::<T>(file, "it").unwrap());
+}
+
 fn checksum_of(json: &Value) -> Value {
     let mut sorted = json.clone();
     sorted.sort_all_objects();

@@ -461,3 +461,13 @@ impl Transactions {
         history.store(&self.folders.records)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<Plan>(PLAN_FILE);
+    }
+}

@@ -90,3 +90,20 @@ impl UnitRecord {
         write_atomic(&layout.unit(), seal_text(&text).as_bytes())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let agent = crate::host::disk::Layout::prepare(folder.path()).unwrap();
+        let layout = agent.prepare_service(&"shop.default".parse().unwrap()).unwrap();
+        for file in crate::host::disk::recorded::files_named("unit") {
+            std::fs::copy(&file, layout.unit()).unwrap();
+            let recorded = toml::from_str(&std::fs::read_to_string(&file).unwrap()).unwrap();
+            crate::host::disk::recorded::assert_is_kept(&file, &recorded, &UnitRecord::load(&layout));
+        }
+    }
+}

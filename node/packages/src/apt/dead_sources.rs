@@ -135,4 +135,9 @@ server:
             assert_eq!(keeps, is_taken, "{own:?} without {dead}");
         }
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<BTreeMap<String, BTreeSet<Source>>>("apt.sources.json");
+    }
 }

@@ -66,3 +66,13 @@ fn add_side_files(folder: &Path, depth: u32, files: &mut SideFiles) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<BeforePatch>(FILE);
+    }
+}

@@ -110,3 +110,13 @@ impl Folders {
         KeptPatches::load_or_empty(self).of(rollout).iter().flat_map(|patch| patch.blamed.clone()).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<KeptPatches>(FILE);
+    }
+}

@@ -354,4 +354,10 @@ mod tests {
             prop_assert_eq!(numbers(left).cmp(&numbers(right)), left.cmp(&right));
         }
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<String>(FAILED_FILE);
+        crate::store::assert_records_load::<Vec<String>>(BOOTED_FILE);
+    }
 }

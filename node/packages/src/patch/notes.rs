@@ -53,3 +53,13 @@ impl Folders {
         store_json(&self.records.join(FILE), &notes)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<InstallationNotes>(FILE);
+    }
+}

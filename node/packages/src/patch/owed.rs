@@ -115,3 +115,13 @@ impl Owed {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<Owed>(FILE);
+    }
+}

@@ -373,3 +373,13 @@ fn rest_of(begun: &[&Change], selector: &Selector<'_>) -> Selection {
     });
     Selection { left_out: left_out.collect(), changes, ..Selection::default() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<PatchPlan>(PATCH_FILE);
+    }
+}

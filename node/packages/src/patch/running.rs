@@ -435,4 +435,9 @@ mod tests {
             assert_eq!(words(judge_later(&unit_with(properties), "app", 3, &MOMENT)), expected, "{properties}");
         }
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<Journal>(FILE);
+    }
 }

@@ -78,3 +78,13 @@ pub(super) fn note_obstacles(folders: &Folders, left_out: &[LeftOut]) {
         let _ = store_json(&folders.records.join(OBSTACLES_FILE), &obstacles);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<BTreeMap<String, Obstacle>>(OBSTACLES_FILE);
+    }
+}

@@ -29,3 +29,13 @@ impl OwnedFiles {
 fn file(manager: &dyn Manager) -> PathBuf {
     manager.shelves().join(".owned.json")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::store::assert_records_load::<OwnedFiles>("owned.json");
+    }
+}

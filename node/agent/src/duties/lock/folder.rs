@@ -132,3 +132,15 @@ impl Socket {
 fn remove_if_present(path: &Path) -> io::Result<()> {
     fs::remove_file(path).or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::host::disk::recorded::assert_json_is_kept("record", |file| {
+            LockFolder(file.parent().unwrap().to_owned()).load_record().unwrap()
+        });
+    }
+}

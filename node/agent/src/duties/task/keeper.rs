@@ -152,3 +152,14 @@ async fn end_descendants(writer: Option<u32>) {
     let _ = timeout(KILL_GRACE, leftovers_exited(&signalled)).await;
     kill_all(|| descendants(writer));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::host::disk::recorded::assert_json_is_kept("work", load_json::<Work>);
+        crate::host::disk::recorded::assert_json_is_kept("outcome", load_json::<Outcome>);
+    }
+}

@@ -13,6 +13,9 @@ mod lock;
 mod mount;
 mod place;
 mod private;
+#[cfg(test)]
+#[path = "../../../../packages/src/recorded.rs"]
+pub(crate) mod recorded;
 mod salvage;
 mod sealed;
 mod session;

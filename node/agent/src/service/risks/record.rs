@@ -148,3 +148,17 @@ impl FoundRisk {
         v1::MachineRisk { kind, subject, cause, remedy, reboot: true, units, packages }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::host::disk::recorded::assert_json_is_kept("put-off.json", |file| {
+            let records = file.parent().unwrap().to_owned();
+            let folders = Folders { group: String::new(), records, other_records: Vec::new(), installations: None };
+            PutOff::try_load(&folders).unwrap()
+        });
+    }
+}

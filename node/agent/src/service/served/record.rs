@@ -95,4 +95,9 @@ mod tests {
         assert_eq!(ports_after(with_port("r0", 443)), [80]);
         assert_eq!(ports_after(Served { was_back: true, ..with_port("r1", 443) }), [80]);
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::host::disk::recorded::assert_json_is_kept("served.json", |file| Served::load(file).unwrap());
+    }
 }

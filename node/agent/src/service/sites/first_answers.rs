@@ -176,4 +176,9 @@ mod tests {
         first.begin_turn(Fence(1), &answers(&[200]));
         assert_eq!(first.entries[0].compare(&Answer::NotLocal), None);
     }
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        crate::host::disk::recorded::assert_json_is_kept("site-answers", FirstAnswers::load);
+    }
 }

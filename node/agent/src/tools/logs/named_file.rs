@@ -47,3 +47,19 @@ impl NamedFile {
         self.0.subscribe()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_of_released_agents_lose_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let agent = crate::host::disk::Layout::prepare(folder.path()).unwrap();
+        let layout = agent.prepare_service(&"shop.default".parse().unwrap()).unwrap();
+        crate::host::disk::recorded::assert_json_is_kept("named", |file| {
+            std::fs::copy(file, layout.named_log()).unwrap();
+            NamedFile::load(&layout).0.borrow().clone()
+        });
+    }
+}
