@@ -5,24 +5,6 @@ use std::path::Path;
 use crate::page::{Page, anchor};
 use crate::tree;
 
-/// Released programs name these pages of `docs`, in a message or in a pack's README. Each leads to the present place.
-const FORMER_PAGES: [&str; 14] = [
-    "docs/discover.md",
-    "docs/facts.md",
-    "docs/groups.md",
-    "docs/hooks.md",
-    "docs/install.md",
-    "docs/logs.md",
-    "docs/major-upgrades.md",
-    "docs/monitoring.md",
-    "docs/own-packs.md",
-    "docs/packs.md",
-    "docs/rollouts.md",
-    "docs/site-checks.md",
-    "docs/system-packages.md",
-    "docs/trial.md",
-];
-
 fn all_pages() -> Vec<Page> {
     tree::files("").iter().filter(|path| path.ends_with(".md")).map(|path| Page::load(path)).collect()
 }
@@ -53,15 +35,7 @@ fn index_links_to_every_page() {
     missing.retain(|path| {
         path.ends_with(".md") && !path.starts_with("docs/adr/") && path != INDEX && !links.contains(path)
     });
-    missing.retain(|path| !FORMER_PAGES.contains(&path.as_str()));
     assert!(missing.is_empty(), "{INDEX} has no link to {missing:?}");
-}
-
-#[test]
-fn pages_that_released_programs_name_lead_on() {
-    for path in FORMER_PAGES {
-        assert!(!Page::load(path).links.is_empty(), "{path} leads nowhere");
-    }
 }
 
 #[test]

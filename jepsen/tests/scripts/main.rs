@@ -194,7 +194,7 @@ fn check_tests_the_changed_crates_and_their_dependants() {
 #[test]
 fn check_tests_all_crates_after_an_edit_outside_them() {
     let calls =
-        tests_of_checks("echo >>docs/groups.md; echo >>node/agent/src/lib.rs; scripts/check; scripts/check --all");
+        tests_of_checks("echo >>docs/README.md; echo >>node/agent/src/lib.rs; scripts/check; scripts/check --all");
     assert_eq!(calls.len(), 2, "{calls:?}");
     assert!(calls.iter().all(|call| call.contains("rollout") && !call.contains("--crate")), "{calls:?}");
 }
