@@ -63,7 +63,7 @@ pub struct Manifest {
     /// Set `true` for a service that needs a quorum. Rollcall then keeps a majority of the members up, even if the group's
     /// policy allows more of them to be down. Default: unset.
     pub needs_majority: Option<bool>,
-    /// The tables `[[packages]]`, which the agent installs before the `install` hook. Agents before 0.4 refuse this key.
+    /// The tables `[[packages]]`, which the agent installs before the `install` hook.
     #[serde(default)]
     pub packages: Vec<PackagePin>,
     /// A table that the agent accepts and ignores.

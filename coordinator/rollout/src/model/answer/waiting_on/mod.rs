@@ -406,8 +406,7 @@ pub enum WaitingOn {
         nodes: NameList,
     },
     /// A unit that was adopted without a release does not have the hooks of its group yet. Remedy: Its agent has fetched them,
-    /// or you run `rollout retry --skip-drain --node NODE`. An agent before version 0.5 fetches them only for an update. Since
-    /// feature level 8.
+    /// or you run `rollout retry --skip-drain --node NODE`. Since feature level 8.
     HooksMissing {
         /// The node.
         node: NodeName,
