@@ -4,48 +4,6 @@ use std::env;
 use std::error::Error;
 use std::path::PathBuf;
 
-use tonic_prost_build::Builder;
-
-/// prost derives neither `Eq` nor `Hash` for a message that contains a map or a list of messages. These were released with both,
-/// or are part of a message that was.
-const WITH_EQ_AND_HASH: &[&str] = &[
-    "CheckUploadRequest",
-    "CheckUploadResponse",
-    "DownloadResponse",
-    "Event",
-    "Explanation",
-    "Finding",
-    "Follower",
-    "Installation",
-    "InventoryQuery",
-    "KeepGoing",
-    "MachineOrders",
-    "MachineReport",
-    "PackagePlan",
-    "PatchPlan",
-    "PatchQuery",
-    "PlanQuery",
-    "PrefetchReport",
-    "PromoteResponse",
-    "Report",
-    "SequenceOrder",
-    "SequenceReport",
-    "StartedRollout",
-    "TaskAccepted",
-    "TaskDone",
-    "TaskReport",
-    "UploadHeader",
-    "UploadRequest",
-    "UploadResponse",
-];
-
-/// The same for oneofs.
-const ONEOFS_WITH_EQ_AND_HASH: &[&str] =
-    &["DownloadResponse.kind", "Report.kind", "TaskReport.event", "UploadRequest.kind"];
-
-/// The same for messages with a map of their own. `src/hash.rs` implements their `Hash`.
-const WITH_EQ: &[&str] = &["Cause", "InstalledPackage", "PackagePin", "ReleaseOffer", "StoredRelease", "VersionSet"];
-
 fn main() -> Result<(), Box<dyn Error>> {
     let files = [
         "access",
@@ -84,7 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         file.source_code_info = None;
     }
     std::fs::write(out.join("rollcall_descriptor.bin"), prost_encode(&slim))?;
-    with_released_traits(tonic_prost_build::configure()).codec_path("crate::GrowingCodec").compile_fds(descriptors)?;
+    tonic_prost_build::configure().codec_path("crate::GrowingCodec").compile_fds(descriptors)?;
     let generated = out.join("rollcall.v1.rs");
     std::fs::write(&generated, with_shared_unary_calls(&std::fs::read_to_string(&generated)?))?;
     Ok(())
@@ -110,19 +68,6 @@ fn with_shared_unary_calls(code: &str) -> String {
         };
     }
     rewritten
-}
-
-fn with_released_traits(mut builder: Builder) -> Builder {
-    for message in WITH_EQ_AND_HASH {
-        builder = builder.message_attribute(format!(".rollcall.v1.{message}"), "#[derive(Eq, Hash)]");
-    }
-    for oneof in ONEOFS_WITH_EQ_AND_HASH {
-        builder = builder.enum_attribute(format!(".rollcall.v1.{oneof}"), "#[derive(Eq, Hash)]");
-    }
-    for message in WITH_EQ {
-        builder = builder.message_attribute(format!(".rollcall.v1.{message}"), "#[derive(Eq)]");
-    }
-    builder
 }
 
 fn prost_encode(set: &prost_types::FileDescriptorSet) -> Vec<u8> {

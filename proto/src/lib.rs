@@ -10,7 +10,6 @@ pub mod v1 {
 }
 
 mod codec;
-mod hash;
 mod names;
 mod unary;
 

@@ -200,9 +200,8 @@ fn crates_have_only_allowed_dependencies() {
         seen.insert(name);
         let may = allowed.get(name).unwrap_or_else(|| panic!("{name} is new: say in ARROWS whom it may know"));
         for dependency in package["dependencies"].as_array().expect("dependencies") {
-            let checks_released_api = name == "rollcall-proto" && dependency["kind"] == "dev";
             let dependency = dependency["name"].as_str().expect("a name");
-            if dependency.starts_with("rollcall-") && !checks_released_api {
+            if dependency.starts_with("rollcall-") {
                 assert!(may.contains(&dependency), "{name} may not depend on {dependency}");
             }
             assert!(dependency != "bincode" || name == "rollcall-codec", "{name}: only the codec names bincode");

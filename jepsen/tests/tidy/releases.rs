@@ -1,4 +1,6 @@
-//! Each released version has its recorded folders, logs and API. "How to release" in CONTRIBUTING.md has the steps.
+//! Each released version has its recorded folders and logs, and the latest its API.
+//!
+//! "How to release" in CONTRIBUTING.md has the steps.
 
 use std::path::Path;
 
@@ -8,16 +10,15 @@ const TABLE: &str = "scripts/releases.txt";
 
 struct Release {
     version: String,
-    commit: String,
     level: u32,
 }
 
 fn releases() -> Vec<Release> {
     let parse = |row: &str| {
-        let [version, commit, level] = row.split(' ').collect::<Vec<_>>()[..] else {
+        let [version, _commit, level] = row.split(' ').collect::<Vec<_>>()[..] else {
             panic!("{TABLE} has a bad row: {row}")
         };
-        Release { version: version.to_owned(), commit: commit.to_owned(), level: level.parse().expect("a level") }
+        Release { version: version.to_owned(), level: level.parse().expect("a level") }
     };
     text_of(Path::new(TABLE)).lines().filter(|row| !row.starts_with('#')).map(parse).collect()
 }
@@ -35,13 +36,23 @@ fn table_has_each_version_that_the_changelog_has_released() {
 }
 
 #[test]
-fn each_released_version_has_its_folders_logs_and_api() {
-    for Release { version, commit, level } in releases() {
+fn each_released_version_has_its_folders_and_logs() {
+    for Release { version, level } in releases() {
         let folders = format!("jepsen/tests/stored/{version}.tar.gz");
-        let api = format!("proto/tests/released_api/record/commit_{}.rs", &commit[..7]);
         let logs = (2..=level).map(|level| format!("coordinator/rollout/tests/levels/{level}.bin"));
-        for file in [folders, api].into_iter().chain(logs) {
+        for file in [folders].into_iter().chain(logs) {
             assert!(root().join(&file).is_file(), "version {version} is released, and lacks {file}");
         }
     }
+}
+
+#[test]
+fn recorded_api_is_that_of_the_latest_release() {
+    const LISTING: &str = "proto/tests/released_api/previous_release.txt";
+    let latest = releases().pop().expect("a release").version;
+    let heading = format!("# rollcall.v1 of version {latest}\n");
+    assert!(
+        text_of(Path::new(LISTING)).starts_with(&heading),
+        "version {latest} is released, and {LISTING} is of another"
+    );
 }

@@ -63,7 +63,7 @@ pub use package_order::{
     compare_dpkg_versions, compare_dpkg_with_epochs, compare_rpm_versions, compare_rpm_with_epochs,
 };
 pub use package_version::{ident_version, is_named};
-pub use packs::{PACK_REVISIONS, SHARED_FUNCTIONS, lacks_data_guard, pack_revision, pack_revisions};
+pub use packs::{SHARED_FUNCTIONS, lacks_data_guard, pack_revision, pack_revisions};
 pub use release::{PackageName, ReleaseIdent};
 pub use risk::Risk;
 pub use safeguards::{Safeguards, Verification};

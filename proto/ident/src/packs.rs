@@ -2,26 +2,26 @@
 
 use crate::PACK_REVISION;
 
-/// The name in [`PACK_REVISIONS`] of the shared functions, which are all that a user's pack gets from Rollcall.
+/// The name in [`pack_revisions`] of the shared functions, which are all that a user's pack gets from Rollcall.
 pub const SHARED_FUNCTIONS: &str = "common";
 
 /// Each built-in pack's revision. It rises with each change to the code that the pack's releases get.
-pub const PACK_REVISIONS: [(&str, u32); 11] = [
+const PACK_REVISIONS: &[(&str, u32)] = &[
     (SHARED_FUNCTIONS, 4),
     ("etcd", 4),
     ("galera", 5),
     ("generic", 5),
     ("haproxy", 5),
+    ("keepalived", 6),
+    ("mariadb", 6),
     ("nginx", 5),
     ("patroni", 4),
     ("postgresql", 5),
     ("rabbitmq", 5),
+    ("redis", 6),
     ("redis-cluster", 6),
     ("redis-sentinel", 6),
 ];
-
-/// The length of [`PACK_REVISIONS`] is part of its released type, so further packs stand here.
-const FURTHER_PACK_REVISIONS: &[(&str, u32)] = &[("keepalived", 6), ("mariadb", 6), ("redis", 6)];
 
 /// The latest revision of each pack that has brought a guard against lost data or locked-out clients.
 const DATA_GUARD_REVISIONS: &[(&str, u32)] =
@@ -35,7 +35,7 @@ pub fn lacks_data_guard(pack: &str, revision: u32) -> bool {
 
 /// The revisions of the shared functions and of all built-in packs.
 pub fn pack_revisions() -> impl Iterator<Item = (&'static str, u32)> {
-    PACK_REVISIONS.iter().chain(FURTHER_PACK_REVISIONS).copied()
+    PACK_REVISIONS.iter().copied()
 }
 
 /// The revision of the pack with this name. Of a pack without a name, only [`PACK_REVISION`] is known.

@@ -64,7 +64,7 @@ fn unknown_oneof_variant_is_none() {
 #[tokio::test]
 async fn unknown_rpc_is_unimplemented() {
     let mut client = RolloutServiceClient::new(Routes::default());
-    // Spawning also shows that a call's future is `Send`, which the record can't say.
+    // Spawning also shows that a call's future is `Send`.
     let call = tokio::spawn(async move { client.get(request_for("redis")).await });
     assert!(is_peer_too_old(&call.await.unwrap().unwrap_err()));
 }

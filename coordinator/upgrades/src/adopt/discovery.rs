@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{PACK_REVISIONS, is_machine_daemon, is_only_listed, is_template_instance};
+use rollcall_ident::{is_machine_daemon, is_only_listed, is_template_instance};
 
 use super::grouping::{Partners, Sighting, partners_among};
 
@@ -315,8 +315,8 @@ pub fn pack_for(group: &str, nodes: &[&str], sightings: &[Sighting]) -> Result<S
         common.retain(is_named);
     }
     if common.len() > 1 {
-        // The packs that 0.5 lacks must not make its commands ambiguous.
-        common.retain(|pack| PACK_REVISIONS.iter().any(|(earlier, _)| earlier == pack));
+        // These packs came later, and must not make a command ambiguous that has worked without them.
+        common.retain(|pack| !["keepalived", "mariadb", "redis"].contains(pack));
     }
     let [pack] = common[..] else {
         let nodes_of =
