@@ -26,7 +26,7 @@ fn agent_message(input: &[u8]) -> bool {
             rollcall_coordinator::greeting(hello, String::new()).is_ok_and(|greeting| is_stored(&greeting.hello))
         }
         Some(v1::agent_message::Kind::Report(report)) => {
-            let report = rollcall_coordinator::node_report(NodeId([1; 16]), SessionEpoch(1), report.kind, u32::MAX);
+            let report = rollcall_coordinator::node_report(NodeId([1; 16]), SessionEpoch(1), report.kind);
             report.is_ok_and(|report| is_stored(&report))
         }
         _ => false,

@@ -37,8 +37,6 @@ features! {
         ConfirmedSoak,
         /// A killed service is recorded, and can pause its rollout.
         KillAction,
-        /// `rollout retry` can skip the hooks or kill the service.
-        RetryPastHooks,
         /// A reboot needs the consent of every group on the machine.
         SharedReboots,
         /// The agent fails a step that exceeds `max_reboots`, and starts the earlier release.
@@ -53,10 +51,6 @@ features! {
         LastingSkips,
         /// The steps ahead of a departed node finish before the rollout pauses.
         StepsBeforeDeparted,
-        /// Agents report services that were taken out of their config.
-        LeftBehindServices,
-        /// Peers tell each other their limits and sync times.
-        PeerCapacity,
     }
     level 3 {
         /// Digits in versions compare as numbers.
@@ -200,16 +194,10 @@ features! {
         /// Alerts are told apart by their labels and sources, and a heartbeat shows that an answer is complete. A silence
         /// ends when its member breaks or a person expires it. A connection can have secret headers and a client certificate.
         AlertSources,
-        /// A member takes a release that changes only a pack's hooks without a turn.
-        HookSwaps,
         /// A step or a run reloads a unit, and keeps its process.
         Reloads,
         /// A step on one member runs the hook `finalize`, and ends the way back.
         Finalization,
-        /// No deadline passes while a failing check reports progress.
-        RecoveryProgress,
-        /// Agents name a member's pack, and say what its clients lose in a turn.
-        PackFacts,
         /// Peers log the names of their hosts.
         PeerNames,
         /// A replacement with another name stays in the groups that had selected the old node by its name.
@@ -238,8 +226,6 @@ features! {
         PatchRemarks,
         /// A patch may leave machines for later and end at a time. The versions that a broken machine got become suspect.
         KeepGoing,
-        /// A member reports that it can't serve, which keeps the last other one up, and what its restart forgets.
-        ServingFacts,
         /// A stored release has its pack's hops, and no automatic rollout takes a forbidden one.
         LoggedHops,
         /// A peer copies a group's release with other versions. If they are only newer, that needs a patch's rights, and a
@@ -265,12 +251,6 @@ features! {
         NamedHalts,
         /// An occurrence that a clock has begun too early waits for its window.
         EarlyOccurrences,
-        /// A group whose hooks lack a guard for data is a decision.
-        OutdatedDataGuards,
-        /// A member reports that its unit is left to Pacemaker.
-        PacemakerFacts,
-        /// A patch's result names the packages' scripts that have failed without failing it.
-        FailedScripts,
         /// A schedule's upgrade has the patience of a patch with a slow turn.
         OnePatience,
         /// An occurrence ends with a scan of each machine, and records what that still lacks.

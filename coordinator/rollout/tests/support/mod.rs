@@ -264,7 +264,7 @@ impl World {
         for group in &mut orders.groups {
             if let Some(prefetch) = &mut group.prefetch {
                 prefetch.report_to.take_if(|_| !self.state.has(Feature::Facts));
-                prefetch.may_swap &= self.state.has(Feature::HookSwaps);
+                prefetch.may_swap &= self.state.feature_level() >= 8;
             }
             if let Some(step) = group.step.as_mut().filter(|_| !self.state.has(Feature::SharedReboots)) {
                 step.reboot = RebootLeave::NotNeeded;

@@ -288,11 +288,6 @@ impl Api {
         self.clock.now(consensus, view)
     }
 
-    /// Returns the clock behind [`now`](Self::now).
-    pub fn clock(&self) -> &ClusterClock {
-        &self.clock
-    }
-
     /// Returns the actor and reason of a membership change.
     ///
     /// # Errors

@@ -8,7 +8,6 @@ use rollcall_proto::v1::{agent_message, peer_message};
 
 use crate::app_support::agent::{Identity, Session, to_peer};
 use crate::app_support::cluster::Cluster;
-use crate::app_support::eventually;
 
 const GROUP: &str = "web.default";
 

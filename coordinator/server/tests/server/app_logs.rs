@@ -1,8 +1,7 @@
 //! What a peer does for agents of version 0.3, which neither mask secrets nor serve logs.
 
 use rollcall_proto::v1;
-use rollcall_proto::v1::log_service_client::LogServiceClient;
-use rollcall_proto::v1::{log_entry, log_selection, report, step_report};
+use rollcall_proto::v1::{report, step_report};
 
 use crate::app_support::agent::{Identity, R2, Session, on_step, prefetched};
 use crate::app_support::cluster::{Cluster, declare, start_rollout};

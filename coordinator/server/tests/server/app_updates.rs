@@ -10,7 +10,7 @@ use rollcall_proto::v1::{agent_message, report};
 
 use crate::app_inspection::next_query;
 use crate::app_support::agent::{Identity, Session, to_peer};
-use crate::app_support::cluster::{Cluster, TestPeer};
+use crate::app_support::cluster::Cluster;
 use crate::app_support::{eventually, in_time};
 use crate::app_task_views::{expect, members};
 

@@ -238,8 +238,7 @@ fn receive(agent: &Agent, services: &[Rc<Service>], message: v1::PeerMessage, re
             agent.judge.count("peers learnt within a session");
             agent.machine.borrow_mut().learnt_peers = welcome.endpoints;
         }
-        Some(In::Welcome(_) | In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_))
-        | None => {}
+        Some(In::ListReleases(_) | In::Security(_) | In::InventoryQuery(_) | In::LogQuery(_)) | None => {}
     }
     None
 }

@@ -19,7 +19,7 @@ mod waves;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rollcall_ident::Revision;
-use rollcall_rollout::{Concern, LockClaim, LockProgress, LogEntry, Report, Subject, orders_changed, orders_for};
+use rollcall_rollout::{Concern, LockClaim, LockProgress, LogEntry, Report, Subject, orders_changed};
 
 pub use self::fleet::Fleet;
 use crate::access::script::Scenario;

@@ -111,7 +111,7 @@ impl AccessService for Services {
     }
 
     async fn create_key(&self, request: Request<v1::CreateKeyRequest>) -> Answer<v1::SecretRegistered> {
-        let (caller, view, v1::CreateKeyRequest { name, secret_hash, grant, ttl_ms, options }) =
+        let (caller, _, v1::CreateKeyRequest { name, secret_hash, grant, ttl_ms, options }) =
             self.begin(request).await?;
         let id = KeyId(parse_hash("secret_hash", &secret_hash)?);
         let (name, grant) = (convert::required("name", &name)?, parse_grant(grant)?);
@@ -146,7 +146,7 @@ impl AccessService for Services {
     }
 
     async fn set_roles(&self, request: Request<v1::SetRolesRequest>) -> Changed {
-        let (caller, view, v1::SetRolesRequest { name, grant, options }) = self.begin(request).await?;
+        let (caller, _, v1::SetRolesRequest { name, grant, options }) = self.begin(request).await?;
         let command = AccessCommand::SetRoles { user: convert::required("name", &name)?, grant: parse_grant(grant)? };
         self.change_access(&caller, options, command).await
     }

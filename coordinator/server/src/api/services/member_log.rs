@@ -10,7 +10,6 @@ use rollcall_proto::v1::log_entry::Kind;
 use rollcall_proto::v1::log_service_client::LogServiceClient;
 use rollcall_rollout::{Session, State};
 use tokio::time::timeout;
-use tonic::Code;
 
 use super::ResponseStream;
 use super::log_subject::LogSubject;

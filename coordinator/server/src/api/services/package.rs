@@ -12,7 +12,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::package_service_client::PackageServiceClient;
 use rollcall_proto::v1::package_service_server::PackageService;
 use rollcall_rollout::{Group, Node, Rejection, Session, State};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 use super::Services;
 use crate::api::calls::{Caller, MAX_ANSWER_BYTES};

@@ -49,12 +49,12 @@ impl ScheduleService for Services {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         let view = self.api.read(&caller, None).await?;
-        let (name, _, after) = try_set(&self.api, &caller, &view, &request).await?;
+        let (name, _, after) = try_set(&caller, &view, &request).await?;
         let schedule = &after.schedules()[&name];
         let risks = risks_of_machines(&self.api, &self.sessions, &after, schedule, caller.deadline).await?;
         // ORDER: the agents have asked their sites meanwhile, and their reports say what verifies each service.
         let view = self.api.read(&caller, None).await?;
-        let (name, _, after) = try_set(&self.api, &caller, &view, &request).await?;
+        let (name, _, after) = try_set(&caller, &view, &request).await?;
         let mut preview = schedule::preview(&after, &name, caller.wall_time(), view.revision);
         preview.effects.extend(risks);
         preview.obstacles = warnings(&after, &name, caller.wall_time());
@@ -72,7 +72,7 @@ impl ScheduleService for Services {
             // ORDER: the peers store a key only for a caller with the rights.
             let view = self.api.read(&caller, None).await?;
             let unconditional = v1::SetScheduleRequest { options: None, ..request.clone() };
-            let (name, secrets, _) = try_set(&self.api, &caller, &view, &unconditional).await?;
+            let (name, secrets, _) = try_set(&caller, &view, &unconditional).await?;
             let stored = view.state.schedules().get(&name).and_then(|schedule| schedule.ping.as_ref());
             let stored = stored.map(|ping| (ping.url.key, &ping.url.sealed[..]));
             let secrets = secrets.expect("the request has a URL");
@@ -124,13 +124,12 @@ fn verb_of(spec: Arc<ScheduleSpec>, request: &v1::SetScheduleRequest) -> Schedul
 
 /// Sets the schedule in a copy of the state. Also returns its name, and the secrets of a new ping.
 async fn try_set(
-    api: &Api,
     caller: &Caller,
     view: &View,
     request: &v1::SetScheduleRequest,
 ) -> Result<(UserName, Option<Secrets>, State), Status> {
     let name = convert::required("name", &request.name)?;
-    let verb = verb_of(parse_spec(api, request)?, request);
+    let verb = verb_of(parse_spec(request)?, request);
     let destination = Some(&request.ping_url).filter(|url| !url.is_empty()).map(|url| Destination::parse(url, None));
     let destination = destination.transpose().map_err(|error| FieldError::new("ping_url", error.problem))?;
     let secrets = destination.map(|destination| Secrets::Web { destination, signing_key: Vec::new() });

@@ -46,7 +46,7 @@ pub async fn check(
         offer.archive.file.digest = digest;
     }
     let mut response = v1::CheckUploadResponse { revision: view.revision.0, ..Default::default() };
-    let recorded = recorded_file(api, caller, &view, &offer, None).await?;
+    let recorded = recorded_file(caller, &view, &offer, None).await?;
     if let Some(file) = recorded
         && releases::is_on_majority(&consensus, file).await
     {
@@ -79,7 +79,7 @@ pub async fn receive(
     let (view, file) = (api.read(&caller, None).await?, offer.archive.file);
     let alike = view.state.stored_alike(&offer.release, offer.archive.contents).filter(|_| offer.is_any_timestamp);
     let offer = Offer { release: alike.unwrap_or(&offer.release).clone(), ..offer };
-    let recorded = recorded_file(api, &caller, &view, &offer, options.clone()).await?;
+    let recorded = recorded_file(&caller, &view, &offer, options.clone()).await?;
     let (view, is_created) = match recorded {
         // The same contents in other bytes can't replace a copy.
         Some(recorded) if recorded != file || releases::is_on_majority(&consensus, file).await => (view, false),
@@ -95,7 +95,6 @@ pub async fn receive(
 
 /// Checks the rights and the limits. Returns the file that the log has for these contents, if it has one.
 async fn recorded_file(
-    api: &Api,
     caller: &Caller,
     view: &View,
     offer: &Offer,

@@ -6,7 +6,7 @@ use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::{Base, Edits, Lists, Planning, Subject};
 use rollcall_proto::v1;
 use rollcall_proto::v1::plan_upgrade_response::Kind;
-use rollcall_rollout::{Command, Proof, State, Upgrade, VersionCopy, preview_upgrade};
+use rollcall_rollout::{Command, Proof, Upgrade, VersionCopy, preview_upgrade};
 use rollcall_upgrades::upgrade::{Excess, Intent};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
@@ -60,7 +60,7 @@ pub(super) async fn make(
         Some(edition) => Staged::copy(edition.clone(), made_at, &view, host).boxed().await?,
         None => Staged::stored(&planning.base.release.ident, &view.state)?,
     };
-    let upgrade = command_for(&planning, &release, &view.state)?;
+    let upgrade = command_for(&planning, &release)?;
     let preview = preview(view.clone(), upgrade.clone(), host.caller.proof());
     let mut plan = planning.complete(&release.ident, preview, Vec::new(), host).boxed().await?;
     if plan.verdict() != v1::UpgradeVerdict::Ready {
@@ -82,7 +82,7 @@ pub(super) async fn make(
     Ok(Planned { plan, ready: Some(Ready { id, upgrade, release, revision: view.revision }) })
 }
 
-fn command_for(planning: &Planning, release: &Staged, state: &State) -> Result<Upgrade, Status> {
+fn command_for(planning: &Planning, release: &Staged) -> Result<Upgrade, Status> {
     let copy = VersionCopy {
         base: planning.base.release.ident.clone(),
         archive: release.archive,
