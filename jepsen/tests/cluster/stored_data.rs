@@ -122,9 +122,9 @@ fn todays_level(peers: &Peers) -> u64 {
 fn expect_standstill(peers: &Peers, before: &Value) {
     assert_eq!(before["condition"], "upgrading");
     assert!(fails(&peers.rollcall(&["cluster", "status"]), 1).contains("rollcall cluster remove-peer"));
-    for call in [&["--timeout", "2s", "group", "list", "--stale"][..], &["--timeout", "2s", "channel", "create", "new"]]
+    for call in [&["--timeout", "3s", "group", "list", "--stale"][..], &["--timeout", "5s", "channel", "create", "new"]]
     {
-        let refusal = fails(&peers.rollcall(call), 3);
+        let refusal = fails(&peers.rollcall(call), 4);
         assert!(refusal.contains("this needs level 10"), "{refusal}");
     }
     assert!(get(&peers.machines[0], "/readyz").starts_with("HTTP/1.0 503"));

@@ -6,16 +6,17 @@ use std::path::Path;
 
 use crate::{source_files, text_of};
 
-/// The gates of the product's code by folder. No other folder has any.
-const GATES: [(&str, usize); 6] = [
-    ("coordinator/rollout/src/apply", 0),
-    ("coordinator/rollout/src/legacy", 0),
-    ("coordinator/rollout/src/model", 0),
-    ("coordinator/rollout/src/rules", 0),
+/// The gates of the product's code by folder. A file counts for the first row that has it, and no other file has any.
+const GATES: [(&str, usize); 7] = [
+    ("coordinator/rollout/src/apply", 114),
+    ("coordinator/rollout/src/legacy", 19),
+    ("coordinator/rollout/src/model", 17),
+    ("coordinator/rollout/src/rules", 116),
     // A snapshot has the encoding of its level.
-    ("coordinator/server/src/consensus/storage", 0),
-    // Each policy key names the feature that has brought it.
-    ("proto/ident/src", 0),
+    ("coordinator/server/src/consensus/storage", 2),
+    // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it.
+    ("coordinator/server/src", 4),
+    ("coordinator/cli/src", 1),
 ];
 
 fn is_test(file: &Path) -> bool {

@@ -292,8 +292,8 @@ fn imports_of_the_programs_only_go_down() {
 
 #[test]
 fn raft_modules_import_only_from_lower_layers() {
-    const LAYERS: &str = "api tuning start_error wire leadership writing reading membership consensus peer checkup \
-                          export keys releases bootstrap inbound mod";
+    const LAYERS: &str = "api tuning start_error wire leadership writing reading membership short_replay consensus \
+                          peer checkup export keys releases bootstrap inbound mod";
     const FOLDER: &str = "coordinator/server/src/consensus/raft";
     assert!(root().join(FOLDER).is_dir(), "{FOLDER} has moved");
     for file in source_files(&["rs"]) {

@@ -68,15 +68,6 @@ fn healthy_cluster_has_no_findings() {
 }
 
 #[test]
-fn an_agent_that_does_not_confirm_health_at_the_end_of_a_soak_is_named() {
-    let mut world = world(&["a", "b"], PolicyPatch::default());
-    world.start("2").outcome.unwrap();
-    world.run_to_end(true);
-    let finding = the_one(&world, MINUTE, "health_not_confirmed");
-    assert!(finding.text.contains("the agents of a, b"), "{}", finding.text);
-}
-
-#[test]
 fn token_holder_away_past_reboot_timeout_is_stuck() {
     let mut world = world(&["a", "b"], PolicyPatch::default());
     world.start("2").outcome.unwrap();

@@ -254,14 +254,17 @@ impl World {
             .map_or_else(|| self.machines.get(name).unwrap_or_else(|| panic!("no machine {name}")).id, |node| node.id)
     }
 
-    /// The machine's orders, without those that the peers of an earlier level did not give. The scenarios of those levels
-    /// thus write the logs that such clusters have.
+    /// The machine's orders, without those that earlier peers did not give at its level or to its agent. The scenarios of
+    /// those levels thus write the logs that such clusters have.
     pub fn all_orders(&self, name: &str) -> Option<Orders> {
         let mut orders = orders_for(&self.state, self.machines.get(name)?.id)?;
         if !self.state.has(Feature::Disruptions) {
             orders.machine.sequence = SequenceOrder::default();
         }
+        let runs_sequences = self.state.nodes()[&self.machines[name].id].runs_sequences;
         for group in &mut orders.groups {
+            // The first agents would have run `preflight`.
+            group.prefetch.take_if(|prefetch| prefetch.awaits_approval && !runs_sequences);
             if let Some(prefetch) = &mut group.prefetch {
                 prefetch.report_to.take_if(|_| !self.state.has(Feature::Facts));
                 prefetch.may_swap &= self.state.feature_level() >= 8;

@@ -20,7 +20,8 @@ fn patched() -> v1::PendingUpdates {
 
 async fn answer(session: &mut Session, updates: Option<v1::UpdateList>) -> v1::InventoryQuery {
     let query = next_query(session).await;
-    let inventory = v1::Inventory { number: query.number, updates, ..Default::default() };
+    let problem = if updates.is_some() { "" } else { "apt has failed" }.to_owned();
+    let inventory = v1::Inventory { number: query.number, updates, problem, ..Default::default() };
     session.send(to_peer(agent_message::Kind::Inventory(inventory))).await;
     query
 }
@@ -45,12 +46,8 @@ async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
     while let Some(v1::NodeUpdates { node_name, answer, problem, list, .. }) = stream.message().await.unwrap() {
         answers.insert(node_name, format!("{answer} {} {problem}", list.unwrap().packages.len()));
     }
-    let expected = [
-        "named 1 ",
-        "unanswered 0 its agent is too old to name updates; upgrade rollcall-node there",
-        "unanswered 0 its agent did not answer within 7 s",
-        "silent 0 ",
-    ];
+    let expected =
+        ["named 1 ", "unanswered 0 apt has failed", "unanswered 0 its agent did not answer within 7 s", "silent 0 "];
     assert_eq!(answers.into_values().collect::<Vec<_>>(), expected);
 }
 

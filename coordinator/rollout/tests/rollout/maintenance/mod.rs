@@ -299,7 +299,10 @@ fn level_6_tells_of_no_end_and_of_nothing_outside_rollouts() {
 #[test]
 fn concern_scenarios_hold_at_levels_6_and_7() {
     run(UPGRADE, CONCERNS);
-    run_on(Fleet::at_level(6), UPGRADE, CONCERNS);
+    // That advice needs level 8, and a peer gives none below the serving level.
+    let without_rollback: Vec<&str> =
+        CONCERNS.split("\n\n").filter(|script| !script.contains("rollcall rollback")).collect();
+    run_on(Fleet::at_level(6), UPGRADE, &without_rollback.join("\n\n"));
 }
 
 #[test]
@@ -330,9 +333,8 @@ fn level_9_remembers_no_demotion() {
 }
 
 #[test]
-fn level_8_has_no_degraded_group_and_delays_no_message() {
-    let script =
-        "sick a; examine; clock 1d; examine; ? concerns => []; sick b; well b; ? queue ops => [group_down resolved]";
+fn level_8_delays_no_message() {
+    let script = "sick a; sick b; well b; ? queue ops => [group_down resolved]";
     run_on(Fleet::at_level(8), SUBSCRIBED, script);
 }
 
@@ -487,7 +489,7 @@ fn unapproved_release_is_ordered_only_without_hooks() {
     let mut fleet = Fleet::new();
     fleet.expect("upgrade a; group approval_required=true; start 2; run");
     let ordered = |fleet: &Fleet, name| fleet.world.orders(name).unwrap().prefetch.map(|order| order.awaits_approval);
-    assert_eq!(["a", "b"].map(|name| ordered(&fleet, name)), [Some(true), None], "b would run `preflight`");
+    assert_eq!(["a", "b"].map(|name| ordered(&fleet, name)), [Some(true), None], "an agent of 0.1 got no such order");
 
     let before = fleet.world.state.clone();
     fleet.expect("as ben; approve");

@@ -42,8 +42,9 @@ pub fn steady() -> Tuning {
     Tuning { leader_timeout_ms: 60_000, election_min_ms: 60_000, election_max_ms: 90_000, ..quick() }
 }
 
+/// All peers take their snapshots at the same entries, however slow the machine is.
 pub fn small_snapshots() -> Tuning {
-    Tuning { snapshot_every: 20, keep_entries: 5, purge_batch: 1, ..quick() }
+    Tuning { snapshot_every: 20, longest_replay_ms: u64::MAX, keep_entries: 5, purge_batch: 1, ..quick() }
 }
 
 /// One peer with its own runtime.

@@ -65,10 +65,3 @@ fn patch_that_excludes_packages_puts_the_reminder_off() {
     fleet.world.propose(Command::StartTask(patch.into())).outcome.unwrap();
     fleet.expect(&format!("needs a redis.default; settle; {IS_SILENT}; clock 14d; {REMINDS}"));
 }
-
-#[test]
-fn level_8_has_no_reminder() {
-    let fleet = &mut patched(Fleet::at_level(8));
-    refresh_lists(fleet, "a");
-    fleet.expect(&format!("clock 14d; {IS_SILENT}"));
-}

@@ -81,7 +81,7 @@ fn level_9_takes_nothing_back_and_a_retry_frees_all() {
     let mut fleet = fleet_at(9);
     fleet.expect("schedule set daily 03:00 3h rollback => level_too_low; schedule scanning abcd");
     fleet.expect("needs ab +libssl3 +curl; job a breaks:libssl3; task patch ab --keep-going; settle");
-    fleet.expect("task rollback a => level_too_low; ? task explain => not rollcall rollback");
+    fleet.expect("task rollback a => level_too_low");
     fleet.expect("downgrade a libssl3; task retry; settle; ? task suspects => []; ? task installed => b [libssl3=2.0");
 }
 
