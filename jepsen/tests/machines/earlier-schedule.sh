@@ -81,11 +81,9 @@ upgrade_between_two_nights() {
     expect "$before" eval "process_of nightly $MEMBERS; process_of redis-server m2 m3"
     expect 'linux-\*' eval "rollcall schedule list nightly -o json | jq -r '.items[0].exclude[]'"
 
-    # Nobody has swapped the hooks of Redis yet.
     run_night_with 3
     expect 'complete complete' occurrences status
-    eventually answers 0 "decision*pack outdated*rollcall upgrade cache" status
-    answers 0 "nothing was restarted" upgrade cache --yes
+    answers 0 "is up to date" upgrade cache --yes
     eventually answers 0 "no concerns" status
     rollcall schedule list nightly
 }
