@@ -23,6 +23,10 @@ const EXPIRED: &str = "Service reached runtime time limit";
 
 const TABLE_OPTIONS: [&str; 3] = ["--no-legend", "--full", "--"];
 
+/// A unit's stop or restart also reaches the units that these properties name. They are the other sides of `Requires=`,
+/// `Requisite=`, `BindsTo=`, `PartOf=` and `StopPropagatedFrom=`.
+pub const STOPPED_WITH_IT: [&str; 5] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo"];
+
 /// A unit's properties, by name.
 pub(crate) type Properties = BTreeMap<String, String>;
 

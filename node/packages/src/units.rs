@@ -7,10 +7,7 @@ use rollcall_ident::StableSort as _;
 
 use crate::error::Result;
 use crate::patterns::Patterns;
-use crate::systemd::{self, Properties};
-
-/// A unit's stop or restart also reaches the units that these properties name.
-const PROPAGATING: [&str; 5] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo"];
+use crate::systemd::{self, Properties, STOPPED_WITH_IT};
 
 /// A unit starts with those that these properties name.
 const STARTED_WITH: [&str; 4] = ["WantedBy", "RequiredBy", "BoundBy", "UpheldBy"];
@@ -42,9 +39,9 @@ impl Units {
     /// Loads these units, and all that restart with them. `spared` are the operator's patterns.
     pub fn load<'a>(names: impl IntoIterator<Item = &'a String>, spared: &[String]) -> Result<Self> {
         let mut units = Self::none(spared)?;
-        units.add(names.into_iter().cloned().collect(), &PROPAGATING)?;
+        units.add(names.into_iter().cloned().collect(), &STOPPED_WITH_IT)?;
         let served = units.known.keys().flat_map(|unit| units.services_of_socket(unit)).map(str::to_owned).collect();
-        units.add(served, &PROPAGATING)?;
+        units.add(served, &STOPPED_WITH_IT)?;
         Ok(units)
     }
 
@@ -159,7 +156,7 @@ impl Units {
         let mut reach = BTreeSet::from([unit]);
         let mut open = vec![unit];
         while let Some(next) = open.pop() {
-            open.extend(self.named_in(next, &PROPAGATING).filter(|it| self.is_up(it) && reach.insert(it)));
+            open.extend(self.named_in(next, &STOPPED_WITH_IT).filter(|it| self.is_up(it) && reach.insert(it)));
         }
         reach
     }
@@ -184,7 +181,7 @@ impl Units {
 
     /// Whether a unit among `names` can't run without this one, whether it runs now or not.
     pub fn is_needed_by(&self, unit: &str, names: &[String]) -> bool {
-        self.closure_of(unit, &PROPAGATING).iter().any(|it| self.is_among(it, names))
+        self.closure_of(unit, &STOPPED_WITH_IT).iter().any(|it| self.is_among(it, names))
     }
 
     /// Whether the unit itself must not be restarted. A job that is under way would run twice.

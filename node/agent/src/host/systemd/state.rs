@@ -5,6 +5,7 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 
+use rollcall_packages::STOPPED_WITH_IT;
 use rustix::process::Signal;
 use zbus::{OwnedObjectPath, OwnedVariant};
 
@@ -18,9 +19,6 @@ const EXITED: i32 = 1;
 
 /// The exit code with which systemd says that it could not execute the program.
 const NOT_EXECUTED: i32 = 203;
-
-/// The other sides of `Requires=`, `Requisite=`, `BindsTo=`, `PartOf=` and `StopPropagatedFrom=`.
-const STOPPED_WITH_IT: [&str; 5] = ["RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo"];
 
 /// One entry of `ExecStart`: the program, its arguments, and the times and the result of its last run.
 type ExecEntry = (String, Vec<String>, bool, u64, u64, u64, u64, u32, i32, i32);
