@@ -115,10 +115,8 @@ impl Api {
             options: Some(v1::WriteOptions { request_id: request_id.to_owned(), ..Default::default() }),
             ..Default::default()
         };
-        // Peers of version 0.2.0 answer with all steps.
-        let client = |channel| RolloutServiceClient::new(channel).max_decoding_message_size(WHOLE_ROLLOUT_BYTES);
         let answer: v1::StartRolloutResponse =
-            self.call(async |channel| client(channel).start(within(request.clone())).await).await?;
+            self.call(async |channel| RolloutServiceClient::new(channel).start(within(request.clone())).await).await?;
         answer.rollout.context("the answer to a start has no rollout")
     }
 

@@ -1,4 +1,4 @@
-//! What a peer does for agents of version 0.3, which neither mask secrets nor serve logs.
+//! A peer masks what an agent reports, whatever the agent has masked itself.
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::{report, step_report};
