@@ -75,9 +75,9 @@ fn replace_dead_peer(peers: &mut Peers) {
     }
     let dead = status["peers"].as_array().unwrap().iter().find(|peer| peer["address"] == PEERS[2]).unwrap();
     done(&peers.rollcall(&["--timeout", "60s", "cluster", "remove-peer", dead["peer_id"].as_str().unwrap()]));
+    peers.await_leader();
     peers.machines[2].lose_disk();
     peers.start(2);
-    peers.await_leader();
     done(&peers.rollcall(&["--timeout", "60s", "cluster", "add-peer", PEERS[2]]));
 }
 

@@ -56,3 +56,19 @@ fn recorded_api_is_that_of_the_latest_release() {
         "version {latest} is released, and {LISTING} is of another"
     );
 }
+
+/// The programs and the packages' guard each say which release works beside this one.
+#[test]
+fn programs_and_packages_accept_the_previous_release() {
+    let mut earlier = releases().into_iter().filter(|release| release.version != env!("CARGO_PKG_VERSION"));
+    let Release { version, level, .. } = earlier.next_back().expect("an earlier release");
+    let (series, _) = version.rsplit_once('.').expect("three numbers");
+    for (file, line) in [
+        ("proto/ident/src/version.rs", format!("pub const PREVIOUS_RELEASE: &str = \"{series}\";")),
+        ("proto/ident/src/feature.rs", format!("pub const SERVING_LEVEL: u32 = {level};")),
+        ("scripts/package.d/patch-guard.sh", format!("previous_release={series}")),
+        ("scripts/package.d/patch-guard.sh", format!("previous_level={level}")),
+    ] {
+        assert!(text_of(Path::new(file)).lines().any(|found| found == line), "{file} lacks `{line}`");
+    }
+}
