@@ -21,7 +21,7 @@ tests:
               summary: Cluster a has no leader.
               description: >-
                 Services keep running, but no rollout moves. Run `sudo rollcall doctor --local` on a peer's machine, and
-                start peers until a majority is up.
+                start peers until a majority is up. If it reports a low feature level, finish the upgrade of the peers.
 
   # The peers of a disappear. Those of b miss one scrape, and one of them stays away.
   - interval: 1m

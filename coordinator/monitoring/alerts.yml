@@ -14,7 +14,7 @@ groups:
           summary: Cluster {{ $labels.job }} has no leader.
           description: >-
             Services keep running, but no rollout moves. Run `sudo rollcall doctor --local` on a peer's machine, and
-            start peers until a majority is up.
+            start peers until a majority is up. If it reports a low feature level, finish the upgrade of the peers.
 
       # This also fires if the targets disappear. Silence it for a week after you retire a cluster or rename its job.
       - alert: RollcallAllPeersDown

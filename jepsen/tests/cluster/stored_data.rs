@@ -128,6 +128,10 @@ fn expect_standstill(peers: &Peers, before: &Value) {
         assert!(refusal.contains("this needs level 10"), "{refusal}");
     }
     assert!(get(&peers.machines[0], "/readyz").starts_with("HTTP/1.0 503"));
+    for machine in &peers.machines[..2] {
+        let metrics = get(machine, "/metrics");
+        assert!(metrics.contains("\nrollcall_is_leader 0\n") && !metrics.contains(GROUP), "{metrics}");
+    }
     let after = local_status(peers);
     assert_eq!(after["now_at_cluster_ms"], before["now_at_cluster_ms"], "{after}");
     assert!(after["now_at_cluster_ms"].is_u64(), "{after}");

@@ -90,8 +90,13 @@ impl Collector for PeerCollector {
         let sessions = i64::try_from(self.sessions.count()).unwrap_or(i64::MAX);
         gauge(&mut encoder, "rollcall_sessions", "Sessions of agents that this peer hosts", sessions)?;
         let Some(consensus) = self.peer.consensus() else { return Ok(()) };
-        encode_consensus(&mut encoder, &consensus)?;
         let view = consensus.state();
+        let serves = view.state.is_at_serving_level();
+        encode_consensus(&mut encoder, &consensus, serves)?;
+        if !serves {
+            // No agent can report, so the stored health would look good for ever.
+            return Ok(());
+        }
         encode_store(&mut encoder, &consensus, &view.state)?;
         for family in families(&view.state, self.clock.now(&consensus, &view).cluster_time) {
             family.encode(&mut encoder)?;
@@ -100,13 +105,13 @@ impl Collector for PeerCollector {
     }
 }
 
-fn encode_consensus(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus) -> fmt::Result {
+fn encode_consensus(encoder: &mut DescriptorEncoder<'_>, consensus: &Consensus, serves: bool) -> fmt::Result {
     let leads = consensus.leadership().borrow().is_some_and(|leadership| leadership.is_me);
-    let is_active = leads && consensus.active_leader().is_some();
+    let is_active = leads && serves && consensus.active_leader().is_some();
     gauge(
         encoder,
         "rollcall_is_leader",
-        "Whether this peer is the leader and reaches a majority",
+        "Whether this peer is the leader, reaches a majority and serves clients",
         i64::from(is_active),
     )?;
     if leads {
