@@ -397,6 +397,13 @@ impl Consensus {
         }
         match self.inner.writer.propose_here(proposal, timeout).await {
             Ok(answer) => ProposedV1::Answered(answer),
+            // A peer of the previous release can't decode this reason.
+            Err(ProposeError::NotProposed { reason: NotProposed::LevelTooLow(too_low) }) => {
+                ProposedV1::NotProposed(NotProposed::LeaderUnreachable {
+                    leader: self.peer_id(),
+                    what: too_low.to_string(),
+                })
+            }
             Err(ProposeError::NotProposed { reason }) => ProposedV1::NotProposed(reason),
             Err(ProposeError::Unknown { reason }) => ProposedV1::Unknown(reason),
         }
