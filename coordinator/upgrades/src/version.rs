@@ -7,7 +7,7 @@ use rollcall_ident::{compare_dpkg_with_epochs, compare_rpm_with_epochs};
 /// A package manager, whose rules order versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Manager {
-    /// Agents before version 0.4 name no manager, and count as this one.
+    /// The default if an inventory names no manager.
     #[default]
     Apt,
     /// Its versions lack their epochs.

@@ -130,10 +130,8 @@ pub fn schedule_obstacles(state: &State, schedule: &Schedule, now: WallTime) -> 
         if !schedule.may_patch(state, node) {
             remarks.add(node, format!("{} may not patch it", schedule.set_by.0));
         }
-        match state.inability_of(node) {
-            Some(SkipCause::Unmanaged) => remarks.add(node, "its agent accepts no patches"),
-            Some(_) if node.session().is_some() => remarks.add(node, "its agent is too old to patch"),
-            Some(_) | None => {}
+        if state.inability_of(node) == Some(SkipCause::Unmanaged) {
+            remarks.add(node, "its agent accepts no patches");
         }
         for (group, _) in state.groups_of(node).filter(|(group, _)| group.policy.approval_required) {
             remarks.add(node, format!("each patch and upgrade waits for an approval for {}", group.name));

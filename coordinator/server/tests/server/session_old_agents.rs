@@ -30,7 +30,7 @@ async fn old_agent_is_refused_and_named_by_doctor_until_it_is_upgraded() {
     assert_eq!((refused.reason.as_str(), refused.retry), ("agent_too_old", false));
     assert!(refused.message.contains("Upgrade rollcall-node on this machine"), "{refused:?}");
     assert_eq!(peer.consensus().state().state.nodes().len(), 1);
-    assert_eq!(findings(peer).await, ["error: the agents of web-2 are older than 0.7, so the peers refuse them"]);
+    assert_eq!(findings(peer).await, ["error: the agents of web-2 are older than 0.7, so this release refuses them"]);
 
     let upgraded = Session::open(&peer.address, hello(2, env!("CARGO_PKG_VERSION"))).await.unwrap();
     upgraded.beat();

@@ -70,7 +70,7 @@ impl State {
             let name = access.name_of(&key.holder);
             let advice = match key.holder {
                 KeyHolder::Peer(_) => "start the peer; it fetches the CA from the others".to_owned(),
-                KeyHolder::Node(_) => "start its agent; it takes the CA in its next session".to_owned(),
+                KeyHolder::Node(_) => "start or upgrade its agent; it takes the CA in its next session".to_owned(),
                 KeyHolder::User(_) => format!("run `rollcall whoami` with that login, or `rollcall key revoke {id}`"),
                 KeyHolder::Bearer { .. } => {
                     format!("its text holds the old pin: `rollcall key revoke {name}`, then `rollcall key create {name} --role ROLE`")

@@ -21,7 +21,7 @@ pub(super) fn agent_too_old(state: &State, refused: Vec<NodeName>) -> Option<Fin
         severity: Severity::Error,
         check: "agent_too_old",
         subject: "agents".to_owned(),
-        text: format!("the agents of {names} are older than {PREVIOUS_RELEASE}, so the peers refuse them"),
+        text: format!("the agents of {names} are older than {PREVIOUS_RELEASE}, so this release refuses them"),
         advice: "upgrade rollcall-node on those machines by hand; their services keep running".into(),
     })
 }

@@ -50,7 +50,7 @@ impl Sessions {
             Ok(Ok(Answer::ReleaseList(list))) if list.problem.is_empty() => Ok(list.releases),
             Ok(Ok(Answer::ReleaseList(list))) => Err(list.problem),
             Ok(_) => Err(NOT_CONNECTED.to_owned()),
-            Err(_) => Err("no answer: its source is slow, or its agent is too old to list releases".to_owned()),
+            Err(_) => Err("no answer in time: its source may be slow".to_owned()),
         }
     }
 
