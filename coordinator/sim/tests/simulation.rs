@@ -108,12 +108,11 @@ fn growing_cluster(fault: (u64, Fault)) -> Report {
 }
 
 #[test]
-fn current_released_and_restarted_agents_outlast_the_only_peer_in_their_config() {
+fn running_and_restarted_agents_outlast_the_only_peer_in_their_config() {
     let report = growing_cluster((19_000, Fault::KillAgent { node: 2, for_ms: 2_000 }));
     assert_counts(&report, [("peers lost", 1), ("agents given an address", 0), ("steps opened", 2 * 3)]);
-    for what in ["peers learnt within a session", "sessions ended by a refusal"] {
-        assert!(count(&report, what) > 0, "{what}: {:?}", report.counts);
-    }
+    assert_counts(&report, [("sessions ended by a refusal", 0)]);
+    assert!(count(&report, "peers learnt within a session") > 0, "{:?}", report.counts);
 }
 
 #[test]
