@@ -6,7 +6,7 @@
 add_app() {
     echo 0 >"$SITE/m1/etc/version"
     printf '%s\n' 'cat /etc/version >>/mnt/starts' '! grep -q bad /etc/version || { echo "unknown option"; exit 7; }' \
-        'exec sleep infinity' >"$SITE/m1/app"
+        'sed "s/^/serving version /" /etc/version' 'exec sleep infinity' >"$SITE/m1/app"
     unit app 'ExecStart=sh /app'
     on m1 systemctl --quiet enable --now app
     add_service app 'driver = "systemd"' 'unit = "app"'
@@ -108,7 +108,8 @@ failure_shows_state_and_journal() {
     begin app bad
     shows 'unit failed*app.service is failed*exited with 7*unknown option' rollout status "$rollout"
     shows 'app.service is failed*unknown option' explain m1
-    shows 'm1*journal*unknown option' logs app m1 --since 1h
+    expect_not '*serving version*' rollcall rollout status "$rollout" -o json
+    shows 'm1*journal*serving version*unknown option' logs app m1 --since 1h
     shows 'm1*journal*unknown option' logs app --follow --timeout 2s
     roll app 1
     started 'bad 1'

@@ -3,8 +3,9 @@
 use rollcall_steps::Hook;
 
 use crate::context::service::ServiceContext;
+use crate::host::systemd::sync_journal;
 use crate::tools::hooks::HookOutput;
-use crate::tools::logs::{LogFile, Source, tail_of};
+use crate::tools::logs::{LogFile, Source, StartMark, tail_after};
 use crate::tools::releases::Release;
 
 /// Whose output to read.
@@ -32,9 +33,28 @@ impl ServiceContext {
         }
     }
 
-    /// The last lines of the subject's logs, in at most [`crate::tools::hooks::TAIL_BYTES`].
+    /// The last lines of the subject's logs, in at most [`crate::tools::hooks::TAIL_BYTES`]. Those of the service
+    /// begin at its last start.
     pub(crate) async fn log_tail(&self, subject: Subject) -> String {
-        tail_of(self.log_sources(subject)).await
+        tail_after(self.log_sources(subject), self.log_start().filter(|_| subject == Subject::Service)).await
+    }
+
+    /// Where the output of the service's last start begins.
+    pub(crate) fn log_start(&self) -> Option<StartMark> {
+        StartMark::load(&self.layout.log_start())
+    }
+
+    /// Call it just before a new process starts. What the logs hold by then explains no failure of that process.
+    pub(crate) async fn mark_log_start(&self) {
+        if self.unit.is_some() {
+            // A line gets its time when the journal reads it.
+            sync_journal().await;
+        }
+        let named = self.log_file.subscribe().borrow().clone().map(|file| file.path);
+        let mark = StartMark::take([Some(self.layout.log(Hook::Run.name())), named]).await;
+        if let Err(error) = mark.store(&self.layout.log_start()) {
+            tracing::warn!(group = %self.group, %error, "a failure may show lines of the previous process");
+        }
     }
 
     /// Records the file that a hook of `release` names. An empty path withdraws the earlier one.

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use rollcall_packages::{Breakage, CheckTime, Folders, UnitVerdict};
 
-use crate::host::systemd::{is_running, last_output, until_booted};
+use crate::host::systemd::{is_running, until_booted};
 use crate::host::task::spawn_blocking;
+use crate::tools::logs::last_output;
 use crate::tools::package_worker::{Question, ask};
 
 /// BOUND: one look at the units. systemd answers nothing while it reloads.
@@ -61,5 +62,5 @@ pub async fn check_units(folders: Folders, time: CheckTime, of_groups: Vec<Strin
     let first = broken.keys().next().map_or("", String::as_str);
     let detail = format!("{}; see `journalctl -u {first}`", problems.join(", "));
     let breakage = Breakage { units: broken.keys().cloned().collect(), has_container: false };
-    Err(UnitsFailure { detail, output: last_output(first, LOG_LINES).await, breakage })
+    Err(UnitsFailure { detail, output: last_output(first, LOG_LINES, None).await, breakage })
 }

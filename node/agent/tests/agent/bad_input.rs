@@ -172,6 +172,22 @@ async fn a_service_that_exits_at_once_is_a_crash_loop() {
 }
 
 #[tokio::test]
+async fn failure_shows_only_the_output_of_the_new_process() {
+    let names_log = "echo status log_file=data/app.log";
+    let old_run = "echo old on stdout; echo old in its file >> data/app.log; exec sleep 1000";
+    let is_old_up = "grep -q old data/app.log && grep -q old logs/run.log || exit 2";
+    let old = Package::new(1).hook("init", names_log).hook("run", old_run).hook("health-check", is_old_up);
+    let new = Package::new(2).hook("run", "echo new on stdout; exit 3").hook("health-check", "exit 2");
+    let machine = Machine::with(&[old, new]);
+    let coordinator = Coordinator::start().await;
+    let _agent = machine.start(&coordinator);
+    coordinator.run_step(1, None, 10).await;
+    coordinator.order_step(2, Some(1), 20, Go::Prepare);
+    let said = coordinator.until_event("failed", 1).await;
+    assert_eq!(failure_of(&said).output, "new on stdout\n".repeat(5));
+}
+
+#[tokio::test]
 async fn process_that_ignores_the_stop_signal_is_killed_and_reported() {
     let stubborn = Package::new(1).service("trap '' TERM", "while :; do sleep 0.05; done");
     let old = stubborn.manifest("[service]\nstop_timeout = \"300ms\"\n");

@@ -21,6 +21,9 @@ const CRASH_LOOP_EXITS: u64 = 5;
 impl Engine {
     /// Runs `init`, then `run`. The target becomes the current release when this phase is journalled.
     pub(super) async fn start(&mut self, with_init: bool) -> Result<(), JournalError> {
+        if self.step().is_in_place && !self.step().switched {
+            self.context.mark_log_start().await;
+        }
         self.begin(Phase::Starting).await?;
         let step = self.step();
         let has_installed = step.milestones.contains(&Milestone::Installed { hook_ran: true });

@@ -32,6 +32,8 @@
 //!     data/                   the service's data
 //!     logs/                   output of the hooks and the service
 //!     logs/named              the log file that a hook has named, and the user who reads it
+//!     logs/start              where the output of the last start begins
+//!     shutdown-watch          the shutdowns that were scheduled before and during a hook
 //! ```
 
 use std::fs;
@@ -211,6 +213,12 @@ impl ServiceLayout {
         self.root.join("site-answers")
     }
 
+    /// The shutdowns that were scheduled before and during a hook.
+    #[must_use]
+    pub fn shutdown_watch(&self) -> PathBuf {
+        self.root.join("shutdown-watch")
+    }
+
     /// Where the service writes its role.
     #[must_use]
     pub fn status(&self) -> PathBuf {
@@ -239,6 +247,12 @@ impl ServiceLayout {
     #[must_use]
     pub fn named_log(&self) -> PathBuf {
         self.logs().join("named")
+    }
+
+    /// The record of where the output of the service's last start begins.
+    #[must_use]
+    pub fn log_start(&self) -> PathBuf {
+        self.logs().join("start")
     }
 
     /// Version 0.2 writes this file while the service is drained for a reboot of the machine.

@@ -15,7 +15,7 @@ mod tool;
 pub use bus::{Bus, BusError};
 pub use companions::{Companions, check_with_companions, is_trigger};
 pub use inhibitors::shutdown_inhibitor;
-pub use journal::{last_output, sync_journal};
+pub use journal::{last_records, sync_journal};
 pub use pacemaker::LEFT_TO_PACEMAKER;
 pub use planned_stop::PlannedStop;
 pub use rollcall_ident::UnitName;

@@ -79,7 +79,7 @@ impl LogReaders {
         }
         let since = selection.since.map(|since| Timestamp::new(since.seconds, since.nanos)).transpose();
         let since = since.map_err(|error| format!("since: {error}"))?;
-        let extent = Extent { line_count: selection.lines, since, follows: selection.follow };
+        let extent = Extent { line_count: selection.lines, since, start: None, follows: selection.follow };
         let (queries, numbers) = mpsc::channel(1);
         queries.try_send(number).expect("the channel is new");
         let task = if let Some(log_selection::Source::Task(rollout)) = &selection.source {

@@ -231,6 +231,11 @@ impl Actor {
     ) -> Result<Instance, SpawnError> {
         // Leftovers of an earlier process must not run alongside the new one.
         leftovers::kill(&self.context).await;
+        // What a crashed process has printed explains its successor's state too.
+        if !matches!(reason, HookReason::Crash) {
+            self.await_last_output().await;
+            self.context.mark_log_start().await;
+        }
         let context = &self.context;
         let program = release.path.join("hooks").join(Hook::Run.name());
         let user = release.manifest.service.user.as_ref().map(|user| format!(" as {user}")).unwrap_or_default();
@@ -298,9 +303,7 @@ impl Actor {
         let status = self.exit_status(&mut process).await;
         let how = status.map_or_else(|| "exited".to_owned(), |status| Exit::from(status).to_string());
         let left_behind = leftovers::kill(&self.context).await > 0 || left_in_group;
-        if let Some(writing) = self.writing.take() {
-            let _ = timeout(OUTPUT_FLUSH_TIMEOUT, writing).await;
-        }
+        self.await_last_output().await;
         if since.elapsed() >= BACKOFF_RESET_AFTER {
             self.backoff.reset();
         }
@@ -315,6 +318,12 @@ impl Actor {
             ""
         };
         self.note_failed_start(format!("the process {how}{daemon}"));
+    }
+
+    async fn await_last_output(&mut self) {
+        if let Some(writing) = self.writing.take() {
+            let _ = timeout(OUTPUT_FLUSH_TIMEOUT, writing).await;
+        }
     }
 
     async fn exit_status(&mut self, process: &mut Process) -> Option<ExitStatus> {

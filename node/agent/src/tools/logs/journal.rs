@@ -1,11 +1,12 @@
 //! Calls `journalctl` for a unit, and parses its records.
 
 use jiff::Timestamp;
+use rollcall_ident::mask_secrets;
 use serde_json::Value;
 use tokio::process::Command;
 
 use super::{Entry, Extent};
-use crate::host::systemd::{Bus, UnitName, sync_journal};
+use crate::host::systemd::{Bus, UnitName, last_records, sync_journal};
 
 /// The command that prints the unit's records, each as one line of JSON, and a remark if they lack its output.
 pub(super) async fn command(unit: &UnitName, extent: Extent) -> (Command, Option<Entry>) {
@@ -34,6 +35,14 @@ pub(super) async fn command(unit: &UnitName, extent: Extent) -> (Command, Option
         _ => None,
     };
     (command, remark.map(|text| Entry::Note(text.to_owned())))
+}
+
+/// The last lines that the unit's own processes wrote, from `since` on. Secrets are masked.
+pub(crate) async fn last_output(unit: &str, line_count: u32, since: Option<Timestamp>) -> String {
+    let records = last_records(unit, line_count).await;
+    let entries = records.lines().filter_map(|record| parse(record.as_bytes(), since)).flatten();
+    let text_of = |entry| if let Entry::Line { text, .. } = entry { Some(text + "\n") } else { None };
+    mask_secrets(&entries.filter_map(text_of).collect::<String>())
 }
 
 /// The entries of one record, or `None` if it is not valid.

@@ -13,17 +13,20 @@ mod named_file;
 mod reader;
 mod reading;
 mod sources;
+mod start_mark;
 mod tail;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use journal::last_output;
 pub(crate) use named_file::LogFile;
 pub use named_file::NamedFile;
 pub use reader::run_log_reader_if_called;
 pub(crate) use reading::{Reading, read_sources, read_sources_until};
 pub(crate) use sources::Source;
-pub(crate) use tail::tail_of;
+pub(crate) use start_mark::StartMark;
+pub(crate) use tail::{tail_after, tail_of};
 
 /// The lines to read from each source.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -32,6 +35,8 @@ pub(crate) struct Extent {
     pub line_count: Option<u32>,
     /// Only lines from this time on.
     pub since: Option<Timestamp>,
+    /// Only lines that were written after this mark.
+    pub start: Option<StartMark>,
     /// Then wait for new lines.
     pub follows: bool,
 }

@@ -84,7 +84,8 @@ impl Sink {
                 if let Some(remark) = remark {
                     self.send(&"journal".into(), remark).await;
                 }
-                self.run("journal".into(), command, |record| journal::parse(record, self.extent.since)).await;
+                let since = self.extent.since.max(self.extent.start.map(|start| start.at));
+                self.run("journal".into(), command, |record| journal::parse(record, since)).await;
             }
             Source::Own(path) => self.read_file(Job { path, named_by: None, extent: self.extent }).await,
             Source::Named(named) => self.read_named(named).await,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rollcall_ident::StableSort as _;
 
-use super::{Entry, Extent, Source, read_sources};
+use super::{Entry, Extent, Source, StartMark, read_sources};
 use crate::tools::hooks::TAIL_BYTES;
 
 /// BOUND: the lines of each log.
@@ -27,7 +27,12 @@ struct Section {
 
 /// The last lines of these logs, in at most [`TAIL_BYTES`].
 pub(crate) async fn tail_of(sources: Vec<Source>) -> String {
-    let extent = Extent { line_count: Some(LINE_COUNT), ..Extent::default() };
+    tail_after(sources, None).await
+}
+
+/// The same, without the lines before `start`.
+pub(crate) async fn tail_after(sources: Vec<Source>, start: Option<StartMark>) -> String {
+    let extent = Extent { line_count: Some(LINE_COUNT), start, ..Extent::default() };
     let mut reading = read_sources(sources, extent);
     let mut sections: Vec<Section> = Vec::new();
     let collecting = async {

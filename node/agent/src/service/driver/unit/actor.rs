@@ -26,10 +26,11 @@ use crate::context::unit_record::UnitRecord;
 use crate::host::backoff::Backoff;
 use crate::host::disk::DiskError;
 use crate::host::process::{Exit, Process};
-use crate::host::systemd::{Bus, BusError, LEFT_TO_PACEMAKER, PlannedStop, UnitName, UnitState, last_output};
+use crate::host::systemd::{Bus, BusError, LEFT_TO_PACEMAKER, PlannedStop, UnitName, UnitState};
 use crate::service::driver::actor::Request;
 use crate::service::driver::{StartFailed, StopFailed, Stopped};
 use crate::tools::hooks::HookReason;
+use crate::tools::logs::last_output;
 use crate::tools::releases::Release;
 
 /// The pause before the next attempt to reach systemd.
@@ -249,6 +250,9 @@ impl UnitActor {
             tracing::warn!(unit = %self.name, "somebody else started the unit during the step; stopping it again");
             self.stop(None).await?;
         }
+        if is_first_try {
+            self.context.mark_log_start().await;
+        }
         let old_invocation = self.state.is_at_rest().then(|| self.state.invocation.clone());
         self.release = release.ident.clone();
         self.request_start().await?;
@@ -330,6 +334,9 @@ impl UnitActor {
                 return Err(UnitError::Failed(format!("hook init {exit}")));
             }
         }
+        if self.state.is_at_rest() {
+            self.context.mark_log_start().await;
+        }
         self.request_start().await
     }
 
@@ -385,7 +392,7 @@ impl UnitActor {
 
     /// Publishes and returns the state of a unit that is down, with its last output.
     async fn explain(&mut self) -> String {
-        let output = last_output(&self.state.id, DETAIL_LINES).await;
+        let output = last_output(&self.state.id, DETAIL_LINES, self.context.log_start().map(|start| start.at)).await;
         let lines: Vec<String> = output.lines().map(|line| line.trim().chars().take(LINE_CHARS).collect()).collect();
         let mut detail = self.describe();
         if self.view.borrow().is_left_to_pacemaker {

@@ -5,7 +5,8 @@
 use super::StartBlock;
 use crate::context::service::ServiceContext;
 use crate::context::unit_record::UnitRecord;
-use crate::host::systemd::{Bus, UnitState, last_output};
+use crate::host::systemd::{Bus, UnitState};
+use crate::tools::logs::last_output;
 
 /// Follows the name of such a unit in messages.
 pub const SWITCHED_OFF: &str = "was stopped and disabled, so it stays down";
@@ -16,7 +17,7 @@ pub async fn is_switched_off(context: &ServiceContext, state: &UnitState, has_re
         && state.is_at_rest()
         && context.unit.as_ref().is_some_and(|name| !StartBlock::of(name).is_set())
         && !UnitRecord::load(&context.layout).runs_while_disabled
-        && (has_release || state.has_started || !last_output(&state.id, 1).await.is_empty())
+        && (has_release || state.has_started || !last_output(&state.id, 1, None).await.is_empty())
 }
 
 /// Records whether a disabled unit is meant to run. `before` is the previous reading, if this agent has made one.

@@ -3,16 +3,19 @@
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 
 use super::Emit;
 use super::line_time::{HEAD_BYTES, time_of_line};
 use super::open_file::{BLOCK_BYTES, OpenFile};
-use crate::tools::logs::{Entry, Extent};
+use crate::tools::logs::{Entry, Extent, StartMark};
 
 /// BOUND: how far the search goes back in a file.
 const SEARCH_BYTES: u64 = 16 << 20;
+
+/// The times of files lag behind the clock by up to this much.
+const FILE_TIME_LAG: SignedDuration = SignedDuration::from_secs(1);
 
 /// Moves each file, the newest first, to its first line within the extent.
 pub(super) fn skip_to_extent<'a>(
@@ -35,6 +38,19 @@ pub(super) fn skip_to_extent<'a>(
     }
     if extent.since.is_some() && search.has_line && !search.has_time {
         emit(Entry::Note("its lines carry no time, so some may be older".to_owned()))?;
+    }
+    Ok(())
+}
+
+/// Moves each file, the newest first, past what was written before `start`.
+pub(super) fn skip_to_start<'a>(files: impl Iterator<Item = &'a mut OpenFile>, start: &StartMark) -> io::Result<()> {
+    let mut is_past_mark = false;
+    for file in files {
+        let metadata = file.file.metadata()?;
+        let marked = start.offset_in(&metadata);
+        let is_old = is_past_mark || start.at.duration_since(file.modified_at()?) > FILE_TIME_LAG;
+        file.offset = file.offset.max(marked.unwrap_or(if is_old { metadata.len() } else { 0 }));
+        is_past_mark |= marked.is_some();
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ use tokio::process::Command;
 use super::named_file::LogFile;
 use super::{Entry, Extent};
 use crate::host::process::Account;
-use backlog::skip_to_extent;
+use backlog::{skip_to_extent, skip_to_start};
 use changes::Changes;
 use open_file::{Links, OpenFile};
 
@@ -146,6 +146,9 @@ impl<'a> Files<'a> {
 
     fn read_backlog(&mut self, extent: Extent, emit: Emit) -> io::Result<()> {
         skip_to_extent(self.current.iter_mut().chain(&mut self.rotated), extent, emit)?;
+        if let Some(start) = &extent.start {
+            skip_to_start(self.current.iter_mut().chain(&mut self.rotated), start)?;
+        }
         for file in self.rotated.iter_mut().chain(&mut self.current) {
             emit(Entry::WrittenAt(file.modified_at()?))?;
             file.read_lines(emit)?;

@@ -49,6 +49,26 @@ proptest! {
     }
 }
 
+#[tokio::test]
+async fn start_mark_hides_earlier_lines_through_a_rotation_and_a_truncation() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("app.log");
+    let rotated = dir.path().join("app.log.1");
+    fs::write(&rotated, "oldest\n").unwrap();
+    fs::write(&path, "old process\n").unwrap();
+    let start = crate::tools::logs::StartMark::take([Some(path.clone()), None]).await;
+    let extent = Extent { line_count: Some(20), start: Some(start), ..Extent::default() };
+    let read = || collect(|emit| Files::open(&path, Links::Follow)?.read_backlog(extent, emit));
+    assert_eq!(read(), [""; 0]);
+    fs::write(&path, "anew\n").unwrap();
+    assert_eq!(read(), ["anew"]);
+    fs::write(&path, "old process\nfirst\n").unwrap();
+    assert_eq!(read(), ["first"]);
+    fs::rename(&path, &rotated).unwrap();
+    fs::write(&path, "second\n").unwrap();
+    assert_eq!(read(), ["first", "second"]);
+}
+
 #[test]
 fn since_keeps_a_line_without_a_time_with_the_one_above_it() {
     let rotated = "2020-01-01T00:00:00Z old\n  old trace\n2020-01-03T00:00:00Z new\n";
