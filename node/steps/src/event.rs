@@ -101,7 +101,7 @@ pub enum Event {
     LeftDrained(Drain),
     /// `undrain` has succeeded outside a step.
     Undrained,
-    /// The step with this fence runs the reboot command in this boot. `None`: the reboot will not happen.
+    /// The step with this fence runs the reboot command in this boot, or its hook has. `None`: the reboot will not happen.
     RebootPending(Option<(Fence, BootId)>),
     /// Takes the place of [`Self::OldInstanceGone`] in a step that does not stop the service.
     ProcessKept,

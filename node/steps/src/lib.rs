@@ -35,6 +35,7 @@ mod report;
 mod report_queue;
 mod sequence;
 mod service;
+mod shutdown;
 mod status;
 mod step;
 mod task;
@@ -63,6 +64,7 @@ pub use sequence::{
     MachineOrders, Member, Sequence, ServiceOrder, Stage,
 };
 pub use service::{OpenRefusal, ServiceState, check_open};
+pub use shutdown::{InstallExit, InstallVerdict, Shutdown, ShutdownKind, judge_install};
 pub use status::{Impossible, Status, StatusKind, TRANSITIONS};
 pub use step::{HookMark, StepState, lost_step_events};
 pub use task::{

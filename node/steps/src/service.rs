@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rollcall_ident::{BootId, Fence, ReleaseIdent};
 
-use crate::{Baseline, Drain, Ending, Event, Hook, Impossible, Outcome, Phase, StepOpened, StepState};
+use crate::{Baseline, Drain, Ending, Event, Hook, Impossible, Outcome, Phase, Status, StepOpened, StepState};
 
 /// One service, folded from its journal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -21,7 +21,7 @@ pub struct ServiceState {
     pub is_left_down: bool,
     /// Set from the start of `drain` until `undrain` has succeeded, across steps and reboots.
     pub drained: Option<Drain>,
-    /// The step that last ran the reboot command, and the boot that it is to end.
+    /// The step that last ordered a reboot, and the boot that it is to end.
     pub pending_reboot: Option<(Fence, BootId)>,
     /// The last step, open or closed.
     pub step: Option<StepState>,
@@ -61,6 +61,12 @@ impl ServiceState {
     #[must_use]
     pub fn open_step(&self) -> Option<&StepState> {
         self.step.as_ref().filter(|step| !step.is_closed())
+    }
+
+    /// Whether an installation has begun, and has no outcome yet.
+    #[must_use]
+    pub fn is_installing(&self) -> bool {
+        self.step.as_ref().is_some_and(|step| matches!(step.status, Status::Begun { phase: Phase::Installing, .. }))
     }
 
     /// Whether the stopping phase runs `post-stop`. It does not if an earlier step left the service down and already ran

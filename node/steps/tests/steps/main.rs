@@ -5,5 +5,6 @@
 mod format;
 mod properties;
 mod sequence;
+mod shutdowns;
 mod tables;
 mod tasks;
