@@ -9,6 +9,7 @@ use rollcall_ident::{Digest, ReleaseIdent};
 use tempfile::TempDir;
 
 use crate::inspect::{inspect, install_text};
+use crate::reboot_warnings::reboot_warnings;
 use crate::unpack::{Durability, contents_of_folder, copy_or_unpack};
 use crate::{FileError, Found, Manifest, Problem, UnpackError, find_user, format_size};
 
@@ -17,7 +18,7 @@ use crate::{FileError, Found, Manifest, Problem, UnpackError, find_user, format_
 pub struct CheckedRelease {
     /// Problems for which every node refuses the release. Each is one line that names the file.
     pub problems: Vec<String>,
-    /// The release's size, and problems that may apply only to this machine.
+    /// The release's size, its doubtful reboots, and problems that may apply only to this machine.
     pub notes: Vec<String>,
     /// The release's ident. `None` if the manifest is unreadable.
     pub ident: Option<ReleaseIdent>,
@@ -95,6 +96,7 @@ impl CheckedRelease {
             };
             list.push(finding.to_string());
         }
+        self.notes.extend(reboot_warnings(folder));
         if let Some(Err(problem)) = manifest.and_then(|manifest| manifest.service.user).map(|name| find_user(&name)) {
             self.notes.push(format!("rollcall.toml: {problem}"));
         }

@@ -11,6 +11,7 @@ use crate::check::TemporaryCopy;
 use crate::digest::digest_of_contents;
 use crate::manifest_text::ManifestText;
 use crate::pack::pack;
+use crate::reboot_warnings::reboot_warnings;
 use crate::unpack::contents_of_folder;
 use crate::{
     ArchiveFormat, Entry, FileError, Found, MANIFEST, Manifest, Problem, UnpackError, format_size, inspect,
@@ -26,6 +27,7 @@ pub struct Draft {
     has_setup_hook: bool,
     run_problem: Option<String>,
     likely_secrets: Vec<PathBuf>,
+    reboot_warnings: Vec<String>,
     form: Form,
     /// The state of the files before they were checked.
     stamp: Stamp,
@@ -133,6 +135,7 @@ impl Draft {
             manifest,
             has_run_hook: folder.join("hooks/run").is_file(),
             likely_secrets: entries.into_iter().map(|entry| entry.path).filter(|path| looks_private(path)).collect(),
+            reboot_warnings: reboot_warnings(folder),
             form: Form::Folder(folder.to_owned()),
             stamp,
         })
@@ -178,6 +181,12 @@ impl Draft {
     #[must_use]
     pub fn likely_secrets(&self) -> &[PathBuf] {
         &self.likely_secrets
+    }
+
+    /// The lines of its hooks that reboot the machine in a way that the agent can't follow. Each names its file.
+    #[must_use]
+    pub fn reboot_warnings(&self) -> &[String] {
+        &self.reboot_warnings
     }
 
     /// The format that [`Self::archive`] gives.

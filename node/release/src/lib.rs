@@ -21,8 +21,10 @@ mod manifest_text;
 mod pack;
 mod package_pin;
 mod packs;
+mod reboot_warnings;
 pub mod recipes;
 mod run_program;
+mod shell_commands;
 mod size;
 mod sparse;
 mod template;
@@ -43,6 +45,7 @@ pub use inspect::{inspect, install_text};
 pub use manifest::{HookSettings, Manifest, NO_STOP_TIMEOUT, StopSignal};
 pub use package_pin::PackagePin;
 pub use packs::{UnpackedPack, built_in_folder, built_in_packs, built_in_text};
+pub use shell_commands::bare_shutdown_in;
 pub use size::{format_size, parse_size};
 pub use tree::{
     CONTENTS_FILE, DIGEST_FILE, Entry, EntryKind, INSTALLED_FILE, OWN_FILES, PRIVATE_FILE, SHA256_FILE, walk,

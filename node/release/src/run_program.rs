@@ -7,8 +7,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use crate::hook_file::{MAX_TEXT_BYTES, read_head};
+use crate::shell_commands::SHELLS;
 
-const SHELLS: [&str; 3] = ["sh", "bash", "dash"];
 const RELEASE_FOLDER: [&str; 2] = ["$ROLLCALL_PKG_PATH", "${ROLLCALL_PKG_PATH}"];
 
 /// Extensions of the files that an interpreter takes as its program.

@@ -41,6 +41,7 @@ impl LocalRelease {
                 "warning: {path} holds {private}; everyone who can download the release can read that"
             ));
         }
+        draft.reboot_warnings().iter().for_each(|warning| print_note(&format!("warning: {warning}")));
         let recipe = recipe_at(path);
         Ok(Self {
             path: path.to_owned(),
