@@ -45,9 +45,10 @@ pub use evidence::Installation;
 pub use history::Occasion;
 pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
-    Adopted, Breakage, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck, PatchPlan, PatchWish,
-    Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict, Update, UpdateStatus,
-    Updater, UpdaterBlock, Urgency, Warning, kernel_without_initramfs, pending, pending_inputs, scan_context,
+    Adopted, Breakage, CANCELLED_REBOOT_FILE, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck,
+    PatchPlan, PatchWish, Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict,
+    Update, UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, kernel_without_initramfs, pending, pending_inputs,
+    scan_context,
 };
 pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rollcall_ident::{BootId, Fence, MachineId, NodeId};
+use rollcall_steps::Sequence;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -22,6 +23,7 @@ use crate::host::disk::{
     highest_fence, machine_id, protect_service_files,
 };
 use crate::host::selinux;
+use crate::host::systemd::has_shutdown_begun;
 use crate::host::task::spawn;
 use crate::program::http;
 use crate::program::installations::report_installations;
@@ -35,6 +37,9 @@ use crate::tools::releases::Downloader;
 
 /// How long open HTTP requests may continue at shutdown.
 const HTTP_GRACE: Duration = Duration::from_secs(1);
+
+/// BOUND: how long a shutdown of the machine waits for `install` to exit.
+const INSTALL_GRACE: Duration = Duration::from_secs(5);
 
 /// An error that stops the agent.
 #[derive(Debug, thiserror::Error)]
@@ -115,6 +120,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
         error = roster.run() => Err(error.into()),
         Some(ended) = tasks.join_next() => ended.map_err(AppError::Panicked),
     };
+    await_last_install(&node).await;
     session.abort();
     tasks.shutdown().await;
     roster.shut_down().await;
@@ -124,6 +130,16 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     }
     tracing::info!("the agent ends; services are left running");
     outcome
+}
+
+/// A hook that ends with `reboot` exits a moment after systemd has begun to stop the agent. Without its exit code, it would
+/// run again after the boot.
+async fn await_last_install(node: &NodeContext) {
+    let is_installing = |sequence: &Sequence| sequence.members.iter().any(|member| member.state.is_installing());
+    if node.sequencer.read(is_installing) && has_shutdown_begun().await {
+        let ended = node.sequencer.until(|sequence| (!is_installing(sequence)).then_some(()));
+        let _ = tokio::time::timeout(INSTALL_GRACE, ended).await;
+    }
 }
 
 /// Builds the context that all services of this node share.

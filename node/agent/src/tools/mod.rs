@@ -9,5 +9,6 @@ pub(crate) mod parsed;
 pub mod peers;
 pub mod reboot;
 pub mod releases;
+pub(crate) mod shutdown_watch;
 pub mod site;
 pub mod unit_check;

@@ -51,6 +51,7 @@ pub use kernels::kernel_without_initramfs;
 pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency};
 pub(crate) use owed::Owed;
 pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};
+pub use restarts::CANCELLED_REBOOT_FILE;
 pub use running::{CheckTime, UnitVerdict};
 pub(crate) use running::{RunningServices, SOAK, STABLE_AFTER};
 pub use scan_basis::{Obstacle, ScanBasis, ScanContext, scan_context};

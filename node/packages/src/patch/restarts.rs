@@ -212,16 +212,23 @@ fn settle(mut owed: Owed, records: &Path, restarted: &[String]) -> Result<()> {
     )))
 }
 
+/// Exists from the cancellation of a script's reboot until the next boot. A reboot is due meanwhile.
+pub const CANCELLED_REBOOT_FILE: &str = "/run/rollcall-reboot-required";
+
 /// Why a reboot is due after these changes. `kernels` has their kernels already.
 pub(super) fn reboot_cause(
     manager: &dyn Manager,
     kernels: &Kernels,
     changes: &[Change],
 ) -> Result<Option<RebootCause>> {
-    match kernels.awaiting_boot() {
-        Some(release) => Ok(Some(RebootCause::Kernel(release.clone()))),
-        None => Ok(manager.reboot_signal(changes)?.map(RebootCause::Signal)),
+    if let Some(release) = kernels.awaiting_boot() {
+        return Ok(Some(RebootCause::Kernel(release.clone())));
     }
+    let mut askers = manager.reboot_signal(changes)?;
+    if Path::new(CANCELLED_REBOOT_FILE).exists() {
+        askers.get_or_insert_default().push("a script that has scheduled a reboot".to_owned());
+    }
+    Ok(askers.map(RebootCause::Signal))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use rollcall_steps::{
 use tokio::sync::watch;
 
 use super::clock::StepClock;
+use super::install::REBOOT_ADVICE;
 use crate::context::process_view::ProcessView;
 use crate::context::service::ServiceContext;
 use crate::host::backoff::Backoff;
@@ -117,6 +118,9 @@ impl Engine {
         self.start_up().await;
         loop {
             self.update_sampling();
+            if self.open_step().is_some() {
+                self.await_own_shutdown().await?;
+            }
             let orders = self.orders.borrow_and_update().clone();
             self.report_milestones();
             let Some(step) = self.open_step() else {
@@ -152,7 +156,10 @@ impl Engine {
                     self.append(&[Event::Rebooted { from, to, asked_for }]).await?;
                 }
                 Action::Fail(phase, reason) => {
-                    let detail = format!("the machine has rebooted {} times in this step", step.reboots);
+                    let detail = format!(
+                        "the machine has rebooted {} times before `install` had ended; {REBOOT_ADVICE}",
+                        step.reboots
+                    );
                     self.fail(phase, Failure { reason, detail, output: String::new() }).await?;
                 }
                 Action::Verify => self.verify(&step).await?,

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rollcall_steps::{
-    Event, Failure, FailureReason, Go, Hook, Phase, RunToken, Setback, StepState, Wanted, skips_hooks,
+    Event, Failure, FailureReason, Go, Hook, InstallExit, Phase, RunToken, Setback, Shutdown, StepState, Wanted,
+    skips_hooks,
 };
 
 use super::engine::{Engine, failure, lock, until_abandoned};
-use super::install::installs;
+use super::install::{exit_of_install, installs};
 use crate::context::service::new_token;
 use crate::host::backoff::Backoff;
 use crate::host::disk::JournalError;
@@ -19,6 +20,7 @@ use crate::service::preflight::run_preflight;
 use crate::service::status::STILL_DRAINED;
 use crate::tools::hooks::{HOOK_TOKEN, HookEnd, HookReason, StepFacts};
 use crate::tools::releases::Release;
+use crate::tools::shutdown_watch::ShutdownWatch;
 
 /// `EX_TEMPFAIL`: the hook asks to be retried.
 pub(crate) const NOT_YET: i32 = 75;
@@ -71,17 +73,19 @@ impl Engine {
         hook: Hook,
         phase: Phase,
     ) -> Result<Option<HookEnd>, JournalError> {
-        self.run_hook_unless(release, hook, phase, std::future::pending()).await
+        let ended = self.run_hook_unless(release, hook, phase, std::future::pending()).await?;
+        Ok(ended.map(|(end, _)| end))
     }
 
-    /// Like [`Self::run_hook`], but kills the hook's process group when `cut` completes.
-    async fn run_hook_unless(
+    /// Like [`Self::run_hook`], but kills the hook's process group when `cut` completes. Also returns the shutdown that the
+    /// hook has ordered.
+    pub(super) async fn run_hook_unless(
         &mut self,
         release: &Release,
         hook: Hook,
         phase: Phase,
         cut: impl Future<Output = ()>,
-    ) -> Result<Option<HookEnd>, JournalError> {
+    ) -> Result<Option<(HookEnd, Shutdown)>, JournalError> {
         let step = self.step();
         let marked = mark_to_reuse(&step, hook);
         let token = marked.unwrap_or_else(new_token);
@@ -94,13 +98,18 @@ impl Engine {
             None if release.hook(hook).is_some() => run,
             None => return Ok(None),
         };
+        let watch = self.watch_shutdowns(hook, ShutdownWatch::begin);
         if marked.is_none() {
             self.append(&[Event::HookStarted { hook, token }]).await?;
         }
-        let end = self.while_watching_orders(run.run_unless(cut)).await?;
+        let has_succeeded = |end: &HookEnd| match hook {
+            Hook::Install => exit_of_install(release, end) != InstallExit::Failed,
+            _ => matches!(end.exit.code(), Some(0 | NOT_YET | NOT_READY)),
+        };
+        let (end, shutdown) = self.await_watched(watch, run.run_unless(cut), has_succeeded).await?;
         self.clock.add_hook(end.took);
         self.context.note_log_file(release, hook, &end.output);
-        Ok(Some(end))
+        Ok(Some((end, shutdown)))
     }
 
     /// Polls a hook of the running release until it succeeds, fails, or the orders change the step's course. Kills the
@@ -197,7 +206,7 @@ impl Engine {
             if let Some(polled) = self.override_by_orders(next) {
                 return Ok(polled);
             }
-            let Some(end) = self.run_hook_unless(&release, hook, phase, cut).await? else {
+            let Some((end, _)) = self.run_hook_unless(&release, hook, phase, cut).await? else {
                 return Ok(Polled::Ready { hook_ran: false });
             };
             match end.exit.code() {

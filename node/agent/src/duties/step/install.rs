@@ -1,7 +1,10 @@
 //! The installing phase. `install` succeeds at most once per release, service and node. For a systemd unit it
 //! runs again after another release was installed.
 
-use rollcall_steps::{Event, Failure, FailureReason, Hook, Phase, Reason, StepOpened, StepState, Target};
+use rollcall_steps::{
+    Event, Failure, FailureReason, Hook, InstallExit, InstallVerdict, Phase, Reason, Shutdown, StepOpened, StepState,
+    Target, judge_install,
+};
 
 use super::engine::{Engine, failure, lock};
 use super::hooks::failure_of;
@@ -9,7 +12,11 @@ use crate::host::backoff::Backoff;
 use crate::host::disk::JournalError;
 use crate::service::logs::Subject;
 use crate::service::prefetch::fetch;
+use crate::tools::hooks::HookEnd;
 use crate::tools::releases::Release;
+
+/// For a step whose machine has booted in the middle of `install`.
+pub(super) const REBOOT_ADVICE: &str = "if the hook reboots the machine, end it with `exit 194` instead, or skip the reboot when ROLLCALL_REBOOTS is above 0";
 
 enum Installed {
     Done {
@@ -25,6 +32,38 @@ enum Installed {
 /// Whether the step promises that its target is installed. The other kinds keep whatever is.
 pub(super) fn installs(step: &StepState) -> bool {
     !matches!(step.opened.reason, Reason::Restart | Reason::Reboot | Reason::Reload | Reason::Finalize)
+}
+
+pub(super) fn exit_of_install(release: &Release, end: &HookEnd) -> InstallExit {
+    match end.exit.code() {
+        Some(0) => InstallExit::Succeeded,
+        Some(code) if release.manifest.reboot_exit_codes.contains(&code) => InstallExit::AsksForReboot,
+        _ => InstallExit::Failed,
+    }
+}
+
+/// The result of a run of the hook, or `None` if it has failed.
+fn result_of(exit: InstallExit, shutdown: Shutdown) -> Option<Installed> {
+    match judge_install(exit, shutdown) {
+        InstallVerdict::Done => {
+            assert_eq!(
+                shutdown,
+                Shutdown::None,
+                "INVARIANT I-90: no release starts before the reboot of its `install`"
+            );
+            Some(Installed::Done { hook_ran: true })
+        }
+        InstallVerdict::Reboot => Some(Installed::WantsReboot),
+        InstallVerdict::Failed => None,
+        InstallVerdict::PowerOff => {
+            let fate = if shutdown.is_pending() { "can't cancel" } else { "has cancelled" };
+            let detail = format!(
+                "a power-off was scheduled during `install`, and the agent {fate} it; to ask for a reboot, end the hook with \
+                 `exit 194`"
+            );
+            Some(Installed::Failed(failure(FailureReason::HookFailed, detail)))
+        }
+    }
 }
 
 impl Engine {
@@ -52,11 +91,22 @@ impl Engine {
         }
         let installed = self.run_install(&release).await?;
         self.record_killed_neighbours().await?;
+        self.record_installation(installed).await
+    }
+
+    /// Ends the phase after an interrupted `install` that counts as done.
+    pub(super) async fn record_settled_installation(&mut self, shutdown: Shutdown) -> Result<(), JournalError> {
+        let installed = result_of(InstallExit::Succeeded, shutdown).expect("only a failed hook has no result");
+        self.record_installation(installed).await
+    }
+
+    async fn record_installation(&mut self, installed: Installed) -> Result<(), JournalError> {
+        let step = self.step();
         match installed {
             Installed::Done { hook_ran } => {
                 self.set_needs_machine(false);
-                if hook_ran && !lock(&self.journal).state().installed.contains(&release.ident.bare()) {
-                    self.context.note_first_installation(&release.ident).await;
+                if hook_ran && !lock(&self.journal).state().installed.contains(&step.opened.to.bare()) {
+                    self.context.note_first_installation(&step.opened.to).await;
                 }
                 self.done(Phase::Installing, hook_ran).await
             }
@@ -101,14 +151,12 @@ impl Engine {
         let mut backoff = Backoff::standard();
         let mut retries = release.manifest.retries(Hook::Install);
         loop {
-            let Some(end) = self.run_hook(release, Hook::Install, Phase::Installing).await? else {
-                return Ok(Installed::Done { hook_ran: false });
-            };
-            match end.exit.code() {
-                Some(0) => return Ok(Installed::Done { hook_ran: true }),
-                Some(code) if release.manifest.reboot_exit_codes.contains(&code) => return Ok(Installed::WantsReboot),
-                _ if retries == 0 => return Ok(Installed::Failed(failure_of(Hook::Install, end))),
-                _ => {
+            let run = self.run_hook_unless(release, Hook::Install, Phase::Installing, std::future::pending());
+            let Some((end, shutdown)) = run.await? else { return Ok(Installed::Done { hook_ran: false }) };
+            match result_of(exit_of_install(release, &end), shutdown) {
+                Some(installed) => return Ok(installed),
+                None if retries == 0 => return Ok(Installed::Failed(failure_of(Hook::Install, end))),
+                None => {
                     retries -= 1;
                     tracing::warn!(group = %self.context.group, exit = %end.exit, retries, "install is tried again");
                     self.append(&[Event::HookEnded { hook: Hook::Install }]).await?;

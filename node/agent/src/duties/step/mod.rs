@@ -13,6 +13,7 @@ mod prepare;
 mod reboot;
 mod restart;
 mod settle;
+mod shutdowns;
 mod start;
 mod startup;
 mod stop;

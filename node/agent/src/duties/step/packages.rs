@@ -224,7 +224,8 @@ impl Engine {
         let run =
             self.context.bare_hook_run(&release, Hook::Install, HookReason::Step(step.opened.reason), facts, token);
         let run = HookRun { timeout: run.timeout.max(LEAST_WAY_BACK_LIMIT), ..run };
-        let end = self.context.with_task(run, task, self.package_lock.as_ref()).run().await;
+        let run = self.context.with_task(run, task, self.package_lock.as_ref());
+        let end = self.await_way_back(run.run()).await;
         Some(match (release.manifest.rollback, &end.exit) {
             (false, _) => "the packages stay as they are, because the release has rollback = false".to_owned(),
             (true, Exit::Code(0)) => "the previous packages are restored".to_owned(),

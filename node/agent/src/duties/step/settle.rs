@@ -3,22 +3,25 @@
 use std::time::Duration;
 
 use rollcall_steps::{
-    Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Status, settle, skips_hooks,
+    Ending, Event, FailureReason, Go, Hook, Phase, Rerun, RunToken, Settled, Shutdown, Status, settle, skips_hooks,
 };
 
 use super::engine::{Engine, failure, until_abandoned};
+use super::install::REBOOT_ADVICE;
 use crate::host::disk::JournalError;
 use crate::tools::hooks::wait_for_survivor;
 use crate::tools::releases::Release;
+use crate::tools::shutdown_watch::ShutdownWatch;
 
 impl Engine {
     /// Waits for the hook's leftover process, applies its re-run policy, and continues the phase.
     pub(super) async fn settle(&mut self, hook: Hook) -> Result<(), JournalError> {
         let step = self.step();
         let release = self.release_of(hook).await;
+        let mut shutdown = Shutdown::None;
         if let (Some(release), Some(mark)) = (&release, step.hook.filter(|mark| mark.hook == hook)) {
             let limit = release.manifest.timeout(hook);
-            self.await_survivor(hook, mark.token, limit).await?;
+            shutdown = self.await_survivor(hook, mark.token, limit).await?;
         }
         if self.is_outcome_irrelevant(hook) {
             return Ok(());
@@ -33,12 +36,15 @@ impl Engine {
         tracing::info!(group = %self.context.group, hook = hook.name(), ?settled, "the outcome of an interrupted hook is unknown");
         match settled {
             Settled::RunAgain | Settled::AskProbe => self.run_again(hook).await,
-            Settled::Done => self.continue_after(hook).await,
+            Settled::Done => self.continue_after(hook, shutdown).await,
             // An unknown `undrain` outcome fails only a step that would otherwise succeed.
-            Settled::Fail if hook == Hook::Undrain && !self.would_finish() => self.continue_after(hook).await,
+            Settled::Fail if hook == Hook::Undrain && !self.would_finish() => self.continue_after(hook, shutdown).await,
             Settled::Fail => {
-                let detail =
+                let mut detail =
                     format!("hook {} was interrupted and its outcome is unknown; it isn't run again", hook.name());
+                if hook == Hook::Install && step.reboots > 0 {
+                    detail = format!("{detail}; {REBOOT_ADVICE}");
+                }
                 let phase = phase_of(hook);
                 self.fail(phase, failure(FailureReason::OutcomeUnknown, detail)).await
             }
@@ -61,7 +67,7 @@ impl Engine {
     }
 
     /// Waits up to `limit` for a hook's leftover process. Kills a drain earlier if the orders abandon it.
-    async fn await_survivor(&mut self, hook: Hook, token: RunToken, limit: Duration) -> Result<(), JournalError> {
+    async fn await_survivor(&mut self, hook: Hook, token: RunToken, limit: Duration) -> Result<Shutdown, JournalError> {
         let (orders, step) = (self.orders.clone(), self.step());
         let cut = async move {
             match hook {
@@ -70,7 +76,10 @@ impl Engine {
             }
         };
         let log = self.context.layout.log(hook.name());
-        self.while_watching_orders(wait_for_survivor(token, limit, &log, cut)).await
+        let watch = self.watch_shutdowns(hook, ShutdownWatch::resume);
+        // Its exit code is lost, so it counts as one that a shutdown may have ended.
+        let ((), shutdown) = self.await_watched(watch, wait_for_survivor(token, limit, &log, cut), |()| false).await?;
+        Ok(shutdown)
     }
 
     /// Whether the orders make the hook's outcome irrelevant. If so, `decide` chooses the next action.
@@ -134,10 +143,10 @@ impl Engine {
         }
     }
 
-    async fn continue_after(&mut self, hook: Hook) -> Result<(), JournalError> {
+    async fn continue_after(&mut self, hook: Hook, shutdown: Shutdown) -> Result<(), JournalError> {
         match hook {
             Hook::Drain => self.done(Phase::Draining, true).await,
-            Hook::Install => self.done(Phase::Installing, true).await,
+            Hook::Install => self.record_settled_installation(shutdown).await,
             Hook::Init => self.start(false).await,
             _ => self.append(&[Event::HookEnded { hook }]).await,
         }

@@ -90,7 +90,7 @@ impl Engine {
             None => return,
         };
         if last == current.ident.bare() {
-            return wait_for_survivor(token, run.timeout, &run.log, std::future::pending()).await;
+            return self.await_way_back(wait_for_survivor(token, run.timeout, &run.log, std::future::pending())).await;
         }
         if current.manifest.reboots || self.context.store.load(&last).is_ok_and(|last| !last.manifest.rollback) {
             return tracing::warn!(group = %self.context.group, "the unit starts with the packages that {last} left");
@@ -98,7 +98,7 @@ impl Engine {
         if let Err(error) = self.begin_installation(&current.ident) {
             return tracing::error!(group = %self.context.group, %error, "can't install the former release again");
         }
-        let end = run.run().await;
+        let end = self.await_way_back(run.run()).await;
         if end.exit == Exit::Code(0) {
             self.end_installation(Some(&current.ident));
         } else {

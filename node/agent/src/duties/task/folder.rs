@@ -175,6 +175,11 @@ impl TryFolder {
         self.0.join("earlier-shutdown")
     }
 
+    /// The shutdowns that were scheduled before and during a patch's installation.
+    pub fn shutdown_watch(&self) -> PathBuf {
+        self.0.join("shutdown-watch")
+    }
+
     /// A full disk loses the remark.
     pub fn append_remark(&self, text: &str) {
         let _ = fs::create_dir_all(&self.0)

@@ -1,10 +1,13 @@
 //! Reboots the machine for a patch, waits for a command's reboot, and ends the job afterwards.
 
 use std::convert::Infallible;
+use std::path::PathBuf;
 
 use rollcall_ident::BootId;
 use rollcall_packages::was_killed_at_end_of_boot;
-use rollcall_steps::{Job, JobKind, Progress, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome};
+use rollcall_steps::{
+    Job, JobKind, Progress, Shutdown, ShutdownKind, TaskEvent, TaskFailure, TaskFault, TaskId, TaskOrder, TaskOutcome,
+};
 
 use super::TaskRunner;
 use super::kill::Kill;
@@ -14,6 +17,7 @@ use crate::host::systemd::{
 };
 use crate::host::task::spawn_blocking;
 use crate::tools::reboot::{RebootCaller, StillUp, obstacle_to_boot};
+use crate::tools::shutdown_watch::ShutdownWatch;
 
 /// The task journal has this reboot already, so it records nothing.
 struct PatchReboot<'a> {
@@ -55,6 +59,33 @@ pub(super) fn keeps_going(job: &Job) -> bool {
 impl TaskRunner {
     fn patch_reboot(&self, id: TaskId) -> PatchReboot<'_> {
         PatchReboot { runner: self, id, earlier: shutdown_schedule() }
+    }
+
+    pub(super) fn watch_shutdowns(
+        &self,
+        id: TaskId,
+        open: fn(PathBuf, BootId, &str) -> ShutdownWatch,
+    ) -> ShutdownWatch {
+        open(self.folder.of_try(id).shutdown_watch(), self.node.boot_id, &self.record_of(id).fence.to_string())
+    }
+
+    /// Waits for a patch's installation. A reboot that a package's script schedules is cancelled, and is then due like any
+    /// other. If the machine goes down all the same, the job keeps its turn, and continues after the boot.
+    pub(super) async fn await_installation(&self, id: TaskId) -> Result<(), TaskFailure> {
+        let (_, shutdown) = self.watch_shutdowns(id, ShutdownWatch::resume).during(self.await_keeper(id)).await;
+        match shutdown {
+            Shutdown::None => {}
+            Shutdown::Cancelled(ShutdownKind::Reboot) => self.say(id, "cancelled a reboot that a script has scheduled"),
+            Shutdown::Cancelled(ShutdownKind::PowerOff) => {
+                let detail = "a power-off was scheduled during the installation, and the agent has cancelled it";
+                return Err(TaskFailure::new(TaskFault::InstallFailed, detail));
+            }
+            Shutdown::Scheduled(_) | Shutdown::Begun => {
+                self.say(id, "the node keeps its turn until it has rebooted");
+                until_shutdown_is_cancelled().await;
+            }
+        }
+        Ok(())
     }
 
     /// Whether the patch keeps going, and a lock of `systemd-inhibit` or a job blocks its reboot. That then waits for a

@@ -17,6 +17,7 @@ use crate::host::process::{Process, kill_by_environment};
 use crate::host::task::{spawn, spawn_blocking};
 use crate::tools::package_worker::PROGRAM;
 use crate::tools::peers::JOIN_VARIABLE;
+use crate::tools::shutdown_watch::ShutdownWatch;
 
 impl TaskRunner {
     /// Creates the folder of a try, and describes its work there.
@@ -50,6 +51,9 @@ impl TaskRunner {
         }
         // CRASH: from here on, a command counts as started.
         self.unless_outdated(action, self.record(id, TaskEvent::Begun(self.node.boot_id, plan))).await?;
+        if self.record_of(id).kind == JobKind::Patch {
+            self.watch_shutdowns(id, ShutdownWatch::begin);
+        }
         let error = self.spawn_keeper(id, input).await.err()?;
         let fault =
             if self.record_of(id).kind == JobKind::Run { TaskFault::CommandFailed } else { TaskFault::InstallFailed };
@@ -76,9 +80,15 @@ impl TaskRunner {
 
     /// Waits for the keeper, whichever agent has started it.
     pub(super) async fn await_work(&self, id: TaskId) -> TaskEvent {
-        let announces_reboot = self.await_keeper(id).await;
-        let folder = self.folder.of_try(id);
         let record = self.record_of(id);
+        let announces_reboot = match record.kind {
+            JobKind::Patch => match self.await_installation(id).await {
+                Ok(()) => false,
+                Err(failure) => return failed(failure),
+            },
+            JobKind::Run | JobKind::Drain => self.await_keeper(id).await,
+        };
+        let folder = self.folder.of_try(id);
         let is_same_boot = matches!(record.progress, Progress::Working { boot_id, .. } if boot_id == self.node.boot_id);
         let Some(outcome) = load_json::<Outcome>(&folder.outcome()) else {
             // Without its keeper, nothing bounds what is left of the work.

@@ -21,7 +21,8 @@ pub use planned_stop::PlannedStop;
 pub use rollcall_ident::UnitName;
 pub use rollcall_packages::is_systemd_running as is_running;
 pub use shutdown::{
-    is_shutdown_pending, is_shutdown_pending_since, shutdown_schedule, until_booted, until_shutdown_is_cancelled,
+    ScheduledShutdown, has_shutdown_begun, is_shutdown_pending, is_shutdown_pending_since, shutdown_schedule,
+    until_booted, until_shutdown_is_cancelled,
 };
 pub use state::{UnitCommand, UnitState};
 pub use tool::reload_and_wait;
