@@ -25,12 +25,18 @@ set_up_site() {
     ip address add 10.0.0.254/24 dev br0
 }
 
+# mount_root MACHINE: its changes to the image are in $SITE/state/MACHINE/upper.
+mount_root() {
+    local state=$SITE/state/$1
+    mkdir -p "$SITE/$1" "$state"/{upper,work}
+    mount -t overlay overlay -o "lowerdir=$SITE/image/root,upperdir=$state/upper,workdir=$state/work" "$SITE/$1"
+}
+
 # create MACHINE: makes its file system, unless it exists.
 create() {
-    local root=$SITE/$1 state=$SITE/state/$1
+    local root=$SITE/$1
     [ ! -d "$root" ] || return 0
-    mkdir -p "$root" "$state"/{upper,work}
-    mount -t overlay overlay -o "lowerdir=$SITE/image/root,upperdir=$state/upper,workdir=$state/work" "$root"
+    mount_root "$1"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
     echo "$1" >"$root/etc/hostname"
     printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" >"$root/etc/hosts"
