@@ -6,10 +6,14 @@ WRITES=$SITE/shared/trial/writes
 # The numbers that are known to be lost, and were counted in an earlier verdict or for a fault.
 KNOWN_LOSSES=$SITE/known-losses
 
+# A release may come without one.
+has_client() { declare -F write >/dev/null; }
+
 start_load() {
     touch "$WRITES" "$KNOWN_LOSSES"
+    has_client || return 0
     # shellcheck disable=SC2086 # A list.
-    client load $ADDRESSES </dev/null &
+    client load $ADDRESSES </dev/null 2>/dev/null &
     expect_writes || { tail -n 3 "$SITE"/shared/trial/reply.* >&2; return 1; }
 }
 
@@ -26,6 +30,7 @@ has_long_write_since() {
 # Fails unless the service acknowledges writes within recovery_seconds.
 expect_writes() {
     local since=$EPOCHREALTIME deadline=$((SECONDS + recovery_seconds))
+    has_client || return 0
     until has_writes_since "$since"; do
         [ $SECONDS -lt $deadline ] || { echo "the service has taken no writes for $recovery_seconds s" >&2; return 1; }
         sleep 0.2
@@ -34,16 +39,16 @@ expect_writes() {
 
 # Prints how many more acknowledged writes some member lacks. A replica gets 15 s to receive them.
 count_new_losses() {
-    local address deadline number
+    local address deadline number received_by=$((SECONDS + 15))
     declare -F read_all >/dev/null || { echo 0; return; }
     awk '$3 == "ok" { print $2 }' "$WRITES" | sort | comm -23 - <(sort -u "$KNOWN_LOSSES") >"$SITE/expected"
     : >"$SITE/lost"
     for address in $ADDRESSES; do
-        deadline=$((SECONDS + 15))
+        deadline=$((SECONDS + 15 + recovery_seconds))
         until client read_all "$address" >"$SITE/read" 2>"$SITE/read-error" &&
             tr -d '\r' <"$SITE/read" | sort -u | comm -23 "$SITE/expected" - >"$SITE/missing" &&
-            { [ ! -s "$SITE/missing" ] || [ $SECONDS -ge $deadline ]; }; do
-            [ $SECONDS -lt $((deadline + recovery_seconds)) ] || { echo "can't read from $address: $(<"$SITE/read-error")" >&2; return 1; }
+            { [ ! -s "$SITE/missing" ] || [ $SECONDS -ge $received_by ]; }; do
+            [ $SECONDS -lt $deadline ] || { echo "can't read from $address: $(<"$SITE/read-error")" >&2; return 1; }
             sleep 1
         done
         cat "$SITE/missing" >>"$SITE/lost"
@@ -105,7 +110,13 @@ judge() {
     [ ! -s "$SITE/verdict" ] || verdict="FAILED: $(<"$SITE/verdict")"
     lost=$(count_new_losses) || { lost=unknown && [ "$verdict" != passed ]; } || verdict="FAILED: the writes can't be read"
     [[ $lost = 0 || $lost = unknown ]] || verdict="FAILED: acknowledged writes are lost"
-    print_row "$1" "$acknowledged" "$failed" "$gap s" "$lost" "$fault_losses" "$((EPOCHSECONDS - ${2%.*})) s" "$verdict"
+    gap+=' s'
+    if [ -n "$RELEASE_FOLDER" ]; then
+        fault_losses=$(witness_columns)
+        declare -F read_all >/dev/null || lost=-
+        has_client || acknowledged=- failed=- gap=-
+    fi
+    print_row "$1" "$acknowledged" "$failed" "$gap" "$lost" "$fault_losses" "$((EPOCHSECONDS - ${2%.*})) s" "$verdict"
     rm -f "$SITE/fault-losses"
     [ "$verdict" = passed ]
 }

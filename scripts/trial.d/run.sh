@@ -17,12 +17,19 @@ read_arguments "$@"
 . "$REPOSITORY/scripts/trial.d/in-place.sh"
 # shellcheck source=scripts/trial.d/refusals.sh
 . "$REPOSITORY/scripts/trial.d/refusals.sh"
+if [ -n "$RELEASE_FOLDER" ]; then
+    for part in folders witness site faults cases; do
+        # shellcheck source=/dev/null
+        . "$REPOSITORY/scripts/trial.d/release/$part.sh"
+    done
+    prepare_releases
+fi
 cd "$PACK_FOLDER" || exit
 
 # Prints the innermost function that runs, apart from the general ones, with the line that it has reached.
 print_place() {
     local depth place
-    for ((depth = ${#FUNCNAME[@]} - 3; depth > 0; depth--)); do
+    for ((depth = ${#FUNCNAME[@]} - 5; depth > 0; depth--)); do
         [[ ${FUNCNAME[depth]} = @(on|on_each|rollcall|client|expect|eventually) ]] ||
             place="${FUNCNAME[depth]}, line ${BASH_LINENO[depth - 1]} of ${BASH_SOURCE[depth]##*/}"
     done
@@ -51,25 +58,43 @@ give_up() {
     rollcall rollout status $GROUP 2>/dev/null || true
     rollcall node list -o wide 2>/dev/null || true
     for machine in $MEMBERS; do
-        on "$machine" journalctl --no-pager --quiet -n 4 -p err 2>/dev/null || true
+        # The trial of a release restores the machines itself.
+        on "$machine" journalctl --no-pager --quiet -n 4 -p err 2>/dev/null | grep -v 'was copied, moved or restored' || true
     done
     echo "$1"
     [ -z "${TRIAL_KEEP:-}" ] || sleep infinity
     exit 1
 }
 
-for stage in start_machines set_up join_members adopt_members; do
-    attempt $stage
-    [ $code = 0 ] || give_up "the trial could not begin: $stage has failed"
-done
-start_load || give_up "the trial could not begin: the function write fails"
+# prepare STAGE…
+prepare() {
+    local stage
+    for stage; do
+        attempt "$stage"
+        [ $code = 0 ] || give_up "the trial could not begin: $stage has failed"
+    done
+}
 
-echo "${packages%% *} $(installed_version m1 "${packages%% *}")"
-print_row CASE WRITES FAILED GAP LOST 'LOST BY FAULT' TIME RESULT
-for name in $chosen_cases; do
-    start=$EPOCHREALTIME
-    attempt run_case "$name"
-    judge "$name" "$start" $code || give_up "${PACK##*/} has failed the case $name"
-done
-for name in "${missing_cases[@]}"; do echo "not run: $name"; done
+start_client() {
+    start_load || give_up "the trial could not begin: the function write fails"
+}
+
+# try NAME COMMAND…: runs a case, and prints its row.
+try() {
+    local start=$EPOCHREALTIME
+    attempt "${@:2}"
+    judge "$1" "$start" $code || give_up "${PACK##*/} has failed the case $1"
+}
+
+try_pack() {
+    local name
+    prepare start_machines set_up join_members adopt_members
+    start_client
+    echo "${packages%% *} $(installed_version m1 "${packages%% *}")"
+    print_row CASE WRITES FAILED GAP LOST 'LOST BY FAULT' TIME RESULT
+    for name in $chosen_cases; do try "$name" run_case "$name"; done
+    for name in "${missing_cases[@]}"; do echo "not run: $name"; done
+}
+
+if [ -n "$RELEASE_FOLDER" ]; then try_release; else try_pack; fi
 echo "${PACK##*/} has passed"

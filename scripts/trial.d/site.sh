@@ -11,7 +11,7 @@ address_of() { echo "10.0.0.${1#m}"; }
 
 # client FUNCTION ARGUMENT…: runs a function of trial.bash on the client's machine.
 client() {
-    local name variables=("PACK_FOLDER=/mnt/packs/${PACK_FOLDER##*/}" "ROLLCALL_SUITE=${ROLLCALL_SUITE:-}")
+    local name variables=("PACK_FOLDER=/mnt/packs/${PACK_FOLDER##*/}" "RELEASE_FOLDER=$RELEASE_FOLDER" "ROLLCALL_SUITE=${ROLLCALL_SUITE:-}")
     for name in "${!TRIAL_@}"; do variables+=("$name=${!name}"); done
     on m9 env "${variables[@]}" bash /mnt/trial/client.sh "$@"
 }
@@ -40,7 +40,7 @@ start_machines() {
     mkdir "$SITE/shared/packs" && cp -RL "$PACK_FOLDER" "$SITE/shared/packs"
     # The image offers two versions of Redis, and its sentinel fits only one.
     rm "$SITE"/apt/redis*.deb
-    publish_downloads "$DOWNLOADS"
+    [ -z "$DOWNLOADS" ] || publish_downloads "$DOWNLOADS"
     publish_update 1
     ! declare -F before_boot >/dev/null || before_boot
     boot_with_packages $MEMBERS m9
@@ -73,7 +73,7 @@ adopt_members() {
 
 # set_policy LINE
 set_policy() {
-    printf '[group]\nname = "%s.default"\n[policy]\n%s\n' $GROUP "$1" | rollcall group apply -f -
+    printf '[group]\nname = "%s.default"\n[policy]\n%s\n' "$GROUP" "$1" | rollcall group apply -f -
 }
 
 # drop_traffic MACHINE OTHER: frames go to an address that nobody has, so no error tells the sender.
@@ -93,5 +93,6 @@ both_ways() {
     done
 }
 
+declare -F set_up >/dev/null || set_up() { :; }
 declare -F cut_off >/dev/null || cut_off() { both_ways drop_traffic "$1"; }
 declare -F reconnect >/dev/null || reconnect() { both_ways allow_traffic "$1"; }
