@@ -16,8 +16,8 @@ use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::views;
 
-/// The concerns to ask for at once.
-const CONCERNS_PER_PAGE: u32 = 200;
+/// The groups and the concerns to ask for at once.
+const PAGE: u32 = 2_000;
 
 /// Show the concerns, then the groups and the peers; exit code 1 if something is broken
 #[derive(Debug, Args)]
@@ -39,7 +39,7 @@ pub struct StatusArgs {
 /// Runs the command. A wait for a decision is no error.
 pub async fn run(args: StatusArgs, app: &App) -> Outcome {
     let group = args.group.map(|group| group.to_string()).unwrap_or_default();
-    let query = v1::OverviewQuery { group, concerns_size: CONCERNS_PER_PAGE, ..Default::default() };
+    let query = v1::OverviewQuery { group, size: PAGE, concerns_size: PAGE, ..Default::default() };
     if args.watch {
         return watch(&query, app).await;
     }
@@ -90,15 +90,18 @@ async fn complete(mut view: v1::View, query: &v1::OverviewQuery, app: &App) -> R
     let mut overview = take_overview(&mut view)?;
     let group_total = overview.range.map_or(0, |range| range.total);
     let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
+    let key_of = |concern: &v1::Concern| (concern.subject.clone(), concern.kind.clone());
+    let mut known_groups: BTreeSet<String> = overview.groups.iter().map(|group| group.name.clone()).collect();
+    let mut known_concerns: BTreeSet<_> = overview.concerns.iter().map(key_of).collect();
     while count(overview.concerns.len()) < overview.concerns_total || count(overview.groups.len()) < group_total {
         let from = count(overview.groups.len());
-        let next = v1::OverviewQuery { from, concerns_from: count(overview.concerns.len()), ..query.clone() };
+        // A start past the end gives the last page again.
+        let size = if from < group_total { PAGE } else { 1 };
+        let next = v1::OverviewQuery { from, size, concerns_from: count(overview.concerns.len()), ..query.clone() };
         let mut page = take_overview(&mut fetch(next, app).await?)?;
         // The lists may have changed since the first page.
-        page.groups.retain(|group| overview.groups.iter().all(|known| known.name != group.name));
-        page.concerns.retain(|it| {
-            overview.concerns.iter().all(|known| (&known.subject, &known.kind) != (&it.subject, &it.kind))
-        });
+        page.groups.retain(|group| known_groups.insert(group.name.clone()));
+        page.concerns.retain(|concern| known_concerns.insert(key_of(concern)));
         if page.groups.is_empty() && page.concerns.is_empty() {
             break;
         }

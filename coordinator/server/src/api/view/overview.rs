@@ -10,15 +10,16 @@ use super::{Context, contains, count, group_named, page_of};
 use crate::messages::convert;
 
 /// BOUND: these keep the page below 200 KiB.
-const GROUPS: usize = 30;
 const NEEDING: usize = 10;
 const NEEDING_LINKS: usize = 4;
 const VERSIONS: usize = 4;
 const RESTRICTIONS: usize = 30;
 const CONCERNS_OF_GROUP: usize = 3;
 
-/// BOUND: the default and the maximum number of concerns in an overview.
-const CONCERNS: (usize, usize) = (10, 200);
+/// BOUND: the default and the maximum number of groups and of concerns in an overview. Each answer reads the whole state, so
+/// a client that wants all of them must get them in few answers.
+const GROUPS: (usize, usize) = (30, 2_000);
+const CONCERNS: (usize, usize) = (10, 2_000);
 
 impl Context<'_> {
     pub(super) fn overview(&self, query: &v1::OverviewQuery) -> Result<v1::Overview, Status> {
@@ -33,7 +34,7 @@ impl Context<'_> {
         let concern_count = convert::page_size(query.concerns_size, CONCERNS.0, CONCERNS.1);
         let mut groups: Vec<&Group> = chosen().filter(|it| contains(it.name.as_str(), &query.name)).collect();
         groups.stable_sort_by_key(|group| (group.active_rollout.is_none(), natural_key(group.name.as_str())));
-        let (groups, range) = page_of(groups, query.from, GROUPS);
+        let (groups, range) = page_of(groups, query.from, convert::page_size(query.size, GROUPS.0, GROUPS.1));
         let with = |group: &Group, links: usize, actions: &dyn Fn(&Rollout) -> Vec<v1::Action>| {
             let mut summary = self.summary(group, state.latest_rollout(&group.name));
             summary.chain.truncate(links);
