@@ -214,7 +214,7 @@ retire_leaves_the_unit_running() {
     sed -i '/^driver/,$d' "$SITE/m1/etc/rollcall/node.toml"
     expect '*still manages app.service*retire app.default*' on m1 timeout 60 rollcall-node --config /etc/rollcall/node.toml
     sed -i '/service/,$d' "$SITE/m1/etc/rollcall/node.toml"
-    on m1 rollcall-node --config /etc/rollcall/node.toml retire app.default
+    expect_not '*data is still in*' on m1 rollcall-node --config /etc/rollcall/node.toml retire app.default
     expect active property m1 app ActiveState
     test ! -e "$SITE/m1/etc/systemd/system/app.service.d"
 }

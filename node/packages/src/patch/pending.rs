@@ -9,7 +9,7 @@ use super::coverage::Coverage;
 use super::kernels::{BOOT, Kernels};
 use super::outcome::{RebootCause, Urgency};
 use super::owed::Owed;
-use super::restarts::{Needs, reboot_cause};
+use super::restarts::{CANCELLED_REBOOT_FILE, Needs, reboot_cause};
 use super::scan_basis::ScanBasis;
 use super::updater_block::UpdaterBlock;
 use super::updaters::{self, Updater};
@@ -251,7 +251,11 @@ fn present_owner(manager: &dyn Manager, file: &str) -> Result<Option<String>> {
 /// # Errors
 /// The package manager can't tell its settings.
 pub fn pending_inputs() -> Result<Option<Vec<PathBuf>>> {
-    let others = updaters::SETTINGS.into_iter().chain([BOOT]).map(PathBuf::from).chain(UpdaterBlock::files());
+    let others = updaters::SETTINGS
+        .into_iter()
+        .chain([BOOT, CANCELLED_REBOOT_FILE])
+        .map(PathBuf::from)
+        .chain(UpdaterBlock::files());
     let Some(manager) = detect_if_any()? else { return Ok(None) };
     Ok(Some(manager.state_paths()?.into_iter().chain([dead_source_mark(&manager.shelves())]).chain(others).collect()))
 }

@@ -309,6 +309,7 @@ fn is_agent_file(path: &Path) -> bool {
         "instance.copy",
         "status.toml",
         "drained",
+        "shutdown-watch",
         "unit",
     ];
     let is_release_link = name == "release" && path.is_symlink();
