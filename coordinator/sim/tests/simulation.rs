@@ -148,6 +148,16 @@ fn two_groups_with_unannounced_reboots_do_not_deadlock() {
     both_groups_reboot(UNANNOUNCED_REBOOT);
 }
 
+/// Until the faults end, `install` schedules a reboot that its agent can't cancel, and exits with 0.
+#[test]
+fn reboots_that_hooks_schedule_stay_within_both_budgets() {
+    let delays = (0..3).map(|node| (0, Fault::DelayReboots { node, by_ms: 1_000 }));
+    let start = (100, Fault::Command(0, Verb::Start(ANNOUNCED_REBOOT)));
+    let report = shared_machines(&delays.chain([start]).collect::<Vec<_>>());
+    assert_counts(&report, [("reboots", 3)]);
+    assert!(count(&report, "reboots that hooks schedule") > 0, "{:?}", report.counts);
+}
+
 #[test]
 fn locks_and_a_round_of_reboots_take_turns_on_shared_machines() {
     let request = LockRequest { effect: Effect::Nothing, takes_ms: 500, timeout_ms: 120_000, skips_drain: false };

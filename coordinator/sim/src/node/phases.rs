@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use rollcall_steps::{
-    Action, Ending, Event, Facts, FailureReason, Go, Hook, Outcome, Phase, Reason, Settled, Status, StepState, Wanted,
-    decide, rerun_policy, settle, skips_hooks,
+    Action, Ending, Event, Facts, FailureReason, Go, Hook, InstallExit, InstallVerdict, Outcome, Phase, Reason,
+    Settled, Shutdown, ShutdownKind, Status, StepState, Wanted, decide, judge_install, rerun_policy, settle,
+    skips_hooks,
 };
 use tokio::time::sleep;
 
@@ -195,14 +196,44 @@ impl Engine {
             return self.fail(Phase::Installing, FailureReason::HookFailed).await;
         }
         self.service.install_packages();
-        match self.run_hook(Hook::Install).await {
-            Exit::Ok => self.done(Phase::Installing, true).await,
-            Exit::Reboot if step.reboots >= step.opened.max_reboots => {
+        let exit = self.run_hook(Hook::Install).await;
+        let shutdown = if exit == Exit::Reboot { self.reboot_in_hook(&step).await } else { Shutdown::None };
+        let install_exit = match exit {
+            Exit::Reboot if shutdown == Shutdown::None => InstallExit::AsksForReboot,
+            Exit::Ok | Exit::Reboot => InstallExit::Succeeded,
+            Exit::Again | Exit::Failed | Exit::TimedOut => InstallExit::Failed,
+        };
+        match judge_install(install_exit, shutdown) {
+            InstallVerdict::Done => self.done(Phase::Installing, true).await,
+            InstallVerdict::Reboot if step.reboots >= step.opened.max_reboots => {
                 self.fail(Phase::Installing, FailureReason::MaxReboots).await;
             }
-            Exit::Reboot => self.append(Event::RebootAsked { boot_id: self.service.boot_id }).await,
-            exit => self.fail(Phase::Installing, reason_of(Some(exit))).await,
+            InstallVerdict::Reboot => self.append(Event::RebootAsked { boot_id: self.service.boot_id }).await,
+            InstallVerdict::Failed | InstallVerdict::PowerOff => {
+                self.fail(Phase::Installing, reason_of(Some(exit))).await;
+            }
         }
+    }
+
+    /// On a machine whose reboots come late, the hook schedules its own, and exits with 0. The agent can't cancel that of
+    /// a release with `reboots = true`. For any other release, that would be a known limit of the budget.
+    async fn reboot_in_hook(&mut self, step: &StepState) -> Shutdown {
+        let agent = self.service.agent.clone();
+        if agent.machine.borrow().reboot_delay_ms == 0 {
+            return Shutdown::None;
+        }
+        if self.service.model.borrow().announced_reboot.as_ref() != Some(&step.opened.to) {
+            return Shutdown::Cancelled(ShutdownKind::Reboot);
+        }
+        let shutdown = Shutdown::Scheduled(ShutdownKind::Reboot);
+        if let Some(event) = shutdown.event(step, self.service.boot_id) {
+            self.append(event).await;
+        }
+        agent.judge.note(&agent.name, "has a reboot that its hook has scheduled");
+        agent.judge.count("reboots that hooks schedule");
+        agent.takes_machine(step.opened.fence, Some(self.service.index), false);
+        agent.machine.borrow_mut().order_reboot(step.opened.fence, agent.judge.now_ms());
+        shutdown
     }
 
     async fn start(&mut self, with_init: bool) {
