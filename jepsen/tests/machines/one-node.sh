@@ -7,20 +7,33 @@ rollcall() {
 
 # The agent's unit has the default KillMode, so only services in units of their own survive its stop.
 start_one_node() {
+    start_nodes m1
+}
+
+# start_nodes MACHINE…: the same with several machines. Their agents are enabled, but not started.
+start_nodes() {
+    local machine
     "$PROGRAMS/rollcall-coordinator" --data-dir "$SITE/peer" --grpc 10.0.0.254:7400 --http 127.0.0.1:7480 &>"$SITE/peer.log" &
-    create m1
-    cp "$PROGRAMS/rollcall-node" "$SITE/m1/usr/local/bin"
-    mkdir -p "$SITE/m1/etc/rollcall" "$SITE/shared/depot"
-    printf '%s\n' 'name = "m1"' 'endpoints = ["10.0.0.254:7400"]' 'data_dir = "/var/lib/rollcall-node"' >"$SITE/m1/etc/rollcall/node.toml"
-    unit rollcall-node 'ExecStart=rollcall-node --config /etc/rollcall/node.toml' Restart=always '[Unit]' StartLimitIntervalSec=0
-    boot m1
-    on m1 systemctl --quiet enable rollcall-node
+    for machine; do
+        create "$machine"
+        cp "$PROGRAMS/rollcall-node" "$SITE/$machine/usr/local/bin"
+        mkdir -p "$SITE/$machine/etc/rollcall" "$SITE/shared/depot"
+        printf '%s\n' "name = \"$machine\"" 'endpoints = ["10.0.0.254:7400"]' 'data_dir = "/var/lib/rollcall-node"' \
+            >"$SITE/$machine/etc/rollcall/node.toml"
+        unit_on "$machine" rollcall-node 'ExecStart=rollcall-node --config /etc/rollcall/node.toml' Restart=always '[Unit]' StartLimitIntervalSec=0
+    done
+    boot "$@"
+    on_each "$*" systemctl --quiet enable rollcall-node
     eventually rollcall cluster init
 }
 
 # unit NAME LINE…: writes a service unit.
 unit() {
-    printf '%s\n' '[Install]' WantedBy=multi-user.target '[Service]' "${@:2}" >"$SITE/m1/etc/systemd/system/$1.service"
+    unit_on m1 "$@"
+}
+
+unit_on() {
+    printf '%s\n' '[Install]' WantedBy=multi-user.target '[Service]' "${@:3}" >"$SITE/$1/etc/systemd/system/$2.service"
 }
 
 # add_service NAME [LINE…]: declares the group and adds it to the agent's config.

@@ -381,6 +381,57 @@ patch_upgrades_the_agent_the_peer_and_systemd() {
     answers 0 "nothing to patch" patch --yes
 }
 
+# apt holds an inhibitor lock while it installs. From version 257 on, systemd then refuses even root's `shutdown`.
+let_scripts_schedule_shutdowns() {
+    echo 'DPkg::Inhibit-Shutdown "false";' >"$SITE/$1/etc/apt/apt.conf.d/no-inhibitor"
+}
+
+expect_no_scheduled_shutdown() {
+    on "$1" test ! -e /run/systemd/shutdown/scheduled
+}
+
+patch_takes_over_the_reboot_of_a_script() {
+    local boot
+    let_scripts_schedule_shutdowns m2
+    start_with_library timed m2
+    library libfirmware 1
+    install_shipped m2 libfirmware
+    boot=$(boot_id m2)
+    library libfirmware 2 'shutdown -r +1'
+    answers 0 "succeeded*a reboot is due" patch --yes --reboot never
+    expect_no_scheduled_shutdown m2
+    expect "$boot" boot_id m2
+    answers 0 succeeded patch --yes
+    has_rebooted m2 "$boot"
+
+    boot=$(boot_id m2)
+    library libfirmware 3 'shutdown -r +1'
+    answers 0 "succeeded*m2: patched: 1 update*reboot" patch --yes
+    has_rebooted m2 "$boot"
+    expect_hooks timed m2 "start drain 1 start*undrain 1 drain 1 start*undrain 1"
+    answers 0 "nothing to patch" patch --yes
+}
+
+upgrade_takes_over_the_reboot_of_a_script() {
+    local boot
+    let_scripts_schedule_shutdowns m2
+    daemon driver 1 '[ ! -e /mnt/going-back ] || shutdown -r +1'
+    install_shipped m2 driver
+    adopt_unit driver m2 driver driver
+    boot=$(boot_id m2)
+    daemon driver 2 'touch /mnt/going-back; exit 1'
+    answers 1 "previous packages are restored" upgrade driver --yes
+    expect_no_scheduled_shutdown m2
+    expect "$boot" boot_id m2
+    rollcall rollout stop driver
+
+    daemon driver 3 'shutdown -r +1'
+    answers 0 succeeded upgrade driver --yes
+    has_rebooted m2 "$boot"
+    expect_running m2 driver 3
+}
+
+SCHEDULED_REBOOT_CASES="patch_takes_over_the_reboot_of_a_script upgrade_takes_over_the_reboot_of_a_script"
 RESTART_CASES="jailed_process_is_restarted script_reaches_no_group_through_an_umbrella_unit_or_a_start
     command_runs_drained_and_a_drained_machine_returns"
 PLAN_CASES="only_the_machine_with_the_signal_reboots mirror_that_is_down_stops_the_patch_before_it_begins

@@ -11,6 +11,7 @@ mod patch_guard;
 mod patches;
 mod plans;
 mod reader;
+mod reboots;
 mod redis;
 mod remainders;
 mod repositories;
