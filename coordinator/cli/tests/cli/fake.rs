@@ -254,14 +254,25 @@ impl ChannelService for Service {
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("promote {} {:?}", request.ident, request.more_idents));
         self.0.lock().unwrap().digests.push(request.digest);
-        self.write(request.options, PromoteResponse { revision: REVISION, started_rollout_ids, followers: Vec::new() })
+        self.write(
+            request.options,
+            PromoteResponse { revision: REVISION, started_rollout_ids, followers: Vec::new(), effects: None },
+        )
     }
 
     async fn demote(&self, request: Request<DemoteRequest>) -> Result<Response<DemoteResponse>, Status> {
         let stopped_rollout_ids = vec!["r1000".to_owned()];
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("demote {} {:?}", request.ident, request.more_idents));
-        self.write(request.options, DemoteResponse { revision: REVISION, stopped_rollout_ids })
+        self.write(request.options, DemoteResponse { revision: REVISION, stopped_rollout_ids, effects: None })
+    }
+
+    /// Answers as a peer of the previous release does.
+    async fn list_deployments(
+        &self,
+        _: Request<ListDeploymentsRequest>,
+    ) -> Result<Response<ListDeploymentsResponse>, Status> {
+        Err(Status::unimplemented("this peer has no such method; it may be older"))
     }
 
     async fn list_quarantine(
@@ -279,21 +290,21 @@ impl ChannelService for Service {
         &self,
         request: Request<QuarantineRequest>,
     ) -> Result<Response<QuarantineResponse>, Status> {
-        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION })
+        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION, effects: None })
     }
 
     async fn free_suspects(
         &self,
         request: Request<FreeSuspectsRequest>,
     ) -> Result<Response<QuarantineResponse>, Status> {
-        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION })
+        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION, effects: None })
     }
 
     async fn remove_quarantine(
         &self,
         request: Request<QuarantineRequest>,
     ) -> Result<Response<QuarantineResponse>, Status> {
-        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION })
+        self.write(request.into_inner().options, QuarantineResponse { revision: REVISION, effects: None })
     }
 }
 
@@ -345,7 +356,8 @@ impl EventService for Service {
             script.since.push(since);
             let events =
                 script.events.iter().filter(|event| event.revision > since).take(2).cloned().collect::<Vec<_>>();
-            ListEventsResponse { revision: events.last().map_or(since, |event| event.revision), events }
+            let revision = events.last().map_or(since, |event| event.revision);
+            ListEventsResponse { revision, events, since_revision: None }
         })
     }
 

@@ -29,22 +29,22 @@ impl NodeService for Service {
     }
 
     async fn remove(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeResponse>, Status> {
-        self.write(request.into_inner().options, RemoveNodeResponse { revision: REVISION })
+        self.write(request.into_inner().options, RemoveNodeResponse { revision: REVISION, effects: None })
     }
 
     async fn replace(&self, request: Request<ReplaceNodeRequest>) -> Result<Response<ReplaceNodeResponse>, Status> {
-        self.write(request.into_inner().options, ReplaceNodeResponse { revision: REVISION })
+        self.write(request.into_inner().options, ReplaceNodeResponse { revision: REVISION, effects: None })
     }
 
     async fn hold(&self, request: Request<HoldNodeRequest>) -> Result<Response<NodeVerbResponse>, Status> {
         let request = request.into_inner();
         let until = request.until.map(|until| until.seconds);
         self.0.lock().unwrap().asked.push(format!("hold {} {until:?}", request.node));
-        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None })
     }
 
     async fn release(&self, request: Request<ReleaseNodeRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        let answer = NodeVerbResponse { revision: REVISION, node: Some(samples::node()) };
+        let answer = NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None };
         self.write(request.into_inner().options, answer)
     }
 
@@ -57,20 +57,29 @@ impl NodeService for Service {
     }
 
     async fn bring_in(&self, request: Request<BringNodeInRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+        self.write(
+            request.into_inner().options,
+            NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None },
+        )
     }
 
     async fn let_node_go(&self, request: Request<LetNodeGoRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+        self.write(
+            request.into_inner().options,
+            NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None },
+        )
     }
 
     async fn confirm_peer(&self, request: Request<ConfirmPeerRequest>) -> Result<Response<NodeVerbResponse>, Status> {
-        self.write(request.into_inner().options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+        self.write(
+            request.into_inner().options,
+            NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None },
+        )
     }
 
     async fn set_health(&self, request: Request<SetHealthRequest>) -> Result<Response<NodeVerbResponse>, Status> {
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("set-health {} {}", request.node, request.health));
-        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()) })
+        self.write(request.options, NodeVerbResponse { revision: REVISION, node: Some(samples::node()), effects: None })
     }
 }

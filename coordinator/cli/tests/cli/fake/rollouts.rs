@@ -17,7 +17,7 @@ impl Service {
             let words: Vec<_> = words.into_iter().filter(|word| !word.is_empty()).collect();
             script.verbs.push(words.join(" "));
             script.writes.extend(request.options);
-            RolloutVerbResponse { revision: REVISION, rollout: script.rollout.clone() }
+            RolloutVerbResponse { revision: REVISION, rollout: script.rollout.clone(), effects: None }
         })
     }
 }
@@ -38,22 +38,42 @@ impl RolloutService for Service {
     }
 
     async fn start(&self, request: Request<StartRolloutRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        let answer = StartRolloutResponse {
+            revision: REVISION,
+            rollout: Some(samples::rollout()),
+            started: None,
+            effects: None,
+        };
         self.write(request.into_inner().options, answer)
     }
 
     async fn restart(&self, request: Request<RestartRolloutRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        let answer = StartRolloutResponse {
+            revision: REVISION,
+            rollout: Some(samples::rollout()),
+            started: None,
+            effects: None,
+        };
         self.write(request.into_inner().options, answer)
     }
 
     async fn reload(&self, request: Request<GroupWorkRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        let answer = StartRolloutResponse {
+            revision: REVISION,
+            rollout: Some(samples::rollout()),
+            started: None,
+            effects: None,
+        };
         self.write(request.into_inner().options, answer)
     }
 
     async fn finalize(&self, request: Request<GroupWorkRequest>) -> Result<Response<StartRolloutResponse>, Status> {
-        let answer = StartRolloutResponse { revision: REVISION, rollout: Some(samples::rollout()), started: None };
+        let answer = StartRolloutResponse {
+            revision: REVISION,
+            rollout: Some(samples::rollout()),
+            started: None,
+            effects: None,
+        };
         self.write(request.into_inner().options, answer)
     }
 
@@ -62,6 +82,7 @@ impl RolloutService for Service {
             revision: REVISION,
             now: samples::ago(0),
             rollout: script.rollout.clone(),
+            changes: None,
         })
     }
 
@@ -80,6 +101,7 @@ impl RolloutService for Service {
                     revision: REVISION,
                     now: samples::ago(0),
                     rollout: Some(rollout),
+                    changes: None,
                 })
             });
             let answers: Vec<_> = answers.collect();
@@ -136,7 +158,10 @@ impl RolloutService for Service {
         let request = request.into_inner();
         self.0.lock().unwrap().asked.push(format!("undo {} {}", request.group, request.to_rollout_id));
         let rollout = Rollout { rollout_id: "r1043".to_owned(), target: samples::OLD.to_owned(), ..samples::rollout() };
-        self.write(request.options, StartRolloutResponse { revision: REVISION, rollout: Some(rollout), started: None })
+        self.write(
+            request.options,
+            StartRolloutResponse { revision: REVISION, rollout: Some(rollout), started: None, effects: None },
+        )
     }
 
     async fn plan_rollback(&self, _: Request<PlanRollbackRequest>) -> Result<Response<PlanRollbackResponse>, Status> {
@@ -148,6 +173,7 @@ impl RolloutService for Service {
             revision: REVISION,
             rollout: script.rollout.clone(),
             started: None,
+            effects: None,
         })
     }
 

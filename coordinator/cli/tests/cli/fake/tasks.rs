@@ -42,7 +42,7 @@ impl TaskService for Service {
     async fn start(&self, request: Request<TaskRequest>) -> Result<Response<StartRolloutResponse>, Status> {
         self.answer(|script| {
             script.tasks.started.push(request.into_inner());
-            StartRolloutResponse { revision: REVISION, rollout: script.rollout.clone(), started: None }
+            StartRolloutResponse { revision: REVISION, rollout: script.rollout.clone(), started: None, effects: None }
         })
     }
 }

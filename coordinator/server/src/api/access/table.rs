@@ -75,7 +75,7 @@ fn api_row(service: &str, method: &str) -> Option<(Audience, Keyless)> {
         ("Assignment", "Inspect") => (Viewer, WhileOpen),
         ("Authority", "Init" | "Join" | "Secure") => (Local, Never),
         ("Authority", "Rotate" | "ExportKey") => (Admin, Never),
-        ("Channel", "List" | "ListQuarantine") => (Viewer, UntilFinished),
+        ("Channel", "List" | "ListDeployments" | "ListQuarantine") => (Viewer, UntilFinished),
         ("Channel", "Create" | "Delete" | "Promote" | "Demote") => (Operator, UntilFinished),
         ("Channel", "AddQuarantine" | "RemoveQuarantine" | "FreeSuspects") => (Operator, UntilFinished),
         // Agents of 0.7 read the feature level from the status.

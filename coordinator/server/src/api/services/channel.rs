@@ -1,13 +1,14 @@
 //! `ChannelService`.
 
-use rollcall_ident::{ChannelName, ReleaseIdent};
+use rollcall_ident::{ChannelName, GroupName, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_proto::v1::channel_service_server::ChannelService;
-use rollcall_rollout::{Command, Reply, promotion_effects};
+use rollcall_rollout::{Command, Rejection, Reply, promotion_effects};
 use tonic::{Request, Response, Status};
 
 use super::Services;
-use crate::api::calls::Caller;
+use super::effects::effects_of;
+use crate::api::calls::{Caller, Written};
 use crate::messages::convert;
 
 #[tonic::async_trait]
@@ -53,16 +54,19 @@ impl ChannelService for Services {
         let promoted: Vec<_> = releases.iter().map(|(release, _)| release.clone()).collect();
         let channel: ChannelName = convert::required("channel", &channel)?;
         let written = self.api.write(&caller, options, Command::Promote { releases, channel: channel.clone() }).await?;
-        let started = match written.reply {
+        let started = match &written.reply {
             Reply::Promoted(started) => started,
-            other => return Err(unexpected(&other)),
+            other => return Err(unexpected(other)),
         };
         let state = &written.view.state;
-        let effects = promotion_effects(state, &channel, &promoted, &started);
+        let effects = self.effects_on_followers(&caller, &written, &channel, &promoted).await;
+        let items = effects.as_ref().map_or(&[][..], |effects| &effects.items);
+        let followers = promotion_effects(state, &channel, &promoted, started);
         Ok(Response::new(v1::PromoteResponse {
             revision: written.revision.0,
-            followers: effects.into_iter().map(|effect| convert::follower(state, effect)).collect(),
+            followers: followers.into_iter().map(|follower| convert::follower(state, follower, items)).collect(),
             started_rollout_ids: started.iter().map(ToString::to_string).collect(),
+            effects,
         }))
     }
 
@@ -71,16 +75,34 @@ impl ChannelService for Services {
         let v1::DemoteRequest { ident, channel, options, more_idents } = request.into_inner();
         let mut releases = vec![convert::required("ident", &ident)?];
         releases.extend(idents("more_idents", &more_idents)?);
-        let channel = convert::required("channel", &channel)?;
-        let written = self.api.write(&caller, options, Command::Demote { releases, channel }).await?;
-        let stopped = match written.reply {
+        let channel: ChannelName = convert::required("channel", &channel)?;
+        let command = Command::Demote { releases: releases.clone(), channel: channel.clone() };
+        let written = self.api.write(&caller, options, command).await?;
+        let stopped = match &written.reply {
             Reply::Demoted(stopped) => stopped,
-            other => return Err(unexpected(&other)),
+            other => return Err(unexpected(other)),
         };
         Ok(Response::new(v1::DemoteResponse {
             revision: written.revision.0,
             stopped_rollout_ids: stopped.iter().map(ToString::to_string).collect(),
+            effects: self.effects_on_followers(&caller, &written, &channel, &releases).await,
         }))
+    }
+
+    async fn list_deployments(
+        &self,
+        request: Request<v1::ListDeploymentsRequest>,
+    ) -> Result<Response<v1::ListDeploymentsResponse>, Status> {
+        let caller = Caller::of(&request);
+        let v1::ListDeploymentsRequest { ident, channel, group, options } = request.into_inner();
+        let release = bare_release("ident", &ident)?;
+        let name: ChannelName = convert::required("channel", &channel)?;
+        let group = convert::optional::<GroupName>("group", &group)?;
+        let view = self.api.read(&caller, options).await?;
+        let channel = view.state.channels().get(&name);
+        let channel = channel.ok_or_else(|| convert::refused(&Rejection::UnknownChannel(name.clone())))?;
+        let deployments = convert::deployments(&view.state, channel, &release, group.as_ref());
+        Ok(Response::new(v1::ListDeploymentsResponse { revision: view.revision.0, deployments }))
     }
 
     async fn list_quarantine(
@@ -122,11 +144,26 @@ impl ChannelService for Services {
         let rollout = convert::required("rollout_id", &rollout_id)?;
         let packages = convert::parse_package_names(&packages)?;
         let written = self.api.write(&caller, options, Command::FreeSuspects { rollout, packages }).await?;
-        Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0 }))
+        let effects = effects_of(&self.api, &caller, &written).await;
+        Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0, effects }))
     }
 }
 
 impl Services {
+    /// A change that no group follows has no effects, so it does not wait for the history.
+    async fn effects_on_followers(
+        &self,
+        caller: &Caller,
+        written: &Written,
+        channel: &ChannelName,
+        releases: &[ReleaseIdent],
+    ) -> Option<v1::Effects> {
+        if promotion_effects(&written.view.state, channel, releases, &[]).is_empty() {
+            return Some(v1::Effects::default());
+        }
+        effects_of(&self.api, caller, written).await
+    }
+
     async fn quarantine(
         &self,
         request: Request<v1::QuarantineRequest>,
@@ -136,7 +173,8 @@ impl Services {
         let v1::QuarantineRequest { ident, options } = request.into_inner();
         let release = convert::required("ident", &ident)?;
         let written = self.api.write(&caller, options, command(release)).await?;
-        Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0 }))
+        let effects = effects_of(&self.api, &caller, &written).await;
+        Ok(Response::new(v1::QuarantineResponse { revision: written.revision.0, effects }))
     }
 }
 

@@ -1,13 +1,14 @@
 //! `EventService`.
 
 use prost::Message as _;
-use rollcall_ident::{GroupName, Revision};
+use rollcall_ident::Revision;
 use rollcall_proto::v1;
 use rollcall_proto::v1::event_service_server::EventService;
-use rollcall_rollout::Event;
+use rollcall_rollout::HistoryRecord;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status};
 
+use super::event_filter::EventFilter;
 use super::event_watch::watch;
 use super::{ResponseStream, Services};
 use crate::api::calls::Caller;
@@ -34,23 +35,29 @@ const MAX_SCANNED: usize = 20_000;
 impl EventService for Services {
     async fn list(&self, request: Request<v1::ListEventsRequest>) -> Result<Response<v1::ListEventsResponse>, Status> {
         let caller = Caller::of(&request);
-        let v1::ListEventsRequest { since_revision, group, limit } = request.into_inner();
-        let group = convert::optional::<GroupName>("group", &group)?;
+        let v1::ListEventsRequest { since_revision, group, limit, node, last } = request.into_inner();
+        let filter = EventFilter::parse(&group, node)?;
         let limit = convert::page_size(limit, EVENTS.0, EVENTS.1);
         let consensus = self.api.consensus()?;
         catch_up(&consensus, caller.deadline).await;
         self.api.confirm(&caller, &consensus.state().state)?;
-        let mut from = first(consensus.history(), since_revision);
-        let mut found = v1::ListEventsResponse { revision: since_revision, events: Vec::new() };
+        let history = consensus.history();
+        let since = match last as usize {
+            0 => Ok(since_revision),
+            count => filter.revision_before_last(count, since_revision, history).await,
+        };
+        let since = since.map_err(|error| convert::compacted(&error))?;
+        let mut from = first(history, since);
+        let mut found = v1::ListEventsResponse { revision: since, events: Vec::new(), since_revision: Some(since) };
         let mut scanned = 0;
         while scanned < MAX_SCANNED {
-            let page = read(consensus.history(), from).await?;
+            let page = read(history, &filter, from).await?;
             scanned += page.records.len();
             for record in page.records.iter().map(|chained| &chained.record) {
                 if found.events.len() >= limit {
                     return Ok(Response::new(found));
                 }
-                found.events.extend(convert::events(record, group.as_ref()));
+                found.events.extend(filter.events(record));
                 found.revision = record.revision.0;
             }
             // The revisions after the last record had no events.
@@ -103,12 +110,12 @@ impl EventService for Services {
         request: Request<v1::WatchEventsRequest>,
     ) -> Result<Response<ResponseStream<v1::WatchEventsResponse>>, Status> {
         let v1::WatchEventsRequest { since_revision, group } = request.into_inner();
-        let group = convert::optional::<GroupName>("group", &group)?;
+        let filter = EventFilter::parse(&group, String::new())?;
         let history = self.api.consensus()?.history().clone();
         // Fail before opening the stream if the start has been compacted.
         let from = first(&history, since_revision);
-        read(&history, from).await?;
-        let events = watch(history, self.api.stopping().clone(), from, group);
+        read(&history, &filter, from).await?;
+        let events = watch(history, self.api.stopping().clone(), from, filter);
         Ok(Response::new(self.sessions.while_connected(Box::pin(events))))
     }
 }
@@ -119,29 +126,18 @@ fn first(history: &History, since_revision: u64) -> Revision {
     Revision(since.saturating_add(1))
 }
 
-/// Reads a page of records, starting at a revision.
-pub(super) async fn read(history: &History, from: Revision) -> Result<HistoryPage, Status> {
-    history.read(from, RECORDS).await.map_err(|error: HistoryError| convert::compacted(&error))
+/// Reads a page of records, starting at a revision. It may pass over those that the filter refuses.
+pub(super) async fn read(history: &History, filter: &EventFilter, from: Revision) -> Result<HistoryPage, Status> {
+    history.read_about(&filter.topics, from, RECORDS).await.map_err(|error: HistoryError| convert::compacted(&error))
 }
 
-/// Returns the events of an applied revision, or none if the history no longer has them.
-pub(super) async fn events_at(consensus: &Consensus, revision: Revision, deadline: Instant) -> Vec<Event> {
-    let history = consensus.history();
-    let mut bounds = history.subscribe();
+/// Returns the record of an applied revision, unless it had no events or the history no longer has them.
+pub(super) async fn record_at(consensus: &Consensus, revision: Revision, deadline: Instant) -> Option<HistoryRecord> {
     // The history lags slightly behind the state.
-    let _ = timeout_at(deadline, bounds.wait_for(|bounds| bounds.applied >= revision)).await;
-    match history.read(revision, 1).await {
-        Ok(page) => page
-            .records
-            .into_iter()
-            .filter(|record| record.record.revision == revision)
-            .flat_map(|it| it.record.events)
-            .collect(),
-        Err(error) => {
-            tracing::debug!(%error, %revision, "the events of a revision can't be shown");
-            Vec::new()
-        }
-    }
+    recorded(consensus, revision, deadline).await;
+    let page = consensus.history().read(revision, 1).await;
+    let page = page.inspect_err(|error| tracing::debug!(%error, %revision, "the events of a revision can't be shown"));
+    page.ok()?.records.into_iter().map(|chained| chained.record).find(|record| record.revision == revision)
 }
 
 /// Waits until the history has all writes acknowledged before the call. Returns at once without a leader.

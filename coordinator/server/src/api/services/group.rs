@@ -7,6 +7,7 @@ use rollcall_rollout::{Command, KeyTooNew, Rejection, State, hidden_alerts_warni
 use tonic::{Request, Response, Status};
 
 use super::Services;
+use super::effects::effects_of;
 use crate::api::calls::{Api, Caller};
 use crate::consensus::raft::LevelTooLow;
 use crate::messages::convert::{self, AnswerLimit};
@@ -25,6 +26,8 @@ impl GroupService for Services {
         let state = &written.view.state;
         let started = started_at(state, &name, written.revision);
         let limit = started.as_ref().map_or(limit, |started| limit.beside(started));
+        let effects = effects_of(&self.api, &caller, &written).await;
+        let limit = effects.as_ref().map_or(limit, |effects| limit.beside(effects));
         Ok(Response::new(v1::ApplyGroupResponse {
             revision: written.revision.0,
             // If this is a retry, the group may have been deleted since the first attempt.
@@ -32,6 +35,7 @@ impl GroupService for Services {
             started_rollout_id: started.as_ref().map(|started| started.rollout_id.clone()).unwrap_or_default(),
             started,
             warnings: warnings_on(state, &name),
+            effects,
         }))
     }
 

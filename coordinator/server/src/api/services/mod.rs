@@ -17,8 +17,10 @@ mod authority;
 mod certificates;
 mod channel;
 mod cluster;
+mod effects;
 mod enrolment;
 mod event;
+mod event_filter;
 mod event_watch;
 mod group;
 mod health;
@@ -31,6 +33,7 @@ mod notification;
 mod package;
 mod peer_removal;
 mod rollout;
+mod rollout_frames;
 mod rollout_watch;
 mod schedule;
 mod schedule_risks;
@@ -83,6 +86,7 @@ pub struct Services {
     doctor: Doctor,
     /// What the views have computed.
     view_sources: Arc<Sources>,
+    rollout_feeds: rollout_watch::Feeds,
     uploads: Semaphore,
     upgrade_plans: Arc<Semaphore>,
     /// Held while the CA key is created or moved.
@@ -97,6 +101,7 @@ impl Services {
             sessions,
             guard,
             view_sources: Arc::new(Sources::new(doctor.clone())),
+            rollout_feeds: rollout_watch::Feeds::default(),
             doctor,
             uploads,
             upgrade_plans: Arc::new(Semaphore::new(upgrade::MAX_PLANS)),

@@ -7,6 +7,7 @@ use rollcall_rollout::{AccessCommand, Command, redundancy_without};
 use tonic::{Request, Response, Status};
 
 use super::Services;
+use super::effects::effects_of;
 use crate::api::calls::{Caller, find_node, find_node_id};
 use crate::messages::convert;
 
@@ -29,7 +30,7 @@ impl NodeService for Services {
             .nodes_by_name(after.as_ref())
             .filter(|node| group.as_ref().is_none_or(|group| node.services.contains_key(group)));
         let (nodes, next_page_token) =
-            convert::page(behind, size, |node| node.name.to_string(), |node| convert::node(&view.state, node));
+            convert::page(behind, size, |node| node.name.to_string(), convert::node_converter(&view.state));
         Ok(Response::new(v1::ListNodesResponse { revision: view.revision.0, nodes, next_page_token }))
     }
 
@@ -58,7 +59,8 @@ impl NodeService for Services {
             _ => Command::RemoveNode { node, force },
         };
         let written = self.api.write(&caller, options, command).await?;
-        Ok(Response::new(v1::RemoveNodeResponse { revision: written.revision.0 }))
+        let effects = effects_of(&self.api, &caller, &written).await;
+        Ok(Response::new(v1::RemoveNodeResponse { revision: written.revision.0, effects }))
     }
 
     async fn replace(
@@ -78,7 +80,8 @@ impl NodeService for Services {
             Err(unknown) => new.parse().map_err(|_| unknown)?,
         };
         let written = self.api.write(&caller, options, Command::ReplaceNode { old, new, force }).await?;
-        Ok(Response::new(v1::ReplaceNodeResponse { revision: written.revision.0 }))
+        let effects = effects_of(&self.api, &caller, &written).await;
+        Ok(Response::new(v1::ReplaceNodeResponse { revision: written.revision.0, effects }))
     }
 
     async fn hold(&self, request: Request<v1::HoldNodeRequest>) -> Verb {
@@ -104,6 +107,7 @@ impl NodeService for Services {
         let id = find_node(&self.api.read(&caller, None).await?.state, &node)?.id;
         let command = Command::TakeNodeOut { node: id, until, waives_majority: waive_majority };
         let written = self.api.write(&caller, options, command).await?;
+        let effects = effects_of(&self.api, &caller, &written).await;
         let state = &written.view.state;
         let node = state.nodes().get(&id);
         let (remaining, more_sets) = node.map(|node| redundancy_without(state, node)).unwrap_or_default();
@@ -113,6 +117,7 @@ impl NodeService for Services {
             remaining: remaining.into_iter().map(convert::redundancy).collect(),
             more_sets: u32::try_from(more_sets).unwrap_or(u32::MAX),
             disruption_open: state.disruptions().contains_key(&id),
+            effects,
         }))
     }
 
@@ -167,6 +172,7 @@ impl Services {
         let written = self.api.write(caller, options, command(id)).await?;
         // If this is a retry, the node may have been removed since the first attempt.
         let node = written.view.state.nodes().get(&id).map(|node| convert::node(&written.view.state, node));
-        Ok(Response::new(v1::NodeVerbResponse { revision: written.revision.0, node }))
+        let effects = effects_of(&self.api, caller, &written).await;
+        Ok(Response::new(v1::NodeVerbResponse { revision: written.revision.0, node, effects }))
     }
 }

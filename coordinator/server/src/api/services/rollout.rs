@@ -9,9 +9,10 @@ use rollcall_rollout::{Command, Rejection, Reply, RolloutKind, RolloutVerb, Stat
 use tonic::{Request, Response, Status};
 
 use super::channel::unexpected;
-use super::rollout_watch::watch;
+use super::effects::effects_of;
+use super::rollout_watch::Watch;
 use super::{ResponseStream, Services};
-use crate::api::calls::{Api, Caller, Written, find_node};
+use crate::api::calls::{Api, Caller, find_node};
 use crate::consensus::raft::View;
 use crate::host::environment::run_blocking;
 use crate::messages::convert::{self, AnswerLimit};
@@ -137,6 +138,7 @@ impl RolloutService for Services {
             revision: view.revision.0,
             now: Some(convert::moment(now)),
             rollout: Some(limit.fit_rollout(rollout)),
+            changes: None,
         }))
     }
 
@@ -169,11 +171,13 @@ impl RolloutService for Services {
     ) -> Result<Response<ResponseStream<v1::GetRolloutResponse>>, Status> {
         let caller = Caller::of(&request);
         let limit = AnswerLimit::of(&request);
-        let v1::WatchRolloutRequest { rollout_id, group } = request.into_inner();
+        let v1::WatchRolloutRequest { rollout_id, group, changes_only } = request.into_inner();
         let selector = Selector::parse(&rollout_id, &group)?;
         let view = self.api.read(&caller, None).await?;
         let id = selector.find(&view.state)?;
-        let changes = watch(self.api.clone(), self.api.consensus()?, view, id, limit);
+        let consensus = self.api.consensus()?;
+        let watch = Watch { api: self.api.clone(), consensus, id, limit, wants_changes: changes_only };
+        let changes = watch.stream(&self.rollout_feeds, view.revision);
         Ok(Response::new(self.sessions.while_connected(Box::pin(changes))))
     }
 
@@ -279,9 +283,10 @@ impl Services {
             kills: kill,
         })?;
         let written = self.api.write(&caller, options, Command::Steer { rollout, verb }).await?;
-        let Written { revision, view, .. } = written;
-        let rollout = limit.fit_rollout(show(&self.api, &view, rollout)?);
-        Ok(Response::new(v1::RolloutVerbResponse { revision: revision.0, rollout: Some(rollout) }))
+        let effects = effects_of(&self.api, &caller, &written).await;
+        let answer = v1::RolloutVerbResponse { revision: written.revision.0, rollout: None, effects };
+        let rollout = limit.beside(&answer).fit_rollout(show(&self.api, &written.view, rollout)?);
+        Ok(Response::new(v1::RolloutVerbResponse { rollout: Some(rollout), ..answer }))
     }
 }
 
@@ -301,7 +306,8 @@ pub(super) async fn start_with(
     let state = &written.view.state;
     let started = state.rollouts().get(&id).map(|rollout| convert::started_rollout(state, rollout));
     let started = started.or_else(|| state.tasks().get(&id).map(|task| convert::started_task(state, task)));
-    let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started };
+    let effects = effects_of(api, caller, &written).await;
+    let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started, effects };
     let rollout = limit.beside(&answer).fit_rollout(show(api, &written.view, id)?);
     Ok(Response::new(v1::StartRolloutResponse { rollout: Some(rollout), ..answer }))
 }

@@ -6,7 +6,7 @@ use rollcall_rollout::{Command, Event, StepChange};
 use tonic::{Request, Response, Status};
 
 use super::Services;
-use super::event::events_at;
+use super::event::record_at;
 use crate::api::calls::{Caller, find_node};
 use crate::messages::convert;
 
@@ -36,8 +36,8 @@ impl TokenService for Services {
         let written = self.api.write(&caller, options, Command::RevokeToken { node, force }).await?;
         // Look in the history, because the token is already gone on a retry. Its event has the first attempt's
         // revision.
-        let events = events_at(&self.api.consensus()?, written.revision, caller.deadline).await;
-        let rollout = events.iter().find_map(|event| match event {
+        let record = record_at(&self.api.consensus()?, written.revision, caller.deadline).await;
+        let rollout = record.iter().flat_map(|record| &record.events).find_map(|event| match event {
             Event::TokenRevoked { rollout, .. } => Some(rollout.to_string()),
             Event::Task(event) if matches!(event.step(), Some((.., StepChange::Revoked(_)))) => {
                 Some(event.rollout.to_string())

@@ -2,7 +2,7 @@
 
 use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
-use rollcall_rollout::{Channel, PromotionEffect, State};
+use rollcall_rollout::{Channel, PromotionEffect, State, StayReason};
 
 use super::{moment, started_rollout};
 
@@ -23,14 +23,21 @@ pub fn channel(state: &State, channel: &Channel) -> v1::Channel {
     }
 }
 
-/// Converts what a promotion did to one group.
-pub fn follower(state: &State, effect: PromotionEffect) -> v1::Follower {
+/// Converts what a promotion did to one group. A refusal among the `effects` of its entry says best why the group stays.
+pub fn follower(state: &State, effect: PromotionEffect, effects: &[v1::Effect]) -> v1::Follower {
     let follower = v1::Follower { group: effect.group.to_string(), ..v1::Follower::default() };
     match effect.outcome {
         Ok(id) => v1::Follower {
             started: state.rollouts().get(&id).map(|rollout| started_rollout(state, rollout)),
             ..follower
         },
-        Err(reason) => v1::Follower { reason: reason.name().to_owned(), detail: reason.to_string(), ..follower },
+        Err(reason) => {
+            let refusal = effects.iter().find(|other| other.kind == "not_started" && other.group == follower.group);
+            let (reason, detail) = match refusal.filter(|_| reason == StayReason::ChangedSince) {
+                Some(refusal) => (refusal.code.clone(), refusal.text.clone()),
+                None => (reason.name().to_owned(), reason.to_string()),
+            };
+            v1::Follower { reason, detail, ..follower }
+        }
     }
 }
