@@ -5,6 +5,7 @@ use rollcall_ident::RolloutId;
 use rollcall_proto::v1;
 
 use crate::display::view::{Changed, QuarantineListView, QuarantineView, SuspectsView};
+use crate::flows::effects::show_with_effects;
 use crate::input::args::{ListArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
@@ -85,7 +86,7 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
                 .call(request, async |channel, request| channels(channel).add_quarantine(request).await)
                 .await?;
             let line = format!("{ident} is in quarantine at revision {}", response.revision);
-            app.output.show_change(&Changed { revision: response.revision }, &line)?;
+            show_with_effects(&Changed { revision: response.revision }, &line, &response.effects.into(), &[], app)?;
         }
         QuarantineCommand::Remove { subject, packages } => {
             if let Some(patch) = subject.patch(app).await {
@@ -101,7 +102,7 @@ pub async fn run(command: QuarantineCommand, app: &App) -> Outcome {
                 .call(request, async |channel, request| channels(channel).remove_quarantine(request).await)
                 .await?;
             let line = format!("{ident} may be started again at revision {}", response.revision);
-            app.output.show_change(&Changed { revision: response.revision }, &line)?;
+            show_with_effects(&Changed { revision: response.revision }, &line, &response.effects.into(), &[], app)?;
         }
     }
     Ok(Exit::Done)
@@ -111,10 +112,8 @@ async fn free_suspects(patch: RolloutId, packages: Vec<String>, write: WriteArgs
     let freed = if packages.is_empty() { "the versions".to_owned() } else { packages.join(", ") };
     let request = v1::FreeSuspectsRequest { rollout_id: patch.to_string(), packages, options: Some(write.into_wire()) };
     let call = app.client.call(request, async |channel, request| channels(channel).free_suspects(request).await);
-    let revision = call.await?.revision;
-    app.output.show_change(
-        &Changed { revision },
-        &format!("{freed} of {patch} may be installed again at revision {revision}"),
-    )?;
+    let v1::QuarantineResponse { revision, effects } = call.await?;
+    let line = format!("{freed} of {patch} may be installed again at revision {revision}");
+    show_with_effects(&Changed { revision }, &line, &effects.into(), &[], app)?;
     Ok(Exit::Done)
 }

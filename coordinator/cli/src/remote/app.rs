@@ -38,6 +38,11 @@ impl App {
         Self::new(config)
     }
 
+    /// Returns a copy whose watches end after `limit`.
+    pub fn with_watch_timeout(&self, limit: Duration) -> Self {
+        Self::new(Config { watch_timeout: Some(limit), ..self.config.clone() })
+    }
+
     /// Returns a copy that uses another client.
     pub fn with_client(&self, client: Client) -> Self {
         Self { client, output: Output::new(&self.config), config: self.config.clone() }

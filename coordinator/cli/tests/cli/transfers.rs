@@ -73,6 +73,15 @@ fn dry_run_and_a_broken_release_send_no_archive() {
 }
 
 #[test]
+fn watch_promotes_nothing_if_no_peer_can_follow_the_release() {
+    let peers = [Fake::start(), Fake::start()];
+    let endpoints = format!("{},{}", peers[0].endpoint(), peers[1].endpoint());
+    let output = run(&endpoints, &format!("package promote {IDENT} stable --watch"));
+    assert!(code(&output) == 1 && stderr(&output).contains("--watch needs a peer of version 0.8"), "{output:?}");
+    assert!(peers.iter().all(|peer| peer.script().digests.is_empty()));
+}
+
+#[test]
 fn download_resumes_at_the_next_peer_and_keeps_only_a_verified_archive() {
     let (peers, dir, out) = ([Fake::start(), Fake::start()], release(IDENT, 200_000), tempfile::tempdir().unwrap());
     for peer in &peers {

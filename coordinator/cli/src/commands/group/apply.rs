@@ -8,7 +8,8 @@ use serde::Serialize;
 
 use crate::commands::group::settings;
 use crate::display::group_file::{self, Change, changes};
-use crate::display::view::{AssignmentView, At, GroupView, StartView};
+use crate::display::view::{AssignmentView, At, EffectsView, GroupView, StartView};
+use crate::flows::effects::show_with_effects;
 use crate::flows::guided::assign;
 use crate::flows::similar_channel::warn_of_similar;
 use crate::input::args::{Format, WriteArgs};
@@ -102,7 +103,7 @@ pub async fn run(ApplyArgs { file, dry_run, replace, allow_operators, write }: A
         sets_rights: allow_operators.is_some(),
         group,
     };
-    show(&At { revision: response.revision, item }, app)?;
+    show(&At { revision: response.revision, item }, &response.effects.into(), app)?;
     if let Some(allow) = allow_operators {
         let request =
             v1::AllowOperatorsRequest { group: spec.name, allow, options: Some(write.for_follow_up().into_wire()) };
@@ -157,7 +158,7 @@ async fn preview(
     let v1::PreviewGroupResponse { revision, current, group, started, warnings } =
         app.client.call(request, async |channel, request| groups(channel).preview(request).await).await?;
     let before = current.map(|spec| v1::Group { spec: Some(spec), ..v1::Group::default() }.into());
-    Ok((before, v1::ApplyGroupResponse { revision, group, started, warnings, started_rollout_id: String::new() }))
+    Ok((before, v1::ApplyGroupResponse { revision, group, started, warnings, ..Default::default() }))
 }
 
 /// Finds what `--replace` would reset. This is only a hint, so it is empty if the peer cannot tell.
@@ -168,14 +169,16 @@ async fn kept_keys(spec: &v1::GroupSpec, group: &GroupView, app: &App) -> Vec<St
 }
 
 /// A real apply prints one line on stdout, which scripts read, and the details on stderr.
-fn show(view: &At<AppliedView>, app: &App) -> Result<(), Failure> {
+fn show(view: &At<AppliedView>, effects: &EffectsView, app: &App) -> Result<(), Failure> {
     let At { revision, item } = view;
     let (name, details) = (&item.group.name, item.details().join("\n"));
     if item.dry_run {
-        return app.output.show_change(view, &format!("dry run for group {name} at revision {revision}\n{details}"));
+        let text = format!("dry run for group {name} at revision {revision}\n{details}");
+        return show_with_effects(view, &text, effects, &[], app);
     }
     let started = item.started_rollout_id.as_ref().map(|id| format!("; it started rollout {id}")).unwrap_or_default();
-    app.output.show_change(view, &format!("group {name} applied at revision {revision}{started}"))?;
+    let named = item.started_rollout_id.as_deref().map(|id| item.start.named(id)).unwrap_or_default();
+    show_with_effects(view, &format!("group {name} applied at revision {revision}{started}"), effects, &named, app)?;
     if app.output.format() == Format::Table && !details.is_empty() {
         app.output.note(&details);
     }

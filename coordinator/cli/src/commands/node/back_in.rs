@@ -8,8 +8,9 @@ use rollcall_proto::v1::view_request::Query;
 
 use crate::commands::node;
 use crate::display::output::duration;
+use crate::flows::effects::note_effects;
 use crate::flows::live;
-use crate::input::args::{ReadArgs, WriteArgs};
+use crate::input::args::{Format, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::{WATCH_GRACE, nodes};
@@ -51,6 +52,11 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
     let advice = format!("`rollcall explain {name}` says what it waits on");
     let stage = if is_returning { "first does the work that it has missed" } else { "is in" };
     app.output.note(&format!("{name} {stage}; waiting until its services are verified and undrained"));
+    // A table names the effects now, and a document at the end.
+    let mut effects = response.effects;
+    if app.output.format() == Format::Table {
+        note_effects(&effects.take().into(), &[], app);
+    }
     let limit = app.config.watch_timeout;
     tokio::select! {
         biased;
@@ -61,7 +67,7 @@ pub async fn run(args: InArgs, app: &App) -> Outcome {
         undrained = await_undrained(&before.node_id, response.revision, is_returning, app) => {
             let undrained = undrained?;
             let text = closing_words(&undrained);
-            node::show_changed(undrained, &text, app)
+            node::show_changed(v1::NodeVerbResponse { effects, ..undrained }, &text, app)
         }
         () = tokio::time::sleep(limit.unwrap_or_default() + WATCH_GRACE), if limit.is_some() => {
             let limit = duration(limit.unwrap_or_default());
@@ -97,7 +103,11 @@ async fn await_undrained(
             return Err(Failure::incomplete_answer("the node"));
         };
         if !node.drained && !node.returning && !node.disruption_open {
-            return Ok(ControlFlow::Break(v1::NodeVerbResponse { revision: view.revision, node: Some(node) }));
+            return Ok(ControlFlow::Break(v1::NodeVerbResponse {
+                revision: view.revision,
+                node: Some(node),
+                effects: None,
+            }));
         }
         if has_missed_work && node.drained && !node.returning {
             return Err(Failure::Failed(format!("{} was taken out again, and stays drained", node.name)));

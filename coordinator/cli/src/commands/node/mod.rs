@@ -11,6 +11,7 @@ use rollcall_proto::v1;
 
 use crate::commands::task::drain;
 use crate::display::view::{At, Changed, NodeView};
+use crate::flows::effects::show_with_effects;
 use crate::input::args::{Format, ListArgs, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
@@ -245,7 +246,7 @@ async fn remove(node: String, force: bool, write: WriteArgs, app: &App) -> Outco
     let request = v1::RemoveNodeRequest { node: node.clone(), force, options: Some(write.into_wire()) };
     let response = app.client.call(request, async |channel, request| nodes(channel).remove(request).await).await?;
     let line = format!("node {node} removed at revision {}", response.revision);
-    app.output.show_change(&Changed { revision: response.revision }, &line)?;
+    show_with_effects(&Changed { revision: response.revision }, &line, &response.effects.into(), &[], app)?;
     replace_with_peer::note_peers_left(&peers, None, app);
     Ok(Exit::Done)
 }
@@ -277,6 +278,7 @@ async fn set_health(node: String, health: HealthChoice, write: WriteArgs, app: &
 pub fn show_changed(response: v1::NodeVerbResponse, done: &str, app: &App) -> Outcome {
     let node = response.node.ok_or_else(|| Failure::incomplete_answer("the node"))?;
     let view = At { revision: response.revision, item: NodeView::from(node) };
-    app.output.show_change(&view, &format!("node {} {done}, at revision {}", view.item.name, view.revision))?;
+    let line = format!("node {} {done}, at revision {}", view.item.name, view.revision);
+    show_with_effects(&view, &line, &response.effects.into(), &[], app)?;
     Ok(Exit::Done)
 }

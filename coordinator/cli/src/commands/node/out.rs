@@ -4,8 +4,10 @@ use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 
 use crate::commands::node;
+use crate::display::output::View as _;
 use crate::display::table::out::out_text;
 use crate::display::view::{At, OutMemberView, TakenOutView};
+use crate::flows::effects::show_with_effects;
 use crate::input::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
@@ -35,13 +37,14 @@ pub async fn take_out(OutArgs { node, until, waive_majority, write }: OutArgs, a
     let earlier = nodes::fetch(&node, &ReadArgs::default(), app).await?.item.out;
     let request = v1::TakeNodeOutRequest { node, until, waive_majority, options };
     let call = app.client.call(request, async |channel, request| nodes(channel).take_out(request).await);
-    let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, .. } = call.await?;
+    let v1::TakeNodeOutResponse { revision, node, remaining, more_sets, effects, .. } = call.await?;
     let node = node.ok_or_else(|| Failure::incomplete_answer("the node"))?.into();
     let item = TakenOutView { node, remaining: remaining.into_iter().map(Into::into).collect(), more_sets };
     if let Some(earlier) = earlier.filter(|earlier| Some(earlier) != item.node.out.as_ref()) {
         app.output.note(&format!("this replaces the earlier terms: {}", out_text(&earlier)));
     }
-    app.output.show(&At { revision, item })?;
+    let view = At { revision, item };
+    show_with_effects(&view, &view.to_table(app.output.page()), &effects.into(), &[], app)?;
     Ok(Exit::Done)
 }
 

@@ -9,6 +9,7 @@ use crate::commands::access::secret_output::{NewSecret, OutArgs};
 use crate::commands::access::{grant, invite, pattern};
 use crate::commands::node::replace_with_peer;
 use crate::display::view::Changed;
+use crate::flows::effects::{note_effects, show_with_effects};
 use crate::input::args::{Format, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
@@ -66,14 +67,15 @@ async fn replace_node(ReplaceArgs { old, new, force, groups, out, write, .. }: R
     let secret = invitation.as_ref().map(|_| NewSecret::prepare(InvitationKind::Node, &out, app)).transpose()?;
     let line = format!("node {old} replaced by {new}");
     let request = v1::ReplaceNodeRequest { old, new, force, options: Some(write.clone().into_wire()) };
-    let revision =
-        app.client.call(request, async |channel, request| nodes(channel).replace(request).await).await?.revision;
+    let v1::ReplaceNodeResponse { revision, effects } =
+        app.client.call(request, async |channel, request| nodes(channel).replace(request).await).await?;
     let line = format!("{line} at revision {revision}");
     if let Some((secret, request)) = secret.zip(invitation) {
         app.output.note(&line);
+        note_effects(&effects.into(), &[], app);
         return invite::create(secret, request, write.for_follow_up(), app).await;
     }
-    app.output.show_change(&Changed { revision }, &line)?;
+    show_with_effects(&Changed { revision }, &line, &effects.into(), &[], app)?;
     Ok(Exit::Done)
 }
 

@@ -1,21 +1,19 @@
 //! `rollcall package`: makes, stores, lists, promotes and demotes releases.
 
+mod follow;
 mod init;
+mod promotion;
+mod sources;
 mod store;
 
 use clap::{Args, Subcommand};
 use rollcall_ident::{ChannelName, GroupName};
-use rollcall_proto::v1;
 
 use self::init::InitArgs;
 use self::store::{DownloadArgs, LimitsArgs, RemoveArgs, UploadArgs};
-use crate::display::output::View as _;
-use crate::display::view::{At, FollowerView, PromotionView};
-use crate::flows::similar_channel::warn_of_similar;
 use crate::input::args::{DigestArgs, ListArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::client::channels;
 use crate::remote::release_arg::ReleaseArg;
 use crate::remote::releases::fetch;
 
@@ -43,12 +41,19 @@ pub enum PackageCommand {
     #[command(after_help = "\
 Examples:
   rollcall package promote acme/redis/7.2.1/20261130101500 stable
-  rollcall package promote acme/redis/7.2.1/20261130101500 acme/web/3.0.0/20261130101500 stable")]
+  rollcall package promote acme/redis/7.2.1/20261130101500 acme/web/3.0.0/20261130101500 stable --watch
+
+With --watch, the command follows the rollout of each group, also while that waits for an approval
+or a window. It exits with 1 if a group does not get the release, or if a rollout pauses or is
+blocked. You can repeat it: it then starts nothing, and follows or judges the same rollouts.")]
     Promote {
         #[command(flatten)]
         releases: ReleasesArgs,
         #[command(flatten)]
         digest: DigestArgs,
+        /// Follow the rollouts; exit code 0 only if the groups get the release, 4 after --timeout
+        #[arg(long, short)]
+        watch: bool,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -102,74 +107,9 @@ pub async fn run(command: PackageCommand, app: &App) -> Outcome {
             app.output.show(&releases)?;
             Ok(Exit::Done)
         }
-        PackageCommand::Promote { releases, digest, write } => promote(releases, digest, write, app).await,
-        PackageCommand::Demote { releases, write } => demote(releases, write, app).await,
+        PackageCommand::Promote { releases, digest, watch, write } => {
+            promotion::promote(releases, digest, watch, write, app).await
+        }
+        PackageCommand::Demote { releases, write } => promotion::demote(releases, write, app).await,
     }
-}
-
-async fn promote(releases: ReleasesArgs, digest: DigestArgs, write: WriteArgs, app: &App) -> Outcome {
-    if releases.idents.len() > 1 && digest.digest.is_some() {
-        return Err(Failure::Usage("--digest applies to one release: promote each release separately".to_owned()));
-    }
-    let (ident, more_idents, channel) = releases.resolve(app).await?;
-    let request = v1::PromoteRequest {
-        ident,
-        channel,
-        digest: digest.into_wire(),
-        options: Some(write.into_wire()),
-        more_idents,
-    };
-    show("promoted into", send_promotion(request, app).await?, app)
-}
-
-pub(super) async fn send_promotion(request: v1::PromoteRequest, app: &App) -> Result<At<PromotionView>, Failure> {
-    let v1::PromoteRequest { ident, channel, more_idents, .. } = request.clone();
-    let response = app.client.call(request, async |channel, request| channels(channel).promote(request).await).await;
-    warn_of_similar(&channel, &response, app).await;
-    let response = response?;
-    let item = PromotionView {
-        ident,
-        more_idents,
-        channel,
-        started_rollout_ids: response.started_rollout_ids,
-        stopped_rollout_ids: Vec::new(),
-        followers: response.followers.into_iter().map(FollowerView::from).collect(),
-    };
-    Ok(At { revision: response.revision, item })
-}
-
-async fn demote(releases: ReleasesArgs, write: WriteArgs, app: &App) -> Outcome {
-    let (ident, more_idents, channel) = releases.resolve(app).await?;
-    let request = v1::DemoteRequest {
-        ident: ident.clone(),
-        channel: channel.clone(),
-        options: Some(write.into_wire()),
-        more_idents: more_idents.clone(),
-    };
-    let response = app.client.call(request, async |channel, request| channels(channel).demote(request).await).await;
-    warn_of_similar(&channel, &response, app).await;
-    let response = response?;
-    let item = PromotionView {
-        ident,
-        more_idents,
-        channel,
-        started_rollout_ids: Vec::new(),
-        stopped_rollout_ids: response.stopped_rollout_ids,
-        followers: Vec::new(),
-    };
-    show("demoted out of", At { revision: response.revision, item }, app)
-}
-
-fn show(done: &str, view: At<PromotionView>, app: &App) -> Outcome {
-    app.output.show_change(&view, &describe(done, &view, app))?;
-    Ok(Exit::Done)
-}
-
-/// A line for each release, and one for each rollout that it touched.
-pub(super) fn describe(done: &str, view: &At<PromotionView>, app: &App) -> String {
-    let (channel, revision) = (&view.item.channel, view.revision);
-    let idents = [&view.item.ident].into_iter().chain(&view.item.more_idents);
-    let mut lines: Vec<_> = idents.map(|ident| format!("{ident} {done} {channel} at revision {revision}")).collect();
-    lines.push(view.to_table(app.output.page()));
-    lines.join("\n").trim_end().to_owned()
 }

@@ -9,7 +9,8 @@ use rollcall_ident::{ChannelName, GroupName, PackageName, ReleaseIdent, StableSo
 use rollcall_proto::v1;
 use rollcall_release::{ArchiveFormat, Found, format_size, parse_size};
 
-use crate::commands::package::{describe, send_promotion};
+use super::follow::{Promoted, show_unwatched};
+use super::promotion::{ALREADY_PROMOTED, already_in, describe_promotion, send_promotion};
 use crate::display::view::{Changed, DownloadView, List, StoreLimitsView, StoredView, UploadView};
 use crate::input::args::{ListArgs, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
@@ -23,11 +24,11 @@ use crate::remote::store::{self, LocalRelease, Uploaded};
 #[command(after_help = "\
 Examples:
   rollcall package upload ./build
-  rollcall package upload app-1.4.0.tar.gz --channel stable
+  rollcall package upload app-1.4.0.tar.gz --channel stable --watch
 
 It succeeds once a majority of the peers has the archive, and you can safely repeat it. It adds a
 timestamp to an ident that has none. An ident always names the same archive, even after `package
-remove`.")]
+remove`. `package promote --help` describes --watch.")]
 pub struct UploadArgs {
     /// A folder with a rollcall.toml, or a .tar.zst or .tar.gz of one
     #[arg(value_name = "FOLDER|ARCHIVE", value_hint = ValueHint::AnyPath)]
@@ -35,6 +36,9 @@ pub struct UploadArgs {
     /// Also promote the release into this channel; groups that follow it may start a rollout
     #[arg(long, value_name = "CHANNEL")]
     channel: Option<ChannelName>,
+    /// With --channel: follow the rollouts; exit code 0 only if the groups get the release, 4 after --timeout
+    #[arg(long, short, requires = "channel", conflicts_with = "dry_run")]
+    watch: bool,
     /// Check the release and the store's limits, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -119,42 +123,58 @@ pub async fn upload(args: UploadArgs, app: &App) -> Outcome {
     if !release.has_run_hook() {
         app.output.note("note: the release has no hooks/run, so it needs the systemd driver");
     }
-    let promoted = match &args.channel {
+    let in_channel = match &args.channel {
         Some(channel) => releases_in(channel, app).await?,
         None => Vec::new(),
     };
     let Uploaded { ident, digest, size_bytes, is_new, revision } =
         store::upload(app, &release, args.dry_run, &args.write).await?;
     let (ident, dry_run) = (ident.to_string(), args.dry_run);
-    let mut text = match (is_new, dry_run) {
+    let text = match (is_new, dry_run) {
         (true, true) => format!("{ident} would be uploaded ({})", format_size(size_bytes)),
         (true, false) => format!("{ident} uploaded ({}) at revision {revision}", format_size(size_bytes)),
         (false, _) => format!("{ident} is already stored"),
     };
     let mut view = UploadView { revision, ident, digest, size_bytes, created: is_new, dry_run, promotion: None };
-    match args.channel {
-        None => {}
-        Some(channel) if promoted.contains(&view.ident) => text += &format!("\n{} is already in {channel}", view.ident),
-        Some(channel) if dry_run => text += &format!("\n{} would be promoted into {channel}", view.ident),
-        Some(channel) => {
-            let request = v1::PromoteRequest {
-                ident: view.ident.clone(),
-                channel: channel.to_string(),
-                digest: view.digest.clone(),
-                options: Some(args.write.into_wire()),
-                more_idents: Vec::new(),
-            };
-            let promotion = send_promotion(request, app).await.inspect_err(|_| app.output.note(&text))?;
-            text += &format!("\n{}", describe("promoted into", &promotion, app));
-            (view.revision, view.promotion) = (promotion.revision, Some(promotion.item));
-        }
+    let Some(channel) = args.channel.map(|channel| channel.to_string()) else {
+        return show_unwatched(&view, &text, app);
+    };
+    let promoted = Promoted::new([&view.ident], &channel)?;
+    if args.watch {
+        promoted.list_deployments(app).await.inspect_err(|_| app.output.note(&text))?;
     }
-    app.output.show_change(&view, &text)?;
-    Ok(Exit::Done)
+    let earlier = in_channel.iter().find(|release| release.ident == view.ident);
+    // A promotion under another key's limit may leave out the caller's groups, so the peers decide about that one.
+    let line = if earlier.is_some_and(|release| release.groups.is_empty() || dry_run) {
+        already_in(&view.ident, &channel)
+    } else if dry_run {
+        format!("{} would be promoted into {channel}", view.ident)
+    } else {
+        let request = v1::PromoteRequest {
+            ident: view.ident.clone(),
+            channel: channel.clone(),
+            digest: view.digest.clone(),
+            options: Some(args.write.into_wire()),
+            more_idents: Vec::new(),
+        };
+        match send_promotion(request, app).await {
+            Ok(promotion) => {
+                let line = describe_promotion(&promotion, args.watch);
+                (view.revision, view.promotion) = (promotion.revision, Some(promotion.item));
+                line
+            }
+            Err(refusal) if refusal.is_refusal(ALREADY_PROMOTED) => already_in(&view.ident, &channel),
+            Err(failure) => {
+                app.output.note(&text);
+                return Err(failure);
+            }
+        }
+    };
+    promoted.show(&view, &format!("{text}\n{line}"), args.watch, app).await
 }
 
 /// The releases in a channel. A channel that does not exist is refused here, before the transfer.
-async fn releases_in(name: &ChannelName, app: &App) -> Result<Vec<String>, Failure> {
+async fn releases_in(name: &ChannelName, app: &App) -> Result<Vec<v1::ChannelRelease>, Failure> {
     let request = v1::ListChannelsRequest { options: read_options(&ReadArgs::default()) };
     let listed = app.client.call(request, async |channel, request| channels(channel).list(request).await).await?;
     let names: Vec<_> = listed.channels.iter().map(|channel| channel.name.as_str()).collect();
@@ -165,7 +185,7 @@ async fn releases_in(name: &ChannelName, app: &App) -> Result<Vec<String>, Failu
         message: format!("there is no channel {name}; nothing was uploaded"),
         hint: Some(format!("run `rollcall channel create {name}`{others}")),
     })?;
-    Ok(channel.releases.into_iter().map(|release| release.ident).collect())
+    Ok(channel.releases)
 }
 
 /// Runs `package list --stored`.

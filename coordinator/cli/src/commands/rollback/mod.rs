@@ -112,7 +112,8 @@ async fn start(args: UndoArgs, rollout_id: String, app: &App) -> Outcome {
         app.client.call(request, async |channel, request| rollouts(channel).roll_back(request).await).await?;
     let rollout = RolloutView::from(response.rollout.clone().ok_or_else(|| Failure::incomplete_answer("the rollout"))?);
     if rollout.kind == "update" {
-        Verb::RollBack.show_or_watch(At { revision: response.revision, item: rollout }, Some(&args.watch), app).await
+        let view = At { revision: response.revision, item: rollout };
+        Verb::RollBack.show_or_watch(view, &response.effects.into(), Some(&args.watch), app).await
     } else {
         show_way_back(response, &args.watch, app).await
     }

@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use crate::commands::group::settings;
 use crate::commands::rollout::status::WatchArgs;
 use crate::display::view::{At, StartedView};
+use crate::flows::effects::{note_effects, show_with_effects};
 use crate::flows::live;
 use crate::input::args::{DigestArgs, Format, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
@@ -54,6 +55,8 @@ async fn show_or_watch(response: v1::StartRolloutResponse, watch: &WatchArgs, ap
     // The other formats print one document for each change, and nothing else.
     if app.output.format() == Format::Table {
         show(response, app)?;
+    } else if let Some(rollout) = &response.rollout {
+        note_effects(&response.effects.into(), &[&rollout.rollout_id], app);
     }
     live::watch(&subject, watch.fail_on_pause, app).await
 }
@@ -147,7 +150,8 @@ fn show(response: v1::StartRolloutResponse, app: &App) -> Result<(), Failure> {
     let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
     let item = StartedView { rollout: rollout.into(), start: response.started.into() };
     let view = At { revision: response.revision, item };
-    app.output.show_change(&view, &view.item.rollout.rollout_id)?;
+    let id = &view.item.rollout.rollout_id;
+    show_with_effects(&view, id, &response.effects.into(), &view.item.start.named(id), app)?;
     let StartedView { rollout, start } = view.item;
     for note in start.notes(&rollout.rollout_id) {
         app.output.note(&note);

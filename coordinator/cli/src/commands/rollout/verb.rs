@@ -6,7 +6,8 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use crate::commands::rollout::status::WatchArgs;
-use crate::display::view::{At, RolloutView, StepView};
+use crate::display::view::{At, EffectsView, RolloutView, StepView};
+use crate::flows::effects::{note_effects, show_with_effects};
 use crate::flows::live;
 use crate::input::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
@@ -61,26 +62,34 @@ impl Verb {
         };
         let response = app.client.call(request, async |channel, request| self.send(channel, request).await).await?;
         let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
-        self.show_or_watch(At { revision: response.revision, item: RolloutView::from(rollout) }, watch, app).await
+        let view = At { revision: response.revision, item: RolloutView::from(rollout) };
+        self.show_or_watch(view, &response.effects.into(), watch, app).await
     }
 
     /// Shows the rollout as the verb has left it.
-    pub async fn show_or_watch(&self, view: At<RolloutView>, watch: Option<&WatchArgs>, app: &App) -> Outcome {
+    pub async fn show_or_watch(
+        &self,
+        view: At<RolloutView>,
+        effects: &EffectsView,
+        watch: Option<&WatchArgs>,
+        app: &App,
+    ) -> Outcome {
         if let Some(watch) = watch.filter(|watch| watch.watch) {
-            return self.watch(&view, watch, app).await;
+            return self.watch(&view, effects, watch, app).await;
         }
-        app.output.show_change(&view, &self.line(&view))?;
+        show_with_effects(&view, &self.line(&view), effects, &[&view.item.rollout_id], app)?;
         if let Some(note) = self.note(&view.item).filter(|_| app.output.format() == Format::Table) {
             app.output.note(&note);
         }
         Ok(Exit::Done)
     }
 
-    async fn watch(&self, view: &At<RolloutView>, watch: &WatchArgs, app: &App) -> Outcome {
+    async fn watch(&self, view: &At<RolloutView>, effects: &EffectsView, watch: &WatchArgs, app: &App) -> Outcome {
         // The other formats print one document for each change, and nothing else.
         if app.output.format() == Format::Table {
             app.output.line(&app.output.page().without_revision(&self.line(view)))?;
         }
+        note_effects(effects, &[&view.item.rollout_id], app);
         let subject = view.item.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
         let is_meant_to_go_back = matches!(self, Self::Abort | Self::RollBack) || view.item.is_going_back();
         match live::watch(&subject, watch.fail_on_pause, app).await {

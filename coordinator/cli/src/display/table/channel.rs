@@ -2,7 +2,7 @@
 
 use crate::display::output::{Page, Tone, View, cell, table};
 use crate::display::table::{NONE, or_none, short_time, with_groups};
-use crate::display::view::{At, ChannelView, List, PromotionView};
+use crate::display::view::{ChannelView, List, PromotionView};
 
 /// Digest digits shown in tables.
 const DIGEST_DIGITS: usize = 12;
@@ -33,24 +33,44 @@ impl View for List<ChannelView> {
     }
 }
 
-impl View for At<PromotionView> {
-    fn to_table(&self, _: &Page) -> String {
-        let promotion = &self.item;
+impl PromotionView {
+    /// The releases of the request.
+    pub fn idents(&self) -> impl Iterator<Item = &String> {
+        [&self.ident].into_iter().chain(&self.more_idents)
+    }
+
+    /// A line for each group that follows the channel, and for each rollout that the change has touched.
+    pub fn lines(&self, is_watched: bool) -> Vec<String> {
         let mut lines = Vec::new();
-        for follower in &promotion.followers {
+        // "Halted" does not say that a rollout goes back.
+        let ended = self.effects.iter().filter(|effect| effect.kind == "ended");
+        let ended = ended.filter_map(|effect| effect.rollout_id.as_ref());
+        let mut named: Vec<&str> =
+            ended.filter(|id| self.stopped_rollout_ids.contains(id)).map(String::as_str).collect();
+        for follower in &self.followers {
             let group = &follower.group;
-            match &follower.target {
-                Some(target) => lines.push(format!("{group} moves to {target}")),
-                None => lines.push(format!("{group} stays: {}", or_none(follower.detail.as_deref()))),
-            }
+            // A target names its configuration after an `@`.
+            let is_promoted = |target: &str| self.idents().any(|ident| target.split('@').next() == Some(ident));
+            lines.push(match &follower.target {
+                Some(target) if is_promoted(target) => format!("{group} moves to {target}"),
+                Some(target) => format!("{group} moves to {target} instead, the channel's highest usable release"),
+                None => format!("{group} stays: {}", or_none(follower.detail.as_deref())),
+            });
             lines.extend(follower.start.notes("  its rollout"));
+            named.extend(follower.rollout_id.iter().flat_map(|id| follower.start.named(id)));
         }
-        for id in &promotion.started_rollout_ids {
+        // A follower's line says why its rollout has not started.
+        for effect in
+            self.effects.beside(&named).filter(|effect| effect.kind != "not_started" || self.followers.is_empty())
+        {
+            lines.push(effect.text.clone());
+        }
+        for id in self.started_rollout_ids.iter().filter(|_| !is_watched) {
             lines.push(format!("started rollout {id}; `rollcall rollout status {id} --watch` shows it"));
         }
-        for id in &promotion.stopped_rollout_ids {
+        for id in &self.stopped_rollout_ids {
             lines.push(format!("halted rollout {id}; `rollcall rollout status {id}` shows its state"));
         }
-        lines.join("\n")
+        lines
     }
 }

@@ -3,8 +3,8 @@
 use rollcall_proto::v1;
 use serde::Serialize;
 
-use super::StartView;
 use super::common::{cluster_ms, empty_as_none, wall};
+use super::{EffectsView, StartView};
 
 /// A named set of releases.
 #[derive(Debug, Serialize)]
@@ -40,7 +40,7 @@ impl From<v1::Channel> for ChannelView {
 }
 
 /// The result of a promotion or demotion.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub struct PromotionView {
     pub ident: String,
     /// The other releases in the same request.
@@ -50,6 +50,8 @@ pub struct PromotionView {
     pub stopped_rollout_ids: Vec<String>,
     /// After a promotion: the groups that follow the channel.
     pub followers: Vec<FollowerView>,
+    pub effects: EffectsView,
+    pub warnings: Vec<String>,
 }
 
 /// What a promotion did to one group.
@@ -76,6 +78,36 @@ impl From<v1::Follower> for FollowerView {
             reason: empty_as_none(reason),
             detail: empty_as_none(detail),
             start: started.into(),
+        }
+    }
+}
+
+/// How far one group is with a promoted release, as `Deployment` of the API describes it.
+#[derive(Debug, Serialize)]
+pub struct DeploymentView {
+    pub group: String,
+    pub ident: String,
+    pub state: String,
+    pub reason: Option<String>,
+    pub detail: Option<String>,
+    pub rollout_id: Option<String>,
+    pub running_count: u32,
+    pub member_count: u32,
+}
+
+impl From<v1::Deployment> for DeploymentView {
+    fn from(deployment: v1::Deployment) -> Self {
+        let v1::Deployment { group, ident, state, reason, detail, rollout_id, running_count, member_count } =
+            deployment;
+        Self {
+            group,
+            ident,
+            state,
+            reason: empty_as_none(reason),
+            detail: empty_as_none(detail),
+            rollout_id: empty_as_none(rollout_id),
+            running_count,
+            member_count,
         }
     }
 }

@@ -52,6 +52,11 @@ impl From<Option<v1::StartedRollout>> for StartView {
 }
 
 impl StartView {
+    /// The ids of the new rollout and of the one that it replaces, which its notes name.
+    pub fn named<'a>(&'a self, new: &'a str) -> Vec<&'a str> {
+        self.replaces.iter().map(|replaced| replaced.rollout_id.as_str()).chain([new]).collect()
+    }
+
     /// Returns one sentence per fact. `subject` names the new rollout.
     pub fn notes(&self, subject: &str) -> Vec<String> {
         let replaces = self.replaces.iter().map(|replaced| {

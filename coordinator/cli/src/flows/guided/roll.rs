@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::ConsentArgs;
 use crate::display::view::{At, PlanView, RolloutView, StartView};
+use crate::flows::effects::note_effects;
 use crate::flows::live::{self, Patience};
 use crate::input::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::input::failure::{Failure, Outcome};
@@ -136,7 +137,9 @@ impl Roll {
 /// Says what a new rollout replaces and waits for, and returns it.
 pub fn announce(response: v1::StartRolloutResponse, app: &App) -> Result<RolloutView, Failure> {
     let rollout = RolloutView::from(response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?);
-    let notes = StartView::from(response.started).notes(&rollout.rollout_id);
+    let start = StartView::from(response.started);
+    note_effects(&response.effects.into(), &start.named(&rollout.rollout_id), app);
+    let notes = start.notes(&rollout.rollout_id);
     notes.into_iter().chain(rollout.next_command()).for_each(|note| app.output.note(&note));
     Ok(rollout)
 }

@@ -74,7 +74,7 @@ reads! {
     WatchRolloutRequest,
 }
 
-reads! { PlanRollbackRequest }
+reads! { ListDeploymentsRequest, PlanRollbackRequest }
 writes! { RollBackRequest }
 
 reads! { ListReceiversRequest, UpdatesRequest, ViewRequest }
