@@ -75,9 +75,13 @@ impl PeerMachine {
 
     /// Sends SIGTERM and returns the exit status.
     pub fn terminate(&mut self) -> String {
-        let process = self.process.as_ref().expect("it runs");
-        kill(Pid::from_raw(process.id().try_into().unwrap()), Signal::SIGTERM).unwrap();
+        self.signal(Signal::SIGTERM);
         self.await_end()
+    }
+
+    pub fn signal(&self, signal: Signal) {
+        let process = self.process.as_ref().expect("it runs");
+        kill(Pid::from_raw(process.id().try_into().unwrap()), signal).unwrap();
     }
 
     /// Waits until the peer exits by itself, and returns the exit status.
