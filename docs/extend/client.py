@@ -30,6 +30,10 @@ def connect(peers: str, ca_file: str) -> grpc.Channel:
     )
     options = [("grpc.ssl_target_name_override", "server.rollcall")]
     options += [("grpc.lb_policy_name", "round_robin")]
+    # A watch notices a frozen peer only by unanswered pings.
+    options += [("grpc.keepalive_time_ms", 5000), ("grpc.keepalive_timeout_ms", 5000)]
+    options += [("grpc.http2.ping_timeout_ms", 5000)]
+    options += [("grpc.http2.max_pings_without_data", 0)]
     return grpc.secure_channel(f"ipv4:{peers}", credentials, options)
 
 
