@@ -11,10 +11,12 @@ pub mod v1 {
 
 mod codec;
 mod names;
+mod step_changes;
 mod unary;
 
 pub use codec::GrowingCodec;
 pub use names::ShortName;
+pub use step_changes::{UnknownSteps, WatchedRollout};
 
 /// The encoded descriptor set of the whole API, for server reflection.
 pub const DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/rollcall_descriptor.bin"));

@@ -208,11 +208,14 @@ impl Drop for Watch {
 async fn follow(api: Api, rollout_id: String, sender: mpsc::Sender<v1::GetRolloutResponse>) {
     let mut revision = 0;
     for channel in api.channels.iter().cycle() {
-        let request = v1::WatchRolloutRequest { rollout_id: rollout_id.clone(), group: String::new() };
+        let request =
+            v1::WatchRolloutRequest { rollout_id: rollout_id.clone(), group: String::new(), changes_only: true };
         let opened = RolloutServiceClient::new(channel.clone()).watch(request).await;
         if let Ok(stream) = opened {
             let mut stream = stream.into_inner();
+            let mut watched = rollcall_proto::WatchedRollout::default();
             while let Ok(Some(state)) = stream.message().await {
+                let state = watched.complete(state).expect("a peer refers only to the steps that it has sent");
                 let ended = state.rollout.as_ref().is_some_and(|rollout| rollout.ended_at.is_some());
                 // Another peer may start with an older state.
                 if state.revision < revision {

@@ -5,7 +5,7 @@ use std::process::Command as Process;
 use futures::StreamExt as _;
 use prost::Message as _;
 use rollcall_ident::{NodeId, ReleaseIdent};
-use rollcall_proto::{ANSWER_LIMIT_HEADER, v1};
+use rollcall_proto::{ANSWER_LIMIT_HEADER, WatchedRollout, v1};
 use rollcall_rollout::{Command, Health, Hello, Instance, Proposal, ServiceStatus};
 
 use crate::app_support::agent::R2;
@@ -42,8 +42,10 @@ async fn default_client_steers_a_rollout_of_ten_thousand_steps() {
     assert_eq!(peer.rollout(&rollout_id).await.steps.len(), NODE_COUNT);
     let listed = rollouts.list(v1::ListRolloutsRequest::default()).await.unwrap().into_inner().rollouts;
     assert_eq!(listed[0].steps.len() + listed[0].omitted_steps as usize, NODE_COUNT);
-    let watch = v1::WatchRolloutRequest { rollout_id: rollout_id.clone(), ..Default::default() };
-    rollouts.watch(watch).await.unwrap().into_inner().next().await.unwrap().unwrap();
+    let watch = v1::WatchRolloutRequest { rollout_id: rollout_id.clone(), changes_only: true, ..Default::default() };
+    let mut watch = rollouts.watch(watch).await.unwrap().into_inner();
+    let mut watched = WatchedRollout::default();
+    watched.complete(watch.next().await.unwrap().unwrap()).unwrap();
 
     let mut whole = tonic::Request::new(v1::GetRolloutRequest { rollout_id, ..Default::default() });
     whole.metadata_mut().insert(ANSWER_LIMIT_HEADER, usize::MAX.into());
@@ -62,6 +64,9 @@ async fn default_client_steers_a_rollout_of_ten_thousand_steps() {
     rollouts.resume(verb.clone()).await.unwrap();
     let stopped = rollouts.stop(verb).await.unwrap().into_inner().rollout.unwrap();
     assert_eq!(stopped.status(), v1::RolloutStatus::Stopped);
+    let messages = watch.map(|message| watched.complete(message.unwrap()).unwrap().rollout.unwrap());
+    let states: Vec<_> = messages.map(|rollout| (rollout.status(), rollout.steps.len())).collect().await;
+    assert_eq!(states.last(), Some(&(v1::RolloutStatus::Stopped, NODE_COUNT)));
 }
 
 /// Registers members that have no agent, so that no step begins. A long name and a long version make each large.

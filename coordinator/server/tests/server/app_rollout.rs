@@ -1,7 +1,7 @@
 //! A whole rollout through three peers, and what leads to it.
 
-use rollcall_proto::v1;
 use rollcall_proto::v1::step_report;
+use rollcall_proto::{WatchedRollout, v1};
 
 use crate::app_support::agent::{Identity, R1, R2, Session, on_step, prefetched};
 use crate::app_support::cluster::{Cluster, declare, start_rollout};
@@ -23,16 +23,19 @@ async fn three_agents_on_three_peers_are_updated_one_after_the_other() {
     present(&cluster, 3).await;
     let rollout = start_rollout(&cluster.peers[2], GROUP, R2).await;
 
-    let request = v1::WatchRolloutRequest { rollout_id: rollout.rollout_id.clone(), group: String::new() };
+    let rollout_id = rollout.rollout_id.clone();
+    let request = v1::WatchRolloutRequest { rollout_id, changes_only: true, ..Default::default() };
     let mut watch = cluster.peers[1].rollouts().await.watch(request).await.unwrap().into_inner();
     let mut last = rollout;
+    let mut watched = WatchedRollout::default();
     while let Some(change) = tokio::time::timeout(crate::app_support::PATIENCE, watch.message()).await.unwrap().unwrap()
     {
-        last = change.rollout.unwrap();
+        last = watched.complete(change).unwrap().rollout.unwrap();
         let holders = last.steps.iter().filter(|step| step.holds_token).count();
         assert!(holders <= 1, "max_parallel is 1: {:?}", last.steps);
     }
     assert_eq!(last.status(), v1::RolloutStatus::Succeeded, "the watch ends with the rollout");
+    assert_eq!(last, cluster.peers[1].rollout(&last.rollout_id).await, "the changes add up to the whole");
     let order: Vec<&str> = last.steps.iter().map(|step| step.node_name.as_str()).collect();
     assert_eq!(order, ["web-1", "web-2", "web-3"]);
     for (n, agent) in agents.iter().enumerate() {

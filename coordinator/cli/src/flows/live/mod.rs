@@ -18,7 +18,7 @@ pub use views::follow_view;
 
 use std::time::Duration;
 
-use rollcall_proto::v1;
+use rollcall_proto::{WatchedRollout, v1};
 use tokio::time::Instant;
 use tokio_stream::StreamExt as _;
 use tonic::{Status, Streaming};
@@ -162,6 +162,7 @@ impl Watch<'_> {
     /// Shows the states from a stream. Returns the rollout once it has ended, or `None` if the stream ends first.
     async fn follow(&mut self, mut stream: Streaming<v1::GetRolloutResponse>) -> Result<Option<RolloutView>, Failure> {
         let mut ticks = tokio::time::interval(TICK);
+        let mut watched = WatchedRollout::default();
         loop {
             let message = tokio::select! {
                 message = stream.next() => message,
@@ -175,7 +176,7 @@ impl Watch<'_> {
                     continue;
                 }
             };
-            let Some(view) = rollout_of(message)? else { return Ok(None) };
+            let Some(view) = rollout_of(message, &mut watched)? else { return Ok(None) };
             // Stay with this rollout after a reconnect, even if the group has a newer one.
             if let Ok(subject) = view.item.rollout_id.parse() {
                 self.subject = subject;
@@ -259,14 +260,18 @@ impl Watch<'_> {
 
 async fn open(subject: &RolloutSubject, app: &App) -> Result<Streaming<v1::GetRolloutResponse>, Failure> {
     let (rollout_id, group) = subject.to_wire();
-    let request = v1::WatchRolloutRequest { rollout_id, group };
+    let request = v1::WatchRolloutRequest { rollout_id, group, changes_only: true };
     app.client.call(request, async |channel, request| rollouts(channel).watch(request).await).await
 }
 
 /// `None` where the stream has ended or broken.
-fn rollout_of(message: Option<Result<v1::GetRolloutResponse, Status>>) -> Result<Option<At<RolloutView>>, Failure> {
+fn rollout_of(
+    message: Option<Result<v1::GetRolloutResponse, Status>>,
+    watched: &mut WatchedRollout,
+) -> Result<Option<At<RolloutView>>, Failure> {
     match message {
         Some(Ok(response)) => {
+            let response = watched.complete(response).map_err(|_| Failure::incomplete_answer("some steps"))?;
             let rollout = response.rollout.ok_or_else(|| Failure::incomplete_answer("the rollout"))?;
             let item = RolloutView::from(rollout).at_moment(response.now.as_ref());
             Ok(Some(At { revision: response.revision, item }))

@@ -40,6 +40,11 @@ impl AnswerLimit {
         self.less(PAGE_BYTES)
     }
 
+    /// Whether `part` fits as it is.
+    pub fn allows(self, part: &impl Message) -> bool {
+        part.encoded_len() <= self.0
+    }
+
     fn less(self, bytes: usize) -> Self {
         Self(self.0.saturating_sub(bytes))
     }

@@ -19,13 +19,17 @@ pub fn rollout_or_task(state: &State, id: RolloutId, now: ClusterTime) -> Option
 
 /// Converts a rollout, with its steps in update order. `now` is used for soak progress.
 pub fn rollout(state: &State, rollout: &Rollout, now: ClusterTime) -> v1::Rollout {
-    let name = |id| state.nodes().get(id).map(|node| node.name.to_string());
     v1::Rollout {
         steps: turns(state, rollout).into_iter().map(|(each, on)| step(state, rollout, each, on, now)).collect(),
-        unchanged_nodes: rollout.unchanged.keys().filter_map(name).collect(),
+        unchanged_nodes: unchanged_nodes(state, rollout),
         notes: rollout_notes(state, rollout),
         ..rollout_head(state, rollout)
     }
+}
+
+/// The names of the members that ran the target when the rollout started.
+pub fn unchanged_nodes(state: &State, rollout: &Rollout) -> Vec<String> {
+    rollout.unchanged.keys().filter_map(|id| Some(state.nodes().get(id)?.name.to_string())).collect()
 }
 
 /// What a rollout changes. That reads every step.
@@ -95,7 +99,7 @@ pub(super) fn waiting_of(state: &State, rollout: &Rollout<impl RolloutOf>) -> Op
 }
 
 /// A reason alone.
-pub(super) fn reason(state: &State, on: &WaitingOn, since: Option<v1::Moment>) -> v1::WaitingOn {
+pub fn reason(state: &State, on: &WaitingOn, since: Option<v1::Moment>) -> v1::WaitingOn {
     v1::WaitingOn {
         reason: on.name().to_owned(),
         detail: on.to_string(),

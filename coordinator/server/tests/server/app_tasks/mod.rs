@@ -66,11 +66,12 @@ async fn start(peer: &TestPeer, request: v1::TaskRequest) -> Result<String, Stat
 
 /// Watches a task until `is_wanted` holds.
 async fn watch_until(peer: &TestPeer, id: &str, is_wanted: impl Fn(&v1::Rollout) -> bool) -> v1::Rollout {
-    let request = v1::WatchRolloutRequest { rollout_id: id.to_owned(), ..Default::default() };
+    let request = v1::WatchRolloutRequest { rollout_id: id.to_owned(), changes_only: true, ..Default::default() };
     let mut changes = peer.rollouts().await.watch(request).await.unwrap().into_inner();
     let mut last = None;
+    let mut watched = rollcall_proto::WatchedRollout::default();
     while let Ok(Ok(Some(change))) = timeout(PATIENCE, changes.message()).await {
-        match change.rollout.unwrap() {
+        match watched.complete(change).unwrap().rollout.unwrap() {
             task if is_wanted(&task) => return task,
             task => last = Some(task),
         }
