@@ -1,6 +1,7 @@
 //! `rollcall events`: lists and follows events.
 //!
-//! Peers select events by revision and group. This file applies the other filters, so they work with every peer version.
+//! Peers select events by revision, group and node. This file selects by time, and by node again, because a peer of 0.7
+//! ignores that filter.
 
 use clap::Args;
 use jiff::Timestamp;
@@ -68,6 +69,12 @@ pub struct Filter {
 }
 
 impl Filter {
+    /// A search by time needs the events of all nodes. It ends at the first that is too old.
+    fn request(&self, since_revision: u64) -> v1::ListEventsRequest {
+        let node = self.node.clone().filter(|_| self.not_before.is_none()).unwrap_or_default();
+        v1::ListEventsRequest { since_revision, group: self.group.clone(), node, ..Default::default() }
+    }
+
     fn accepts(&self, event: &v1::Event) -> bool {
         !self.is_too_old(event)
             && self.node.as_ref().is_none_or(|node| [&event.node_name, &event.node_id].contains(&node))
@@ -116,8 +123,7 @@ async fn fetch(since: u64, filter: &Filter, wanted: usize, app: &App) -> Result<
     let mut list = List { revision: since, items: Vec::new() };
     let mut passed_older = false;
     while list.items.len() < wanted {
-        let request = v1::ListEventsRequest { since_revision: list.revision, group: filter.group.clone(), limit: PAGE };
-        let page = app.client.call(request, async |channel, request| events(channel).list(request).await).await?;
+        let page = list_page(v1::ListEventsRequest { limit: PAGE, ..filter.request(list.revision) }, app).await?;
         passed_older |= page.events.iter().any(|event| filter.is_too_old(event));
         list.items.extend(page.events.into_iter().filter(|event| filter.accepts(event)).map(EventView::from));
         if page.revision <= list.revision {
@@ -128,8 +134,31 @@ async fn fetch(since: u64, filter: &Filter, wanted: usize, app: &App) -> Result<
     Ok((list, passed_older))
 }
 
-/// Returns the newest `count` events. The history can only be read forwards, so this starts further back until it has enough.
+async fn list_page(request: v1::ListEventsRequest, app: &App) -> Result<v1::ListEventsResponse, Failure> {
+    app.client.call(request, async |channel, request| events(channel).list(request).await).await
+}
+
+/// Returns the newest `count` events.
 async fn fetch_recent(since: u64, filter: &Filter, count: usize, app: &App) -> Result<List<EventView>, Failure> {
+    if filter.not_before.is_none() {
+        let last = u32::try_from(count.max(1)).unwrap_or(u32::MAX);
+        let page = list_page(v1::ListEventsRequest { last, limit: 1, ..filter.request(since) }, app).await;
+        // A peer of 0.7 does not say where they begin. It also refuses a compacted revision that they don't need.
+        let start = match page {
+            Err(failure) if is_compacted(&failure) => None,
+            page => page?.since_revision,
+        };
+        if let Some(start) = start {
+            let mut list = fetch(start, filter, usize::MAX, app).await?.0;
+            list.items.drain(..list.items.len().saturating_sub(count));
+            return Ok(list);
+        }
+    }
+    search_recent(since, filter, count, app).await
+}
+
+/// Starts further and further back, until it has `count` events or has passed one that is too old.
+async fn search_recent(since: u64, filter: &Filter, count: usize, app: &App) -> Result<List<EventView>, Failure> {
     let request = v1::ClusterStatusRequest { options: Some(v1::ReadOptions { stale: true }) };
     let status = app.client.call(request, async |channel, request| clusters(channel).status(request).await).await?;
     let mut lookback = FIRST_LOOKBACK;
@@ -155,8 +184,7 @@ async fn fetch_recent(since: u64, filter: &Filter, count: usize, app: &App) -> R
 }
 
 async fn has_lost_events(app: &App) -> bool {
-    let request = v1::ListEventsRequest { since_revision: 1, group: String::new(), limit: 1 };
-    let oldest = app.client.call(request, async |channel, request| events(channel).list(request).await).await;
+    let oldest = list_page(v1::ListEventsRequest { since_revision: 1, limit: 1, ..Default::default() }, app).await;
     oldest.is_err_and(|failure| is_compacted(&failure))
 }
 

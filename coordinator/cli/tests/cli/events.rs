@@ -13,7 +13,8 @@ fn last_reads_only_as_far_back_as_needed() {
     let fake = Fake::start();
     fake.script().events[0].revision = 3;
     assert_eq!(revisions(&fake, "--last 1"), [1042]);
-    assert!(!fake.script().since.contains(&0));
+    // The first call asks where they begin, which this peer does not say.
+    assert!(!fake.script().since[1..].contains(&0));
     assert_eq!(revisions(&fake, "--last 5"), [3, 1020, 1042]);
     assert_eq!(revisions(&fake, "--limit 2"), [3, 1020]);
     assert_eq!(revisions(&fake, "--last 2 --follow"), [1020, 1042]);

@@ -10,7 +10,7 @@ use crate::app_support::cluster::{Cluster, TestPeer, declare};
 use crate::app_support::{eventually, reason};
 
 async fn list(peer: &TestPeer, since_revision: u64, group: &str, limit: u32) -> v1::ListEventsResponse {
-    let request = v1::ListEventsRequest { since_revision, group: group.to_owned(), limit };
+    let request = v1::ListEventsRequest { since_revision, group: group.to_owned(), limit, ..Default::default() };
     peer.events().await.list(request).await.unwrap().into_inner()
 }
 
@@ -168,5 +168,5 @@ async fn compacted_revision_is_refused_with_the_restart_point() {
     assert!(kept.events.len() >= 50 && kept.events.len() < 330, "{} are kept", kept.events.len());
     assert_eq!(take(&mut watch(peer, floor).await, kept.events.len()).await.0, kept.events);
     // Revision 0 starts at the oldest kept event.
-    assert_eq!(list(peer, 0, "", 0).await, kept);
+    assert_eq!(list(peer, 0, "", 0).await, v1::ListEventsResponse { since_revision: Some(0), ..kept });
 }

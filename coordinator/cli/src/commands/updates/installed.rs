@@ -29,7 +29,7 @@ pub(super) async fn run(args: &UpdatesArgs, app: &App) -> Outcome {
     let labelled: Option<BTreeSet<&String>> = has_labels.then(|| present.iter().map(|it| &it.node_id).collect());
     let (mut revision, mut start, mut items) = (0, None, Vec::new());
     loop {
-        let request = v1::ListEventsRequest { since_revision: revision, group: String::new(), limit: PAGE };
+        let request = v1::ListEventsRequest { since_revision: revision, limit: PAGE, ..Default::default() };
         let page = app.client.call(request, async |channel, request| events(channel).list(request).await).await?;
         for event in page.events {
             // A restore loses what has happened after its snapshot.

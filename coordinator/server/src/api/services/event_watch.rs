@@ -5,12 +5,13 @@
 //!   revision go into one message.
 
 use futures::Stream;
-use rollcall_ident::{GroupName, Revision};
+use rollcall_ident::Revision;
 use rollcall_proto::v1;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::event::read;
+use super::event_filter::EventFilter;
 use crate::consensus::storage::History;
 use crate::messages::convert;
 
@@ -22,7 +23,7 @@ pub fn watch(
     history: History,
     stopping: CancellationToken,
     from: Revision,
-    group: Option<GroupName>,
+    filter: EventFilter,
 ) -> impl Stream<Item = Result<v1::WatchEventsResponse, Status>> + Send {
     async_stream::try_stream! {
         let mut bounds = history.subscribe();
@@ -30,9 +31,9 @@ pub fn watch(
         let mut last_sent = None;
         loop {
             bounds.mark_unchanged();
-            let page = read(&history, next).await?;
+            let page = read(&history, &filter, next).await?;
             for record in page.records.iter().map(|chained| &chained.record) {
-                let events = convert::events(record, group.as_ref());
+                let events = filter.events(record);
                 if !events.is_empty() {
                     last_sent = Some(record.revision.0);
                     yield v1::WatchEventsResponse { revision: record.revision.0, events };

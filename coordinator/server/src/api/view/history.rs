@@ -1,4 +1,4 @@
-//! Searches the event history from its end. The history can only be read forwards, so this reads one window at a time.
+//! Searches the event history from its end.
 
 use std::time::Duration;
 
@@ -9,15 +9,12 @@ use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use super::{contains, count};
-use crate::consensus::storage::{History, HistoryError};
+use crate::consensus::storage::{Backwards, History, HistoryError, Topic};
 use crate::messages::convert;
 
 /// BOUND: a search ends with the revision that reaches this many events. One revision adds at most a fifth of that.
 pub const EVENTS: usize = 100;
 pub const NODE_EVENTS: usize = 20;
-
-/// The revisions in the first window, and in the largest. Each is twice the one before.
-const WINDOWS: (u64, u64) = (64, 1_024);
 
 /// BOUND: no window begins after this time. The answer says where to continue.
 const SEARCH_TIME: Duration = Duration::from_millis(60);
@@ -101,25 +98,22 @@ impl Search {
 
     /// Searches from `newest` down to the revision after `stop`. Also returns the newest revision that it has not read.
     async fn search(&self, history: &History, newest: u64, stop: u64) -> Result<(Vec<Matches>, u64), HistoryError> {
-        let (ends_at, mut found, mut unread, mut window) =
-            (Instant::now() + SEARCH_TIME, Vec::new(), newest, WINDOWS.0);
+        let node = Some(self.node.as_str()).filter(|node| !node.is_empty()).map(Topic::node);
+        let topics = [node, self.group.as_ref().map(Topic::group), self.rollout.map(Topic::rollout)];
+        let topics: Vec<Topic> = topics.into_iter().flatten().collect();
+        let mut windows = Backwards::new(history, &topics, newest, stop);
+        let ends_at = Instant::now() + SEARCH_TIME;
+        let mut found = Vec::new();
         let is_full = |found: &[Matches]| found.iter().map(|it| it.events.len()).sum::<usize>() >= self.size;
-        while unread > stop && !is_full(&found) && Instant::now() < ends_at {
-            let after = unread.saturating_sub(window).max(stop);
-            let records = match read(history, after, unread).await {
-                Err(HistoryError::Compacted { .. }) => break,
-                records => records?,
-            };
+        while !is_full(&found) && Instant::now() < ends_at {
+            let Some(records) = windows.next().await? else { break };
             for record in records.iter().rev() {
                 if !is_full(&found) {
                     found.extend(self.matches(record));
                 }
             }
-            // A recovery skips a trillion revisions.
-            unread = records.iter().find_map(HistoryRecord::recovered_from).map_or(after, |former| former.0.min(after));
-            window = (window * 2).min(WINDOWS.1);
         }
-        Ok((found, unread))
+        Ok((found, windows.unread()))
     }
 
     fn matches(&self, record: &HistoryRecord) -> Option<Matches> {
@@ -150,18 +144,4 @@ impl Search {
             && (self.rollout.is_none() || event.rollout() == self.rollout)
             && contains(convert::event_kind(event), &self.kind)
     }
-}
-
-/// The records after one revision, up to another.
-async fn read(history: &History, after: u64, up_to: u64) -> Result<Vec<HistoryRecord>, HistoryError> {
-    let (mut records, mut next) = (Vec::new(), after + 1);
-    while next <= up_to {
-        let page = history.read(Revision(next), usize::try_from(up_to - next + 1).unwrap_or(usize::MAX)).await?;
-        records.extend(page.records.into_iter().map(|chained| chained.record).filter(|it| it.revision.0 <= up_to));
-        if page.next > page.applied {
-            break;
-        }
-        next = page.next.0;
-    }
-    Ok(records)
 }

@@ -17,6 +17,7 @@ use rollcall_ident::Revision;
 use rollcall_rollout::{ChainHead, ChainedRecord};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::history_index::Topic;
 use super::history_packs::Sealed;
 use super::history_thread::HistoryWorker;
 
@@ -66,8 +67,10 @@ pub enum HistoryError {
 pub(super) enum Command {
     /// Appends records.
     Append(HistoryBatch),
-    /// Reads records, starting at `from`.
-    Read { from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>> },
+    /// Reads records, starting at `from`, or at the first later one that may be about all `topics`.
+    Read { topics: Vec<Topic>, from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>> },
+    /// Finds the last revision up to `up_to` that may be about all `topics`.
+    FindLast { topics: Vec<Topic>, up_to: Revision, reply: oneshot::Sender<Revision> },
     /// Discards everything and restarts after `floor`, with `anchor` as the audit chain's head.
     Reset { floor: Revision, anchor: ChainHead },
     /// Syncs everything to disk.
@@ -158,9 +161,29 @@ impl History {
     /// # Errors
     /// [`HistoryError::Compacted`] if events at or after `from` have been dropped.
     pub async fn read(&self, from: Revision, limit: usize) -> Result<HistoryPage, HistoryError> {
+        self.read_about(&[], from, limit).await
+    }
+
+    /// Like [`read`](Self::read), but it may pass over records that have no event with all these topics.
+    ///
+    /// # Errors
+    /// As `read`.
+    pub async fn read_about(
+        &self,
+        topics: &[Topic],
+        from: Revision,
+        limit: usize,
+    ) -> Result<HistoryPage, HistoryError> {
         let (reply, answer) = oneshot::channel();
-        self.send(Command::Read { from, limit, reply }).await;
+        self.send(Command::Read { topics: topics.to_vec(), from, limit, reply }).await;
         answer.await.map_err(|_| ended())?
+    }
+
+    /// The last revision up to `up_to` that may have an event with all these topics.
+    pub(super) async fn last_about(&self, topics: &[Topic], up_to: Revision) -> Result<Revision, HistoryError> {
+        let (reply, answer) = oneshot::channel();
+        self.send(Command::FindLast { topics: topics.to_vec(), up_to, reply }).await;
+        answer.await.map_err(|_| ended())
     }
 
     /// The revision up to which events have been recorded.
@@ -223,7 +246,7 @@ impl History {
             &Command::Reset { floor, anchor } => {
                 self.bounds.send_replace(HistoryBounds { floor, applied: floor, head: anchor });
             }
-            Command::Read { .. } | Command::Flush { .. } => {}
+            Command::Read { .. } | Command::FindLast { .. } | Command::Flush { .. } => {}
         }
     }
 }

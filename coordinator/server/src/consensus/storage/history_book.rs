@@ -39,6 +39,7 @@ use rollcall_rollout::ChainHead;
 use super::files::{create_dir_durable, sync_dir};
 use super::history::{HistoryBounds, HistoryPage};
 use super::history_gaps::GapsV1;
+use super::history_index::{BLOCK_REVISIONS, Topic, TopicIndex};
 use super::history_packs::{self, Packer, Page, Sealed};
 
 /// BOUND: the size of sled's cache (rule 6).
@@ -52,6 +53,9 @@ const TAIL_BYTES: usize = 256 << 10;
 
 /// BOUND: sled never frees disk space, so a larger folder is rebuilt at the next start.
 const MAX_DISK_BYTES: u64 = 1 << 30;
+
+/// BOUND: stored records that are indexed at once. Appends wait meanwhile.
+const INDEXED_AT_ONCE: usize = 256;
 
 /// The minimum number of surplus revisions that starts a trim.
 const TRIM_STEP: u64 = 256;
@@ -96,6 +100,9 @@ pub(super) struct HistoryDb {
     tail: Tail,
     packer: Packer,
     gaps: GapsV1,
+    index: TopicIndex,
+    /// The index lacks the stored revisions after the first, up to the second.
+    unindexed: (Revision, Revision),
     /// BOUND: the number of revisions to keep.
     retained: u64,
 }
@@ -134,13 +141,24 @@ impl HistoryDb {
         // A panic in sled's flusher thread could not be caught, so disable it.
         let db = sled::Config::new().path(dir).cache_capacity(CACHE_BYTES).flush_every_ms(None).open()?;
         let file = File::open(dir.join("db"))?;
-        let meta = match db.get(META_KEY)? {
+        let meta: MetaV1 = match db.get(META_KEY)? {
             Some(bytes) => bincode::open(Kind::HISTORY, &bytes)?,
             None if db.is_empty() => MetaV1::default(),
             None => return Err(HistoryDbError::Damaged("its metadata is missing or from another release".into())),
         };
         let gaps = db.get(GAPS_KEY)?.map(|bytes| bincode::open(Kind::HISTORY, &bytes)).transpose()?.unwrap_or_default();
-        Ok(Self { db, file, meta, stored: meta, tail: Tail::default(), packer: Packer::new()?, gaps, retained })
+        Ok(Self {
+            db,
+            file,
+            meta,
+            stored: meta,
+            tail: Tail::default(),
+            packer: Packer::new()?,
+            gaps,
+            index: TopicIndex::default(),
+            unindexed: (meta.floor, meta.applied),
+            retained,
+        })
     }
 
     /// Creates an empty database that starts after `floor`, with `anchor` as the audit chain's head.
@@ -176,6 +194,7 @@ impl HistoryDb {
                 )));
             }
             (self.meta.last, self.meta.applied) = (record.head, revision);
+            self.index.add(revision, &record.topics);
             self.tail.push(record);
             if self.tail.is_full() {
                 self.store()?;
@@ -237,6 +256,47 @@ impl HistoryDb {
         Ok(HistoryPage { records: page.records, next, floor, applied, head })
     }
 
+    /// Like [`Self::read`], but it begins with the first block that may be about all `topics`, and reads no further.
+    pub(super) fn read_about(
+        &self,
+        topics: &[Topic],
+        from: Revision,
+        limit: usize,
+    ) -> Result<HistoryPage, HistoryDbError> {
+        if topics.is_empty() || !self.is_indexed() {
+            return self.read(from, limit);
+        }
+        let first = self.index.first(topics, from).unwrap_or(from.max(Revision(self.meta.applied.0 + 1)));
+        self.read(first, limit.min((BLOCK_REVISIONS - first.0 % BLOCK_REVISIONS) as usize))
+    }
+
+    /// The last revision up to `up_to` that may be about all `topics`. It is not below the floor, of which nothing is known.
+    pub(super) fn last_about(&self, topics: &[Topic], up_to: Revision) -> Revision {
+        if !self.is_indexed() {
+            return up_to;
+        }
+        self.index.last(topics, up_to).unwrap_or_default().max(self.meta.floor).min(up_to)
+    }
+
+    fn is_indexed(&self) -> bool {
+        self.unindexed.0.max(self.meta.floor) >= self.unindexed.1
+    }
+
+    /// Adds some stored records to the index. Returns whether it should be called again. It stops at damage, which the next
+    /// read of those records reports.
+    pub(super) fn index_stored(&mut self) -> bool {
+        if self.is_indexed() {
+            return false;
+        }
+        let from = Revision(self.unindexed.0.max(self.meta.floor).0 + 1);
+        let Ok(page) = self.read(from, INDEXED_AT_ONCE) else { return false };
+        for chained in &page.records {
+            self.index.add(chained.record.revision, &Topic::all_of(&chained.record));
+        }
+        self.unindexed.0 = Revision(page.next.0 - 1);
+        true
+    }
+
     /// Writes and syncs all appended records.
     pub(super) fn flush(&mut self) -> Result<(), HistoryDbError> {
         self.store()?;
@@ -264,6 +324,7 @@ impl HistoryDb {
         let mut batch = sled::Batch::default();
         let floor = history_packs::remove(&self.db, &mut batch, target, BATCH_KEYS)?;
         self.meta.floor = floor.max(self.meta.floor);
+        self.index.trim(self.meta.floor);
         self.commit(batch, self.meta)
     }
 }

@@ -10,6 +10,7 @@ use rollcall_rollout::{ChainHead, ChainedRecord};
 use zstd::bulk::Compressor;
 
 use super::history_book::HistoryDbError;
+use super::history_index::Topic;
 
 /// BOUND: bytes per value. This keeps sled from using separate files, which it does for a value over 64 KiB or a page
 /// over 128 KiB.
@@ -36,6 +37,7 @@ pub(super) struct Sealed {
     pub head: ChainHead,
     /// See [`HistoryRecord::recovered_from`](rollcall_rollout::HistoryRecord::recovered_from).
     pub recovered_from: Option<Revision>,
+    pub topics: Vec<Topic>,
     pub bytes: Vec<u8>,
 }
 
@@ -45,6 +47,7 @@ impl From<&ChainedRecord> for Sealed {
             previous: record.previous,
             head: record.head(),
             recovered_from: record.record.recovered_from(),
+            topics: Topic::all_of(&record.record),
             bytes: bincode::seal(Kind::HISTORY, record),
         }
     }

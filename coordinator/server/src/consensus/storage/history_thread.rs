@@ -12,13 +12,14 @@ use std::time::{Duration, Instant};
 
 use rollcall_ident::Revision;
 use rollcall_rollout::ChainHead;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 
 use super::error::StorageError;
 use super::history::{
     Command, History, HistoryBatch, HistoryBounds, HistoryError, HistoryPage, MAX_PAGE_RECORDS, QUEUED_COMMANDS,
 };
 use super::history_book::{HistoryDb, HistoryDbError};
+use super::history_index::Topic;
 use crate::host::environment::simulated;
 
 /// Revisions between flushes. Log replay restores what a crash loses. Flushes are rare because their syncs delay those
@@ -97,7 +98,12 @@ impl HistoryWorker {
     }
 
     fn run(mut self, mut queue: mpsc::Receiver<Command>) {
-        while let Some(command) = queue.blocking_recv() {
+        let mut is_indexing = true;
+        loop {
+            while is_indexing && queue.is_empty() && !queue.is_closed() {
+                is_indexing = self.index_stored();
+            }
+            let Some(command) = queue.blocking_recv() else { break };
             self.execute(command);
         }
         self.flush();
@@ -107,7 +113,11 @@ impl HistoryWorker {
     pub(super) fn execute(&mut self, command: Command) {
         match command {
             Command::Append(batch) => self.append(batch),
-            Command::Read { from, limit, reply } => self.answer(from, limit, reply),
+            // A reader may have been cancelled.
+            Command::Read { topics, from, limit, reply } => drop(reply.send(self.read(&topics, from, limit))),
+            Command::FindLast { topics, up_to, reply } => {
+                let _ = reply.send(self.db.as_ref().map_or(up_to, |db| db.last_about(&topics, up_to)));
+            }
             Command::Reset { floor, anchor } => self.reset(floor, anchor),
             Command::Flush { reply } => {
                 self.flush();
@@ -139,13 +149,17 @@ impl HistoryWorker {
         }
     }
 
-    fn answer(&mut self, from: Revision, limit: usize, reply: oneshot::Sender<Result<HistoryPage, HistoryError>>) {
-        let result = self.read(from, limit);
-        // The reader may have been cancelled.
-        let _ = reply.send(result);
+    /// Adds some stored records to the index. Returns whether more may follow.
+    fn index_stored(&mut self) -> bool {
+        let Ok(db) = &mut self.db else { return false };
+        catch_panic(|| Ok(db.index_stored())).unwrap_or_else(|reason| {
+            self.replace_database(&reason);
+            self.publish_bounds();
+            false
+        })
     }
 
-    fn read(&mut self, from: Revision, limit: usize) -> Result<HistoryPage, HistoryError> {
+    fn read(&mut self, topics: &[Topic], from: Revision, limit: usize) -> Result<HistoryPage, HistoryError> {
         self.retry();
         let db = self.db.as_ref().map_err(|reason| HistoryError::Unavailable { reason: reason.clone() })?;
         let HistoryBounds { floor, .. } = db.bounds();
@@ -154,7 +168,7 @@ impl HistoryWorker {
         if from <= floor {
             return Err(HistoryError::Compacted { floor });
         }
-        match catch_panic(|| db.read(from, limit.clamp(1, MAX_PAGE_RECORDS))) {
+        match catch_panic(|| db.read_about(topics, from, limit.clamp(1, MAX_PAGE_RECORDS))) {
             Ok(page) => Ok(page),
             Err(reason) => {
                 self.replace_database(&reason);
@@ -247,7 +261,83 @@ fn catch_panic<T>(work: impl FnOnce() -> Result<T, HistoryDbError>) -> Result<T,
 
 #[cfg(test)]
 mod tests {
+    use rollcall_ident::NodeId;
+    use rollcall_rollout::{Actor, ChainedRecord, Event, HistoryRecord, Stamp};
+
     use super::*;
+    use crate::consensus::storage::Backwards;
+    use crate::consensus::storage::history_packs::Sealed;
+
+    /// The revisions that are about `web-1`. All others are about `web-2`.
+    const RARE: [u64; 4] = [3, 31, 32, 400];
+
+    fn open(dir: &Path) -> HistoryWorker {
+        HistoryWorker::open(dir.to_owned(), 100_000, Arc::default())
+    }
+
+    fn filled(dir: &Path, count: u64) -> HistoryWorker {
+        let mut head = ChainHead::default();
+        let sealed = |revision| {
+            let number = if RARE.contains(&revision) { 1 } else { 2 };
+            let event = Event::NodeHeld { node: NodeId([number; 16]), name: format!("web-{number}").parse().unwrap() };
+            let actor = Actor("ann".into());
+            let record = HistoryRecord {
+                revision: Revision(revision),
+                stamp: Stamp::default(),
+                actor,
+                reason: None,
+                events: vec![event],
+            };
+            let chained = ChainedRecord::new(head, record);
+            head = chained.head();
+            Sealed::from(&chained)
+        };
+        let records = (1..=count).map(sealed).collect();
+        let mut worker = open(dir);
+        worker.append(HistoryBatch { records, applied: Revision(count), head });
+        worker
+    }
+
+    /// Finds the records of `web-1` in both directions, by name and by id. Returns how many records that has read.
+    async fn count_reads(worker: HistoryWorker) -> usize {
+        let bounds = worker.publish.clone();
+        let history = History::simulated(worker, bounds);
+        let applied = history.applied();
+        let mut read = Vec::new();
+        let by_name = [Topic::node("WEB-1")];
+        let mut windows = Backwards::new(&history, &by_name, applied.0, 0);
+        while let Some(records) = windows.next().await.unwrap() {
+            read.extend(records.iter().rev().map(|record| record.revision.0));
+        }
+        let by_id = [Topic::node(&NodeId([1; 16]).to_string())];
+        let mut next = Revision(1);
+        while next <= applied {
+            let page = history.read_about(&by_id, next, 512).await.unwrap();
+            read.extend(page.records.iter().map(|chained| chained.record.revision.0));
+            next = page.next;
+        }
+        let found: Vec<u64> = read.iter().copied().filter(|revision| RARE.contains(revision)).collect();
+        assert_eq!(found, [400, 32, 31, 3, 3, 31, 32, 400]);
+        history.flush().await;
+        read.len()
+    }
+
+    /// sled's threads keep the file locked for a moment after the database is dropped.
+    fn reopen(dir: &Path) -> HistoryWorker {
+        fs::File::open(dir.join("db")).unwrap().lock().unwrap();
+        open(dir)
+    }
+
+    #[tokio::test]
+    async fn search_for_a_node_reads_as_many_records_at_each_size_and_after_a_start() {
+        let [small, large] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let expected = count_reads(filled(small.path(), 500)).await;
+        assert_eq!(count_reads(filled(large.path(), 5_000)).await, expected);
+        assert_eq!(count_reads(reopen(large.path())).await, 2 * 5_000, "without the index, it passes over nothing");
+        let mut worker = reopen(large.path());
+        while worker.index_stored() {}
+        assert_eq!(count_reads(worker).await, expected);
+    }
 
     #[test]
     fn read_recreates_the_history_once_the_disk_has_room() {
@@ -261,12 +351,12 @@ mod tests {
         worker.append(HistoryBatch { records: Vec::new(), applied: Revision(7), head });
         fs::remove_file(parent.path().join("disk")).unwrap();
         let unavailable = |found| matches!(found, Err(HistoryError::Unavailable { .. }));
-        assert!(unavailable(worker.read(Revision(8), 10)), "no retry before the delay");
+        assert!(unavailable(worker.read(&[], Revision(8), 10)), "no retry before the delay");
         worker.retry_at = Some(Instant::now());
-        assert!(worker.read(Revision(8), 10).is_ok());
+        assert!(worker.read(&[], Revision(8), 10).is_ok());
         let HistoryBounds { floor, applied, .. } = *bounds.borrow();
         assert_eq!((floor, applied), (Revision(7), Revision(7)), "older revisions count as compacted");
-        let before = worker.read(Revision(7), 10);
+        let before = worker.read(&[], Revision(7), 10);
         assert!(matches!(before, Err(HistoryError::Compacted { floor: Revision(7) })), "{before:?}");
     }
 }

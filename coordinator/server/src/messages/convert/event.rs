@@ -1,18 +1,12 @@
 //! Events.
 
-use rollcall_ident::{GroupName, escape_controls};
+use rollcall_ident::escape_controls;
 use rollcall_proto::v1;
 use rollcall_rollout::{
     ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, Phase, StepChange, canonical_bytes,
 };
 
 use super::moment;
-
-/// The events of one revision: of `group`, or all.
-pub fn events(record: &HistoryRecord, group: Option<&GroupName>) -> Vec<v1::Event> {
-    let wanted = record.events.iter().filter(|event| group.is_none() || event.group() == group);
-    wanted.filter(|event| !event.is_proof()).map(|it| event(record, it)).collect()
-}
 
 /// One event of `record`.
 pub fn event(record: &HistoryRecord, event: &Event) -> v1::Event {
@@ -62,7 +56,7 @@ pub fn audit_record(chained: &ChainedRecord) -> v1::AuditRecord {
         actor: record.actor.0.clone(),
         reason: record.reason.clone().unwrap_or_default(),
         proof: record.proof().map(|proof| proof.to_string()).unwrap_or_default(),
-        events: events(record, None),
+        events: record.events.iter().filter(|each| !each.is_proof()).map(|each| event(record, each)).collect(),
         record: canonical_bytes(record),
         previous: Some(audit_head(*previous)),
         hash: hash.0.to_vec(),
