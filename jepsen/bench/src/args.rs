@@ -72,6 +72,10 @@ pub enum Part {
     Updates,
     /// An occurrence of a schedule over many machines, with and without trouble.
     Schedule,
+    /// What each everyday command costs a peer, in a cluster and in one of ten times its size.
+    Commands,
+    /// What a step of a rollout costs a peer, with and without watchers.
+    Watchers,
     /// An agent with ten services, and a step through systemd. Needs root.
     Drivers,
     /// A patch of nine machines under load, compared with Ansible. Needs root.

@@ -14,6 +14,8 @@ pub enum Baseline {
     Ansible,
     /// The programs of `--beside`.
     OtherBuild,
+    /// The CPU time of the same programs in a smaller cluster, or without watchers.
+    LighterLoad,
 }
 
 /// An inclusive bound on a ratio. Unlike a [`Limit`], it can't bound an absolute value.

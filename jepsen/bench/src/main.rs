@@ -12,6 +12,7 @@ mod client;
 mod comparison;
 mod conditions;
 mod connection;
+mod costs;
 mod drive;
 mod drivers;
 mod etcd;
@@ -133,6 +134,8 @@ async fn measure(part: Part, conditions: Conditions, builds: &Builds) -> Result<
         Part::Shards => shards::measure(conditions).await,
         Part::Updates => updates::measure(builds).await,
         Part::Schedule => schedule::measure(quick).await,
+        Part::Commands => costs::of_commands(builds, quick).await,
+        Part::Watchers => costs::of_watchers(builds, quick).await,
         Part::Web => web::measure(builds, quick).await,
     }
 }

@@ -3,6 +3,7 @@
 //! To a peer they look like agents, with the same messages, heartbeats, keep-alives and back-off. They have no disk or
 //! processes, because the benchmark measures the cluster.
 
+mod idle;
 mod node;
 mod patch;
 mod step;
@@ -21,6 +22,7 @@ use tokio::task::{JoinHandle, JoinSet};
 
 use crate::times::Times;
 
+pub use idle::IdleFleet;
 pub use node::{Instruction, node_name};
 pub use patch::Trouble;
 

@@ -22,7 +22,7 @@ use super::stream::SessionStream;
 use super::trust::VerifiedOnce;
 use super::{FIRST, Shared};
 
-const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
+pub const BOOT: &str = "00000000-0000-4000-8000-0000000000b0";
 
 // These values match `node/agent/src/program/session`.
 const HANDSHAKE_LIMIT: Duration = Duration::from_secs(4);
@@ -186,18 +186,11 @@ impl Node {
     }
 
     fn hello(&self) -> v1::Hello {
-        let number = self.number;
         v1::Hello {
-            node_id: node_id(number),
-            node_name: node_name(number),
-            machine_id: format!("machine-{number}"),
-            identity_locus: format!("disk-{number}"),
-            boot_id: BOOT.to_owned(),
-            agent_version: "bench".to_owned(),
             services: vec![self.status(true, "")],
             highest_fence: self.progress.fence(),
             last_epoch: self.last_epoch,
-            ..v1::Hello::default()
+            ..hello_of(self.number)
         }
     }
 
@@ -362,6 +355,19 @@ impl Open {
 impl Drop for Open {
     fn drop(&mut self) {
         self.0.open.send_modify(|open| *open -= 1);
+    }
+}
+
+/// The part of a hello that says who the node is.
+pub fn hello_of(number: usize) -> v1::Hello {
+    v1::Hello {
+        node_id: node_id(number),
+        node_name: node_name(number),
+        machine_id: format!("machine-{number}"),
+        identity_locus: format!("disk-{number}"),
+        boot_id: BOOT.to_owned(),
+        agent_version: "bench".to_owned(),
+        ..v1::Hello::default()
     }
 }
 
