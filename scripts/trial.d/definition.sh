@@ -38,7 +38,7 @@ read_definition() {
     [[ $member_count = [1-8] ]] || refuse_definition "$1: member_count must be from 1 to 8"
     [[ $drain_hands_over = @(true|false) ]] || refuse_definition "$1: drain_hands_over must be true or false"
     if [ -n "$RELEASE_FOLDER" ]; then
-        [[ $budget = [1-7] && $budget -lt $member_count ]] || refuse_definition "$1: budget must be at least 1, and below member_count"
+        [[ $budget = [1-7] && $budget -lt $member_count ]] || refuse_definition "$1: budget must be at least 1, and member_count above it"
         [ -z "$traps" ] || refuse_definition "$1: only a pack can have traps"
         declare -F read_all >/dev/null && required='write' || required=''
     fi

@@ -4,6 +4,8 @@
 
 # Rollcall does not wait for these hooks, so their fault can hit beside another member's turn.
 BACKGROUND_HOOKS='post-run suitability uninstall'
+# BOUND: the default timeout of post-run.
+BACKGROUND_SECONDS=60
 
 # arm MOMENT RELEASE HOOK…
 arm() {
@@ -36,9 +38,27 @@ inject_fault() {
     # A finalization fails if it finds the service down. The retry shows whether its hook can run twice.
     [ "$hook" != finalize ] || remedy=retry
     "fault_$fault" "$machine"
-    record "$machine" hit "$release" "$hook"
+    record "$machine" hit
+    touch "$SITE/has-hit"
     [ "$fault" != power ] || echo "$hook" >>"$SITE/hooks-with-a-cut"
     [ "$fault" != power ] || ! needs_a_person "$release" "$hook" || echo "$machine $release $hook" >"$SITE/needs-a-person"
+}
+
+# Sets $recovered_at after each fault.
+inject_due_faults() {
+    local file
+    for file in "$WITNESS"/held/*; do
+        [ ! -e "$file" ] || { inject_fault "$file"; recovered_at=$((SECONDS + recovery_seconds)); }
+    done
+    sleep 0.05
+}
+
+# Prints each hook that still waits for its fault, although it has begun.
+spared_hooks() {
+    local hook
+    for hook in $(findings begun); do
+        [ -z "$(compgen -G "$WITNESS/armed/$hook.*" || compgen -G "$WITNESS/held/*.$hook.*")" ] || echo "${hook#*.}"
+    done
 }
 
 follow_rollout() {
@@ -51,16 +71,11 @@ rollout_error() {
 
 # Injects the faults until the rollout has ended or needs a person. Sets $error, which is empty after a success.
 follow_with_faults() {
-    local watch file recovered_at=0 remedy=''
+    local watch deadline recovered_at=0 remedy=''
     while :; do
         follow_rollout &
         watch=$!
-        while kill -0 $watch 2>/dev/null; do
-            for file in "$WITNESS"/held/*; do
-                [ ! -e "$file" ] || { inject_fault "$file"; recovered_at=$((SECONDS + recovery_seconds)); }
-            done
-            sleep 0.05
-        done
+        while kill -0 $watch 2>/dev/null; do inject_due_faults; done
         wait $watch && error='' || error=$(rollout_error)
         # A fault can block the rollout for a moment, which ends a watch too.
         [[ -n $error && $SECONDS -lt $recovered_at ]] || break
@@ -71,6 +86,12 @@ follow_with_faults() {
         sleep 1
     done
     cat "$SITE/rollout.log"
+    # A hook in the background may outlast the rollout.
+    deadline=$((SECONDS + BACKGROUND_SECONDS))
+    while [[ -z $error && -n $(spared_hooks) ]]; do
+        [ $SECONDS -lt $deadline ] || error="the hook $(spared_hooks | sed -n 1p) has run without its fault"
+        inject_due_faults
+    done
     rm -f "$WITNESS"/{armed,held}/*
 }
 
@@ -87,9 +108,8 @@ expect_call_for_a_person() {
 
 # roll COMMAND…: starts a rollout, injects the armed faults, and fails at any finding.
 roll() {
-    local error armed file
-    armed=$(ls "$WITNESS/armed")
-    [ -z "$armed" ] || note_fault
+    local error
+    ! compgen -G "$WITNESS/armed/*" >/dev/null || note_fault
     record - mark
     "$@"
     follow_with_faults
@@ -103,9 +123,6 @@ roll() {
         EVENTUALLY_SECONDS=$recovery_seconds eventually is_settled || error="the rollout has succeeded, but $(findings down | grep -m 1 . || echo 'post-run fails')"
     fi
     expect_no_findings "$error"
-    for file in $armed; do
-        ! grep -qxF "${file%.*}" <<<"$(findings spared)" || fail_case "the hook $(cut -d . -f 2 <<<"$file") has run without its fault"
-    done
 }
 
 # arm_case CASE FROM TO
@@ -146,6 +163,11 @@ deploy_successor() {
     deploy successor
 }
 
+# expect_hit CASE: at its end. The hook may belong to only one of the two releases.
+expect_hit() {
+    [[ $1 = upgrade || -e $SITE/has-hit ]] || fail_case "no fault has hit, because Rollcall has not called the hook"
+}
+
 go_forward() {
     local fault=power
     [ "$1" != leader ] || add_peers
@@ -156,20 +178,28 @@ go_forward() {
         power-finalize)
             arm end new finalize
             roll rollcall finalize "$GROUP" --yes --no-watch
+            expect_hit "$1"
             ;;
         # A machine keeps two releases.
         power-uninstall)
             roll deploy_successor 1
             arm end new uninstall
             roll deploy_successor 2
+            expect_hit "$1"
             ;;
     esac
 }
 
-go_back() { roll_between "$1" new earlier rollcall rollback "$GROUP"; }
+go_back() {
+    roll_between "$1" new earlier rollcall rollback "$GROUP"
+    expect_hit "$1"
+}
 
 # Without a way back, only a restart calls the hooks that take the new release down.
-restart_new() { roll_between "$1" new new rollcall rollout restart "$GROUP"; }
+restart_new() {
+    roll_between "$1" new new rollcall rollout restart "$GROUP"
+    expect_hit "$1"
+}
 
 # Prints the chosen cases. `power` brings those of the hooks that can't share its rollouts.
 release_cases() {
@@ -201,7 +231,7 @@ print_gaps() {
 }
 
 try_release() {
-    local name names has_way_back count_before
+    local name names has_way_back
     has_way_back=$(manifest new '.rollback != false')
     names=$(release_cases)
     touch "$SITE"/{hooks-with-a-cut,notes}
@@ -212,18 +242,15 @@ try_release() {
     print_row CASE WRITES FAILED GAP LOST 'FAULTS REPEATS DOWN' TIME RESULT
     for name in $names; do
         [ ! -d "$SAVED" ] || prepare restore_machines
+        rm -f "$SITE"/{needs-a-person,has-hit}
         start_client
-        count_before=$(grep -c ' hit ' "$WITNESS/events" || true)
         try "$name" go_forward "$name"
-        if [[ -e $SITE/needs-a-person || $name = power-@(finalize|uninstall) ]]; then
-            :
-        elif [ "$has_way_back" = true ]; then
+        [[ ! -e $SITE/needs-a-person && $name != power-@(finalize|uninstall) ]] || continue
+        if [ "$has_way_back" = true ]; then
             try "$name, back" go_back "$name"
         else
             try "$name, restart" restart_new "$name"
         fi
-        [[ $name = upgrade || $(grep -c ' hit ' "$WITNESS/events") != "$count_before" ]] || give_up "no fault has hit in the case $name"
-        rm -f "$SITE/needs-a-person"
     done
     print_gaps
 }

@@ -66,16 +66,24 @@ peer_rules() {
     nsenter --net -t "$(init_of m9)" ip rule "$1" to "$(address_of "$2")" ipproto tcp sport 7400 blackhole
 }
 
-reaches_peer() { on "$1" timeout 2 bash -c ': </dev/tcp/10.0.0.9/7400'; }
+# reaches MACHINE OTHER: at the peers' port. A member refuses the connection, and that is an answer too.
+reaches() {
+    local reply
+    reply=$(on "$1" timeout 2 bash -c ": </dev/tcp/$(address_of "$2")/7400" 2>&1) || [[ $reply = *refused* ]]
+}
 
 fault_partition() {
-    reaches_peer "$1"
+    local other others="m9 m$((${1#m} % member_count + 1))"
+    for other in $others; do eventually reaches "$1" "$other"; done
     cut_off "$1"
     peer_rules add "$1"
     record "$1" isolated
-    ! reaches_peer "$1" 2>/dev/null || fail_case "the partition has not cut $1 off"
     rm "$held"
-    sleep $FAULT_SECONDS
+    sleep $FAULT_SECONDS &
+    for other in $others; do
+        ! reaches "$1" "$other" || fail_case "the partition has not cut $1 off from $other"
+    done
+    wait $!
     # The agent's open connection must have failed too.
     eventually expect $((member_count - 1)) eval 'rollcall node list | grep -cw present'
     record "$1" reconnected

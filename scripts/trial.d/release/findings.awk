@@ -4,7 +4,7 @@
 #   TIME MACHINE present|gone             the service's process
 #   TIME MACHINE isolated|reconnected     a partition
 #   TIME MACHINE excused                  the next outage is the trial's own, outside the member's turn
-#   TIME MACHINE hit RELEASE HOOK         a fault has taken effect
+#   TIME MACHINE hit                      a fault has taken effect
 #   TIME - mark|reset                     a rollout begins, or the machines return to their saved state
 
 function has(list, word) { return index(" " list " ", " " word " ") }
@@ -35,17 +35,17 @@ function is_not_yet(hook, code) {
     return (code == 75 && has("preflight ready-to-update drain undrain switch-over finalize", hook)) || (code == 21 && hook == "ready-to-update")
 }
 
-function has_run_before(key) { return runs[key] > 1 ? "ran " (runs[key] == 2 ? "twice" : runs[key] " times") : "ran" }
+function describe_runs(key) { return runs[key] > 1 ? "ran " (runs[key] == 2 ? "twice" : runs[key] " times") : "ran" }
 
 { machine = $2; event = $3; hook = $5; key = machine " " $4 " " hook }
 
-event == "mark" { split("", runs); split("", result); split("", started); split("", hits); most_down = faults = repeats = 0 }
+event == "mark" { split("", runs); split("", result); split("", started); most_down = faults = repeats = 0 }
 event == "reset" { split("", is_drained); split("", excuse) }
 event == "present" { is_present[machine] = 1 }
 event == "gone" { is_present[machine] = has_passed[machine] = 0; if (excuse[machine] != "") excuse[machine] = "used" }
 event == "isolated" || event == "reconnected" { is_isolated[machine] = event == "isolated" }
 event == "excused" { excuse[machine] = "granted" }
-event == "hit" { faults++; hits[$4 " " hook] = 1 }
+event == "hit" { faults++ }
 
 event == "begin" {
     # An answer of "not yet" asks for the next run.
@@ -74,9 +74,9 @@ END {
         split(key, parts)
         hook = parts[3]
         print "runs " key " " runs[key] "."
-        if (!((parts[2] " " hook) in hits)) print "spared " parts[2] "." hook
+        print "begun " parts[2] "." hook
         if (has("health-check suitability", hook)) continue
-        text = "hook the hook " hook " " has_run_before(key) " on " parts[1]
+        text = "hook the hook " hook " " describe_runs(key) " on " parts[1]
         if (result[key] == "unfinished") {
             if (has_failed && runs[key] > 1) unfinished = unfinished text (hook == "run" ? ", and failed\n" : ", and never finished\n")
         } else if (!is_success(hook, result[key]) && !is_not_yet(hook, result[key])) {

@@ -16,7 +16,7 @@ set_ident() {
 
 # manifest RELEASE JQ_OPTION…
 manifest() {
-    python3 -c 'import json, sys, tomllib; json.dump(tomllib.loads(sys.stdin.read()), sys.stdout, default=str)' \
+    python3 -c 'import json, sys, tomllib; json.dump(tomllib.loads(sys.stdin.buffer.read().decode("utf-8-sig")), sys.stdout, default=str)' \
         <"$RELEASES/$1/rollcall.toml" | jq -r "${@:2}"
 }
 
