@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{add_node, document, follow_stable, following, latest_id, promote, run};
+use super::{add_node, document, follow_stable, following, latest_id, promote, run, upload};
 use crate::support::{done, rollcall, stderr};
 use crate::traced_cluster::{TracedCluster, assert_mentions, ident};
 
@@ -82,4 +82,16 @@ fn command_names_the_catch_up_that_it_makes_due() {
     let lifted = cluster.json(&format!("quarantine remove {}", ident("web", 1)));
     assert_eq!(cluster.status("web.default")["kind"], "catch_up");
     assert_eq!(effects(&lifted), [format!("started {}", latest_id(&cluster))]);
+}
+
+#[test]
+fn rollback_names_the_release_that_it_quarantines() {
+    let mut cluster = following(TracedCluster::new(), "");
+    cluster.release("web", 6, "", &[("init", "exit 1")]);
+    cluster.cli(&upload(&cluster, 6));
+    cluster.until_status("web.default", "paused");
+    cluster.cli(&demote(6));
+    let output = run(&cluster, "rollback web.default --yes");
+    assert_eq!(done(&output).trim(), latest_id(&cluster));
+    assert_mentions(&stderr(&output), &[&format!("{} quarantined", ident("web", 6))]);
 }
