@@ -76,7 +76,7 @@ prepare_releases() {
         cp -a "$RELEASES/new" "$RELEASES/earlier"
         set_ident earlier "$origin/$name/${version%%+*}-earlier/20000101000000"
     fi
-    for release in earlier new; do
+    for release in new earlier; do
         wrap_hooks $release
         [ -n "${unit:-}" ] || has_hook $release run ||
             refuse_definition "$(ident_of $release) has no hooks/run; name its systemd unit in $RELEASE_FOLDER/trial.bash"
