@@ -66,6 +66,8 @@ case $1 in
     good) ;;
     all-hooks) all_hooks ;;
     unit) unit ;;
+    two-at-once) echo budget=2 >>trial.bash && hook post-run 'sleep 10' ;;
+    idle-probe) hook probe 'exit 1' ;;
     unrepeatable) unrepeatable_install ;;
     migration) unrepeatable_install && printf '[hooks.install]\nrerun = "fail"\n' >>rollcall.toml ;;
     stale-lock) hook run 'cd "$ROLLCALL_DATA_DIR"; mkdir lock; trap "rmdir lock; exit" TERM; perl "$ROLLCALL_PKG_PATH/server.pl" numbers & wait' ;;

@@ -1,4 +1,4 @@
-//! Runs `scripts/trial` for every built-in pack, and for adoptions that it must find unsafe.
+//! Runs `scripts/trial` for every built-in pack, for a user's release, and for adoptions and releases that it must find unsafe.
 
 use std::process::Command;
 
@@ -23,12 +23,13 @@ fn trial(line: &str) -> (bool, String) {
 }
 
 macro_rules! passes {
-    ($($test:ident: $line:literal,)+) => {$(
+    ($($test:ident: $line:literal $(=> $note:literal)?,)+) => {$(
         #[test]
         #[ignore = "needs root and machines with systemd"]
         fn $test() {
             let (has_passed, output) = trial($line);
             assert!(has_passed, "{output}");
+            $(assert!(output.contains($note), "{output}");)?
             println!("{output}");
         }
     )+};
@@ -121,6 +122,35 @@ passes! {
     redis_sentinel_passes_on_the_next_debian: "ROLLCALL_SUITE=forky TRIAL_FLAVOR=valkey scripts/trial redis-sentinel upgrade drain",
 }
 
+passes! {
+    release_passes: "jepsen/tests/machines/own-release.sh good",
+    release_passes_a_fault_in_each_hook: "jepsen/tests/machines/own-release.sh all-hooks agent power" => "power-uninstall",
+    release_with_a_slow_post_run_passes_two_at_once: "jepsen/tests/machines/own-release.sh two-at-once power",
+    release_of_a_unit_without_a_way_back_is_restarted: "jepsen/tests/machines/own-release.sh unit power" => "power, restart",
+    release_whose_install_must_not_repeat_pauses: "jepsen/tests/machines/own-release.sh migration power-install"
+        => "paused after the power cut in install",
+    release_that_schedules_a_reboot_keeps_the_budget: "jepsen/tests/machines/own-release.sh scheduled-reboot upgrade"
+        => "Without a trial.bash, the trial judges only the hooks and the budget",
+    release_that_calls_reboot_installs_once: "jepsen/tests/machines/own-release.sh reboot upgrade",
+    release_that_calls_reboot_passes_faults: "jepsen/tests/machines/own-release.sh repeatable-reboot agent power-install",
+}
+
+#[test]
+fn wrong_folder_or_case_is_refused_with_its_reason() {
+    let refusals = [
+        ("build", "a folder's path needs a slash, like ./build"),
+        ("./missing", "./missing is no folder"),
+        ("./docs", "./docs is neither a release nor a pack with a trial"),
+        ("etcd --from ./docs", "--from is only for a release"),
+        ("jepsen/tests/machines/own-release --from ./docs", "--from needs the folder of a release"),
+        ("jepsen/tests/machines/own-release power-drain", "a release has no case power-drain"),
+    ];
+    for (arguments, reason) in refusals {
+        let (has_passed, output) = trial(&format!("scripts/trial {arguments}"));
+        assert!(!has_passed && output.contains(reason), "{arguments}: {output}");
+    }
+}
+
 macro_rules! fails {
     ($($test:ident: $line:literal => $verdict:literal,)+) => {$(
         #[test]
@@ -150,4 +180,22 @@ fails! {
     galera_loses_its_quorum_without_its_pack:
         "scripts/trial galera silent -- --package mariadb-server --unit mariadb --check 'mariadb-admin ping'"
         => "the service has taken no writes",
+    release_with_an_unrepeatable_install_fails:
+        "jepsen/tests/machines/own-release.sh unrepeatable power-install"
+        => "the hook install ran twice on m1, and failed with exit code 1",
+    release_with_a_stale_lock_fails:
+        "jepsen/tests/machines/own-release.sh stale-lock power-run"
+        => "the hook run ran",
+    release_that_waits_for_its_own_reboot_fails:
+        "jepsen/tests/machines/own-release.sh reboot-and-sleep upgrade"
+        => "the hook install ran 4 times on m1, and never finished",
+    release_that_reboots_after_its_turn_breaks_the_budget:
+        "jepsen/tests/machines/own-release.sh late-reboot upgrade"
+        => "3 members were down at once, and the budget is 1",
+    release_fails_a_case_whose_fault_never_hits:
+        "jepsen/tests/machines/own-release.sh idle-probe power-probe"
+        => "no fault has hit",
+    release_that_forgets_loses_writes:
+        "jepsen/tests/machines/own-release.sh forgetful upgrade"
+        => "acknowledged writes are lost",
 }
