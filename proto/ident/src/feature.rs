@@ -270,7 +270,14 @@ features! {
         /// A patched machine that has broken during a further turn pauses its patch as soon as that turn is given back.
         DamageBetweenTurns,
     }
-    level 11 {}
+    level 11 {
+        /// A finished member whose machine boots gets its `healthy_deadline`, and its work waits for it.
+        BootsAfterTurn,
+        /// A group that leaves a release quarantines it if a member is still broken by it.
+        BrokenReleases,
+        /// A channel needs only its highest releases, and the others expire.
+        ChannelExpiry,
+    }
 }
 
 impl Feature {

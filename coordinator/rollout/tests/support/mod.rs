@@ -382,6 +382,7 @@ impl World {
         machine.boot = machine.boot.wrapping_add(1);
         for service in machine.services.values_mut() {
             service.instance = None;
+            service.facts.planned_stop_pid = None;
             if service.release.is_some() {
                 service.health = Health::Unknown;
             }

@@ -1,9 +1,11 @@
-//! A finished member that systemd stops on request, as for logrotate or Puppet, while its rollout or task is still active.
+//! A finished member that systemd stops on request, as for logrotate or Puppet, or whose machine boots, while its rollout or task
+//! is still active.
 //!
 //! INVARIANT I-72: until it has soaked again, no turn of that work passes a commit point, and the work does not succeed. It counts
-//! as broken at once after a crash, and otherwise after one `healthy_deadline`, which further stops don't extend.
+//! as broken after one `healthy_deadline`, which further stops don't extend. A crash after a stop counts at once. After a boot it
+//! does not, because a service may start before what it depends on.
 
-use rollcall_ident::{GroupName, NodeId, Revision, RolloutId};
+use rollcall_ident::{ClusterTime, GroupName, NodeId, Revision, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::Cause;
@@ -12,6 +14,7 @@ use crate::model::state::{DeadlineKey, Health, Resoak, Resoaks};
 use crate::rules::concerns::notices::health_detail;
 use crate::rules::work::aftermath::awaits_planned_stop;
 use crate::rules::work::soak::Observation;
+use crate::rules::work::turn_rules::TurnRule;
 
 impl Transition<'_> {
     /// Begins the soaks if a status shows a new planned stop. A member that was broken before the stop stays so, and
@@ -28,17 +31,65 @@ impl Transition<'_> {
         if !is_new || self.state.is_disrupted(node, name) || member.is_broken(name, group.policy.on_warning) {
             return;
         }
-        let resoak = Resoak {
+        let resoak = self.new_resoak(name);
+        for id in self.work_that_awaits(node, name) {
+            if self.state.resoak(id, node, name).is_none() {
+                self.put_resoak(id, node, name, resoak.clone());
+            }
+        }
+    }
+
+    /// Follows a new session. A boot begins the soaks, and a deadline that has passed while the node was away begins again.
+    ///
+    /// ORDER: after the hello's statuses are stored, and before the soaks are brought up to date.
+    pub(in crate::apply) fn renew_resoaks(&mut self, node: NodeId, has_booted: bool) {
+        if !has_booted && self.state.resoaks.is_empty() {
+            return;
+        }
+        for name in self.state.group_names_of(node) {
+            for id in self.work_that_awaits(node, &name) {
+                if let Some(resoak) = self.resoak_after_return(id, node, &name, has_booted) {
+                    self.put_resoak(id, node, &name, resoak);
+                    self.touch_member(&name, node);
+                }
+            }
+        }
+    }
+
+    fn resoak_after_return(&self, id: RolloutId, node: NodeId, name: &GroupName, has_booted: bool) -> Option<Resoak> {
+        if !self.owner_follows(self.owner_with(id), TurnRule::AwaitsBoots) || self.state.is_disrupted(node, name) {
+            return None;
+        }
+        let fresh = self.new_resoak(name);
+        let Some(earlier) = self.state.resoak(id, node, name) else {
+            return has_booted.then_some(Resoak { boot_count: 1, ..fresh });
+        };
+        let boot_count = earlier.boot_count + u32::from(has_booted);
+        // BOUND: a machine that boots again and again gets no further time.
+        let is_in_boot_loop = boot_count > self.state.groups[name].policy.max_reboots.max(1);
+        let gets_new_deadline = !is_in_boot_loop && (has_booted || earlier.due <= self.clock());
+        let due = if gets_new_deadline { fresh.due } else { earlier.due };
+        Some(Resoak { due, boot_count, ..fresh })
+    }
+
+    /// The rollouts and tasks that have finished with the member, and would wait for it.
+    fn work_that_awaits(&self, node: NodeId, name: &GroupName) -> Vec<RolloutId> {
+        self.state.open_work_for(name).filter(|id| awaits_planned_stop(self.state, *id, node, name)).collect()
+    }
+
+    fn new_resoak(&self, name: &GroupName) -> Resoak {
+        Resoak {
             service: Affected { soak: Soak::NotBegun, ..Affected::default() },
             request: self.revision,
-            due: self.clock() + group.policy.healthy_deadline,
-        };
-        let watchers = self.state.open_work_for(name).filter(|id| awaits_planned_stop(self.state, *id, node, name));
-        for id in watchers.collect::<Vec<RolloutId>>() {
-            let mut services = self.state.resoaks.get(&(id, node)).cloned().unwrap_or_default();
-            services.entry(name.clone()).or_insert_with(|| resoak.clone());
-            self.state.resoaks.insert((id, node), services);
+            due: self.clock() + self.state.groups[name].policy.healthy_deadline,
+            boot_count: 0,
         }
+    }
+
+    fn put_resoak(&mut self, id: RolloutId, node: NodeId, name: &GroupName, resoak: Resoak) {
+        let mut services = self.state.resoaks.get(&(id, node)).cloned().unwrap_or_default();
+        services.insert(name.clone(), resoak);
+        self.state.resoaks.insert((id, node), services);
     }
 
     /// Like [`Self::note_planned_stop`], for the stops that a hello names.
@@ -75,15 +126,19 @@ impl Transition<'_> {
         let Some(before) = self.state.resoaks.get(&(id, node)).cloned() else { return };
         let unfinished = before
             .iter()
-            .filter(|(group, _)| awaits_planned_stop(self.state, id, node, group) && !self.has_other_fault(node, group))
+            .filter(|(group, _)| awaits_planned_stop(self.state, id, node, group))
+            .filter(|(group, resoak)| !self.has_other_fault(node, group, resoak))
             .map(|(group, resoak)| (group.clone(), self.advanced(resoak, node, group)))
             .filter(|(_, resoak)| !resoak.service.soak.has_passed());
-        let (overdue, open): (Resoaks, Resoaks) = unfinished.partition(|(_, resoak)| resoak.due <= self.clock());
+        let latest_return =
+            self.latest_return_of(node).filter(|_| self.owner_follows(self.owner_with(id), TurnRule::AwaitsBoots));
+        let due = |resoak: &Resoak| -> ClusterTime { latest_return.map_or(resoak.due, |back| back.max(resoak.due)) };
+        let (overdue, open): (Resoaks, Resoaks) = unfinished.partition(|(_, resoak)| due(resoak) <= self.clock());
         let next_change = open.iter().map(|(group, resoak)| match resoak.service.soak {
             Soak::Running(since) => {
-                resoak.due.min(since.cluster_time + self.state.groups[group].policy.min_healthy_time)
+                due(resoak).min(since.cluster_time + self.state.groups[group].policy.min_healthy_time)
             }
-            Soak::NotNeeded | Soak::NotBegun | Soak::FirstCheck(_) | Soak::LastCheck(_) | Soak::Complete => resoak.due,
+            Soak::NotNeeded | Soak::NotBegun | Soak::FirstCheck(_) | Soak::LastCheck(_) | Soak::Complete => due(resoak),
         });
         self.state.deadlines.put(DeadlineKey::Resoak(id, node), next_change.min());
         let ended: Vec<&GroupName> = before.keys().filter(|group| !open.contains_key(group)).collect();
@@ -102,12 +157,12 @@ impl Transition<'_> {
     }
 
     /// Whether a crash, an operator's override or a second primary has made the member unhealthy.
-    fn has_other_fault(&self, node: NodeId, group: &GroupName) -> bool {
+    fn has_other_fault(&self, node: NodeId, group: &GroupName, resoak: &Resoak) -> bool {
         let member = &self.state.nodes[&node];
         let service = &member.services[group];
         member.is_broken(group, self.state.groups[group].policy.on_warning)
             && !self.state.is_disrupted(node, group)
-            && (service.facts.planned_stop_pid.is_none()
+            && ((service.facts.planned_stop_pid.is_none() && resoak.boot_count == 0)
                 || member.health_override.is_some()
                 || service.overruled.is_some())
     }

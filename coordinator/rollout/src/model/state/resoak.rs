@@ -1,4 +1,4 @@
-//! The second soak of a member that was stopped on purpose after its turn, as by logrotate or Puppet.
+//! The second soak of a member that was stopped on purpose after its turn, as by logrotate or Puppet, or whose machine has booted.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +17,15 @@ pub(crate) struct Resoak {
     pub service: Affected,
     /// The latest request for a check. While its orders have one, the agent samples as it does in a turn.
     pub request: Revision,
-    /// The end of `healthy_deadline`, counted from the first stop.
+    /// The end of `healthy_deadline`, counted from the first stop or from a boot.
     pub due: ClusterTime,
+    /// How often the machine has booted before this soak could pass. Since feature level 11.
+    pub boot_count: u32,
 }
 
 record! { Resoak {
     required: [request, due],
-    optional: [1 service],
+    optional: [1 service, 2 boot_count],
 }}
 
 impl State {

@@ -70,6 +70,8 @@ pub enum TurnRule {
     ExcusesEarlierFault,
     /// A finished member that systemd stops on request is not broken at once. The work waits until it has soaked again.
     AwaitsPlannedStops,
+    /// Neither is one whose machine has booted. While such a machine is away, `reboot_timeout` bounds the wait.
+    AwaitsBoots,
     /// In work that goes on past trouble, a step's own slow turns double the patience with it. Otherwise those of all steps do.
     DoublesOwnPatience,
     /// Such work ends a turn before commit point B at once, when its node is lost or its time is over. A step must wait until
@@ -113,6 +115,9 @@ impl TurnRule {
             Self::ChecksUnits => [Never, Never, Since(F::UnitChecks), Never, Never],
             Self::AwaitsPlannedStops => {
                 [Since(F::PlannedStops), Never, Since(F::PlannedStops), Since(F::PlannedStops), Never]
+            }
+            Self::AwaitsBoots => {
+                [Since(F::BootsAfterTurn), Never, Since(F::BootsAfterTurn), Since(F::BootsAfterTurn), Never]
             }
             Self::DoublesOwnPatience => [Since(F::OnePatience), Never, Always, Never, Never],
             Self::EndsWithoutAgent => [Never, Never, Always, Never, Never],

@@ -433,8 +433,8 @@ pub enum WaitingOn {
         /// The members.
         nodes: NameList,
     },
-    /// A member was stopped or restarted after its turn. Remedy: It has soaked again. After `healthy_deadline`, it counts as
-    /// unhealthy. Since feature level 9.
+    /// A member was stopped or restarted after its turn, or its machine has booted. Remedy: It has soaked again. After
+    /// `healthy_deadline`, it counts as unhealthy. Since feature level 9.
     MemberRestarted {
         /// Its node.
         node: NodeName,
