@@ -7,6 +7,7 @@
 //! Start at `gates`, which has [`gates::waiter::Waiter::admit`].
 
 pub(crate) mod access;
+pub(crate) mod blame;
 pub(crate) mod budget;
 pub(crate) mod cluster;
 pub(crate) mod concerns;

@@ -124,12 +124,14 @@ impl Transition<'_> {
                 boots.truncate(MAX_FORMER_BOOTS);
             }
             self.note_reboot_in_step(id);
+            self.excuse_boot(id);
         }
         if let Some(open) = self.state.disruptions.get_mut(&id) {
             open.awaits_reboot &= before.as_ref().is_some_and(|before| before.boot_id == hello.boot_id);
             open.services.values_mut().for_each(|service| service.due = None);
         }
         self.update_memberships(hello, before.as_ref())?;
+        self.renew_resoaks(id, before.as_ref().is_some_and(|before| before.boot_id != hello.boot_id));
         stops.iter().for_each(|(group, _)| self.follow_resoaks(id, group, None));
         self.note_return(id);
         self.refresh_lock(id);

@@ -9,6 +9,7 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::policy::OnDemote;
 use crate::model::state::{Channel, ChannelRelease, Deletable, RolloutKind, RolloutStatus, Source};
+use crate::rules::blame::bad_way_back;
 use crate::rules::releases::downgrade::Choice;
 use crate::rules::releases::follow::{followers, release_to_follow};
 
@@ -106,7 +107,7 @@ impl Transition<'_> {
             match self.state.active_update(&group) {
                 Some(rollout) if releases.contains(&rollout.target.bare()) && rollout.going_back.is_none() => {
                     let (id, target) = (rollout.id, rollout.target.clone());
-                    self.apply_on_demote(id, Cause::Demoted { release: target, channel: channel.clone() }.into());
+                    self.apply_on_demote(id, Cause::Demoted { release: target, channel: channel.clone() });
                     ended.push(id);
                 }
                 Some(_) => {}
@@ -116,6 +117,17 @@ impl Transition<'_> {
             }
         }
         Ok(Reply::Demoted(ended))
+    }
+
+    /// Takes a release that the store has dropped out of the channels. That is no demotion, and it changes no head.
+    pub(super) fn withdraw_from_channels(&mut self, release: &ReleaseIdent) {
+        let offering = self.state.channels.values().filter(|channel| channel.releases.contains_key(release));
+        for mut channel in offering.cloned().collect::<Vec<Channel>>() {
+            channel.releases.remove(release);
+            channel.modified_revision = self.revision;
+            self.forget_promoter(&channel.name, release);
+            self.state.channels.insert(channel.name.clone(), channel);
+        }
     }
 
     /// The channel forgets the release, so only its followers can tell later that it was demoted.
@@ -139,11 +151,18 @@ impl Transition<'_> {
     }
 
     /// Applies the policy's `on_demote`.
-    fn apply_on_demote(&mut self, id: RolloutId, why: Reason) {
+    fn apply_on_demote(&mut self, id: RolloutId, demoted: Cause) {
+        let why = Reason::from(demoted.clone());
         let has_begun = self.state.rollouts.get(&id).is_some_and(|it| !it.awaits_own_approval());
         match self.policy_of(id).on_demote {
             OnDemote::Rollback if has_begun => {
-                if self.begin_rollback(id, why.clone()).is_err() {
+                let ban = self.ban_before_rollback(id);
+                if let Some(release) = bad_way_back(self.state, &self.state.rollouts[&id]) {
+                    let why = demoted.because(&[Cause::InQuarantine { release: release.bare() }]);
+                    self.end_rollout(id, RolloutStatus::Stopped, why);
+                } else if self.begin_rollback(id, why.clone()).is_ok() {
+                    self.impose_ban(id, ban);
+                } else {
                     // The release forbids a rollback, so the nodes stay as they are.
                     self.end_rollout(id, RolloutStatus::Stopped, why);
                 }

@@ -1,5 +1,6 @@
 //! Records what `rules/releases/downgrade.rs` decides with, and skips the steps of the members that it keeps.
 
+mod blame;
 mod channel;
 mod digests;
 mod quarantine;

@@ -39,7 +39,7 @@ impl Transition<'_> {
     }
 
     /// Quarantines the release that has failed in a rollout, so that no rollout to it starts.
-    pub(in crate::apply) fn quarantine_failed(&mut self, id: RolloutId, release: &ReleaseIdent, why: Reason) {
+    pub(super) fn quarantine_failed(&mut self, id: RolloutId, release: &ReleaseIdent, why: Reason) {
         let groups = self.state.groups_that_trust(&self.state.rollouts[&id].group, release);
         if !self.is_barred_from(&groups, release) {
             self.put_in_quarantine(release, &groups, why, Actor::coordinator());

@@ -427,13 +427,16 @@ impl Transition<'_> {
 
     fn abort(&mut self, id: RolloutId) -> Result<(), Rejection> {
         let Some(rollout) = self.state.rollouts.get(&id) else { return Err(Rejection::UnknownRollout(id)) };
-        let (target, has_failed) =
-            (rollout.target.clone(), rollout.steps.values().any(|step| self.blames_release(step.failure.as_ref())));
+        let ban = if self.records_culprits() {
+            self.ban_before_rollback(id)
+        } else if rollout.steps.values().any(|step| self.blames_release(step.failure.as_ref())) {
+            self.ban_on_target(id, Cause::AbortedAfterFailure { rollout: id }.into())
+        } else {
+            None
+        };
         self.begin_rollback(id, self.with_reason(Cause::Aborted))?;
         self.remove_pause_causes(id, |_| true);
-        if has_failed {
-            self.quarantine_failed(id, &target, Cause::AbortedAfterFailure { rollout: id }.into());
-        }
+        self.impose_ban(id, ban);
         Ok(())
     }
 }

@@ -121,6 +121,7 @@ impl Transition<'_> {
                 (previous, was_settled) = (active.previous.clone(), active.was_settled);
             }
         }
+        let ban = self.ban_before_start(name, target, kind);
         // A catch-up may need another group's approval, which those who chose its target must not give.
         if kind != RolloutKind::CatchUp || !self.state.has(Feature::PackagePlans) {
             self.note_starters(name, target);
@@ -162,6 +163,7 @@ impl Transition<'_> {
         }
         self.accept_target(id);
         self.emit(Event::RolloutStarted { rollout: id, group: name.clone(), target: target.clone(), kind });
+        self.impose_ban(id, ban);
         self.touch_all_members(name);
         if kind == RolloutKind::CatchUp {
             self.skip_left_out(id);

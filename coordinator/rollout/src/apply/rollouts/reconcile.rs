@@ -27,6 +27,7 @@ impl Transition<'_> {
                 self.follow_resoaks(*node, &group, None);
                 self.follow_rechecks(*node, &group);
                 self.end_grace_if_broken(*node, &group);
+                self.note_culprit(*node, &group);
             }
             let Some(id) = self.state.groups.get(&group).and_then(|group| group.active_rollout) else {
                 self.time_finalization(&group);

@@ -11,6 +11,7 @@ use crate::model::state::{
     AfterTurnBack, DeadlineKey, GoingBack, NEIGHBOUR_WAS_UNHEALTHY, PauseCause, Phase, Rollout, RolloutStatus,
     SkipCause, Step, StepFailure, StepSet, Way,
 };
+use crate::rules::blame::bad_way_back;
 use crate::rules::gates::waiting::bad_members;
 
 impl Transition<'_> {
@@ -138,20 +139,17 @@ impl Transition<'_> {
             FailureAction::Pause => self.add_pause_cause(id, cause),
             FailureAction::Rollback if rollout.kind.is_restart() => self.add_pause_cause(id, cause),
             FailureAction::Rollback => {
-                let target = rollout.target.clone();
                 // If a rollback is impossible, the rollout pauses for an operator.
-                let all_have_origin = StepSet::WithoutOrigin.members(self.state, rollout).is_empty();
-                // The rollback queues the failed steps again, so their failures are read from a copy.
-                let (failed, steps) = (rollout.failed.clone(), rollout.steps.clone());
-                if all_have_origin && self.begin_rollback(id, why.clone()).is_ok() {
-                    let is_release_at_fault = cause != PauseCause::StepFailed
-                        || failed.keys().any(|node| self.blames_release(steps[node].failure.as_ref()));
-                    if is_release_at_fault {
-                        self.quarantine_failed(id, &target, why);
-                    }
-                } else {
-                    self.add_pause_cause(id, cause);
+                let has_way_back = rollout.can_go_back()
+                    && StepSet::WithoutOrigin.members(self.state, rollout).is_empty()
+                    && bad_way_back(self.state, rollout).is_none();
+                if !has_way_back {
+                    return self.add_pause_cause(id, cause);
                 }
+                let is_release_at_fault = cause != PauseCause::StepFailed || self.has_failed_by_release(rollout);
+                let ban = self.ban_on_target(id, why.clone()).filter(|_| is_release_at_fault);
+                self.begin_rollback(id, why).expect("it can go back");
+                self.impose_ban(id, ban);
             }
             FailureAction::Continue if self.exceeds_failure_ratio(rollout) => {
                 self.add_pause_cause(id, PauseCause::FailureRatio)
@@ -164,6 +162,13 @@ impl Transition<'_> {
     pub(in crate::apply) fn exceeds_failure_ratio(&self, rollout: &Rollout) -> bool {
         let bad = rollout.tally.of(Phase::Failed) + bad_members(self.state, rollout.id).len();
         self.policy_of(rollout.id).max_failure_ratio.is_exceeded_by(bad, rollout.steps.len() + rollout.unchanged.len())
+    }
+
+    /// After a failed installation, the agent starts the earlier release again. An automatic rollback can't know yet whether
+    /// that member stays broken.
+    fn has_failed_by_release(&self, rollout: &Rollout) -> bool {
+        rollout.failed.keys().any(|node| self.blames_release(rollout.steps[node].failure.as_ref()))
+            && (!self.records_culprits() || self.ban_before_rollback(rollout.id).is_some())
     }
 
     /// Whether a failure counts against the release: it was started and did not become healthy.

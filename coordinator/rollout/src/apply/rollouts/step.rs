@@ -190,6 +190,7 @@ impl Transition<'_> {
         if failure.reason != REVOKED && self.set_back_unharmed_member(id, node, &failure) {
             return;
         }
+        self.blame_failure(id, node, &failure);
         let rollout = &self.state.rollouts[&id];
         let is_late = rollout.going_back.is_none() && rollout.upgrade_terms.as_ref().is_some_and(|terms| terms.is_over);
         let max_attempts = if is_late { 0 } else { self.policy_of(id).max_attempts };

@@ -53,6 +53,7 @@ pub(crate) use pause_origin::PauseOrigin;
 pub use peer::{Peer, PeerFacts, PeerStanding};
 pub use phase::Phase;
 pub use profile::{Profile, ProfilePatch};
+pub(crate) use quarantine::Culprit;
 pub use quarantine::Quarantine;
 pub(crate) use queue_place::{Queue, QueuePlace, Seniority};
 pub use rank::Rank;

@@ -316,6 +316,8 @@ pub struct Service {
     pub(crate) recheck_askers: BTreeMap<NodeId, Revision>,
     /// The request that it has failed or not answered. It is unavailable until a good check answers that.
     pub(crate) missed_recheck: Option<Revision>,
+    /// What has broken it, until it recovers. Since feature level 11.
+    pub(crate) culprit: Option<Box<super::Culprit>>,
 }
 
 /// The result of fetching a release.
@@ -362,6 +364,7 @@ impl Service {
             restored: None,
             recheck_askers: BTreeMap::new(),
             missed_recheck: None,
+            culprit: None,
         }
     }
 }

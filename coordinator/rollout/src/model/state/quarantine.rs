@@ -1,6 +1,7 @@
-//! Quarantined releases, to which no rollout starts.
+//! Quarantined releases, to which no rollout starts, and the evidence against a release.
 
-use rollcall_ident::Revision;
+use bincode::{Decode, Encode};
+use rollcall_ident::{ClusterTime, GroupName, ReleaseIdent, Revision};
 
 use crate::model::access::Patterns;
 use crate::model::answer::Reason;
@@ -19,4 +20,23 @@ pub struct Quarantine {
     pub modified_revision: Revision,
     /// The groups for which it counts.
     pub groups: Patterns,
+}
+
+/// What has broken a member that has not recovered since.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum Culprit {
+    /// A lock, a task, a restart, the step of another group, or a step that its release is not to blame for.
+    OtherWork,
+    /// Its machine has booted, and its `healthy_deadline` still runs.
+    Boot {
+        /// The end of that deadline.
+        until: ClusterTime,
+    },
+    /// A release.
+    Release {
+        /// Its ident, without a configuration.
+        release: ReleaseIdent,
+        /// The groups of the machine's other services, if its step has broken those in place of its own.
+        neighbours: Vec<GroupName>,
+    },
 }

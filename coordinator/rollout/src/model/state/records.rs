@@ -55,7 +55,7 @@ record! { ReleaseHistory {
 
 record! { KnownRelease {
     required: [noted_at],
-    optional: [1 was_target, 2 is_one_way, 3 version, 4 is_scheduled],
+    optional: [1 was_target, 2 is_one_way, 3 version, 4 is_scheduled, 5 was_left_broken],
 }}
 
 record! { Upgrade {
@@ -130,7 +130,7 @@ record! { Service {
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
         10 sets, 11 has_doubtful_sets, 12 formerly_labelled_sets, 13 former_domain,
-        14 one_way_release, 15 restored, 16 recheck_askers, 17 missed_recheck,
+        14 one_way_release, 15 restored, 16 recheck_askers, 17 missed_recheck, 18 culprit,
     ],
 }}
 

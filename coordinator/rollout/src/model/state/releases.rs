@@ -37,6 +37,8 @@ pub(crate) struct KnownRelease {
     pub version: Option<PackageVersion>,
     /// A schedule has made it the group's target, and no person has started it since. Since feature level 9.
     pub is_scheduled: bool,
+    /// The group has left it while a member was broken by it. Since feature level 11.
+    pub was_left_broken: bool,
 }
 
 /// What a member ran according to the state from which the cluster was restored.

@@ -54,12 +54,8 @@ impl State {
         if node.is_departed() {
             return turn().is_none();
         }
-        let awaits_check = || {
-            node.health_of(service) == Health::Unknown
-                && matches!(service.health_detail.causes(), [Cause::Text { text }] if text == NOT_CHECKED_YET)
-        };
         let was_down = || self.groups.get(group).is_some_and(|group| group.down.contains_key(&node.id));
-        let is_down = if node.session().is_none() || awaits_check() {
+        let is_down = if node.session().is_none() || node.awaits_first_check(service) {
             was_down()
         } else {
             node.is_broken(group, WarningPolicy::Pass)
@@ -98,6 +94,14 @@ impl State {
     pub(crate) fn has_rival(&self, id: NodeId, group: &GroupName) -> bool {
         let cluster = &self.nodes[&id].services[group].facts.sole_primary_of;
         !cluster.is_empty() && self.sole_primaries_of(group, cluster).any(|other| other != id)
+    }
+}
+
+impl Node {
+    /// Whether the service's health is unknown only because its new process has had no check yet.
+    pub(crate) fn awaits_first_check(&self, service: &Service) -> bool {
+        self.health_of(service) == Health::Unknown
+            && matches!(service.health_detail.causes(), [Cause::Text { text }] if text == NOT_CHECKED_YET)
     }
 }
 

@@ -4,6 +4,7 @@
 mod access;
 mod alerts;
 mod concerns;
+mod culprits;
 mod package_plans;
 mod placement;
 mod receivers;
@@ -66,6 +67,7 @@ pub fn check(state: &State) -> Vec<Violation> {
     check_hosts(state, &mut found);
     check_deadlines(state, &mut found);
     resoaks::check_resoaks(state, &mut found);
+    culprits::check_culprits(state, &mut found);
     check_access(state, &mut found);
     check_locks(state, &mut found);
     check_store(state, &mut found);

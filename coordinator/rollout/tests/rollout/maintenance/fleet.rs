@@ -318,6 +318,10 @@ impl Fleet {
             (which @ ("message" | "first-message"), name) => super::notify::message(world, name, which != "message"),
             ("digest", _) => rollout().digest.map_or("none".to_owned(), |digest| digest.to_string()),
             ("quarantined", _) => state.quarantine().len().to_string(),
+            ("quarantine", _) => {
+                let entries = state.quarantine().iter();
+                entries.map(|(release, entry)| format!("{}: {}; ", release.version(), entry.reason)).collect()
+            }
             ("alarm", _) => format!("{:?}", state.next_alarm().map(|at| at.0 - world.wall_time().0)),
             ("doctor", _) => advice::findings(state),
             ("explain", "") => advice::chain(state, &Subject::Group(world.group.clone())),

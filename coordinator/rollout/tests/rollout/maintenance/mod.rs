@@ -1,6 +1,7 @@
 //! Tests of restarts, reboots and locks. Each paragraph in `tests/maintenance` is a scenario for a new [`Fleet`].
 
 pub mod alerts;
+mod broken_releases;
 mod concerns;
 mod facts;
 mod fleet;
@@ -51,7 +52,6 @@ const CONDITIONS: &str = include_str!("../../maintenance/conditions.txt");
 const UNDRAINABLE: &str = include_str!("../../maintenance/undrainable.txt");
 const QUEUE: &str = include_str!("../../maintenance/queue.txt");
 const KEPT_PROCESSES: &str = include_str!("../../maintenance/kept_processes.txt");
-const PLANNED_STOPS: &str = include_str!("../../maintenance/planned_stops.txt");
 const PAUSE_ORIGINS: &str = include_str!("../../maintenance/pause_origins.txt");
 const PROGRESS: &str = include_str!("../../maintenance/progress.txt");
 
@@ -80,6 +80,15 @@ fn run_on(mut fresh: Fleet, setup: &str, scenarios: &str) -> Vec<Log> {
     logs.into_iter().collect::<Option<_>>().expect("a scenario has failed; see above")
 }
 
+/// Shows that each scenario tests a rule of a later level, unless it says that it holds at every level.
+fn assert_only_new_rules_fail_at(level: u32, setup: &str, scenarios: &str) {
+    let mut fresh = Fleet::at_level(level);
+    fresh.expect(setup);
+    let holds = |script: &str| catch_unwind(AssertUnwindSafe(|| fresh.clone().expect(script))).is_ok();
+    let misjudged = scenarios.split("\n\n").filter(|script| holds(script) != script.starts_with("# At every level"));
+    assert_eq!(Vec::from_iter(misjudged), [""; 0]);
+}
+
 /// The logs to record for the highest feature level.
 pub fn logs() -> Vec<Log> {
     let older = [run("", RESTARTS), run("", LOCKS), vec![rights()]].concat();
@@ -92,18 +101,13 @@ pub fn logs() -> Vec<Log> {
     let later =
         [packages::logs(), tasks::logs(), alerts::logs(), run(SUBSCRIBED, VIGILANCE), run(UPGRADE, WAY_BACK)].concat();
     let packs = [run(UPGRADE, KEPT_PROCESSES), run(UPGRADE, PROGRESS)].concat();
-    let noise = [run(UPGRADE, PLANNED_STOPS), run(SUBSCRIBED, PAUSE_ORIGINS), run(SUBSCRIBED, DEGRADED)].concat();
-    let guards = [demotions(), matrix::logs()].concat();
+    let noise = [planned_stops::logs(), run(SUBSCRIBED, PAUSE_ORIGINS), run(SUBSCRIBED, DEGRADED)].concat();
+    let guards = [demotions(), matrix::logs(), broken_releases::logs()].concat();
     [older, sequences, level_change::logs(), budgets, messages, concerns, turns, later, packs, noise, guards].concat()
 }
 
 fn demotions() -> Vec<Log> {
     run(&format!("{SUBSCRIBED}; group channel=stable"), DEMOTIONS)
-}
-
-#[test]
-fn scenarios_with_planned_stops_hold() {
-    run(UPGRADE, PLANNED_STOPS);
 }
 
 #[test]
@@ -245,15 +249,10 @@ fn scenarios_with_undrainable_members_hold() {
     run(UNLIMITED, UNDRAINABLE);
 }
 
-/// Shows that each scenario tests a rule of level 7, unless it says that it holds at every level.
 #[test]
 fn scenarios_of_level_7_fail_at_level_6() {
-    let mut fresh = Fleet::at_level(6);
-    fresh.expect(UNLIMITED);
-    for script in [CONDITIONS, QUEUE].iter().flat_map(|scenarios| scenarios.split("\n\n")) {
-        let holds = catch_unwind(AssertUnwindSafe(|| fresh.clone().expect(script))).is_ok();
-        assert_eq!(holds, script.starts_with("# At every level"), "{script}");
-    }
+    assert_only_new_rules_fail_at(6, UNLIMITED, CONDITIONS);
+    assert_only_new_rules_fail_at(6, UNLIMITED, QUEUE);
 }
 
 #[test]

@@ -168,7 +168,8 @@ pub fn check_health(world: &mut World, name: &str) -> bool {
 
 /// Without a neighbour, the first group fails and the other warns.
 fn true_health(world: &World, name: &str, of: &GroupName, service: &Service) -> Health {
-    let is_broken = |it: &Service| it.is_damaged || it.release == Some(release(BROKEN));
+    let is_broken =
+        |it: &Service| it.is_damaged || it.release.as_ref().is_some_and(|running| running.bare() == release(BROKEN));
     let is_missed = |machine: &Machine| {
         machine.services.get(of).is_some_and(|it| match world.suffers {
             Suffers::Never => false,

@@ -315,6 +315,9 @@ causes! {
     184 MachinesTakenBack { nodes: NameList } => "it was taken back on {nodes}";
     185 RepairedBy { rollout: RolloutId } => "{rollout} has repaired its broken machines with newer versions";
     186 StillBroken => "it is still broken with the newer versions";
+
+    // Quarantines
+    190 LeftWhileBroken { group: GroupName, nodes: NameList } => "it had broken {nodes} when {group} left it";
 }
 
 fn except(skipped: u64) -> String {
