@@ -2,14 +2,19 @@
 //!
 //! INVARIANT I-38: no entry removes a release that is needed at that revision.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Digest, Feature, NodeId, PackageName, ReleaseIdent};
+use rollcall_ident::{Digest, Feature, NodeId, PackageName, ReleaseIdent, StableSort as _};
 
-use crate::model::state::{Group, State};
+use crate::model::access::Patterns;
+use crate::model::state::{Channel, Group, State};
 use crate::model::store::Need;
 use crate::rules::budget::members::has_say;
 use crate::rules::releases::way_back::WayBack;
+
+/// The highest usable releases of a package that a channel needs: its head, and the heads after two demotions.
+const CHANNEL_DEPTH: usize = 3;
 
 impl State {
     /// The releases of `package` that something needs, stored or not. It reads all members of the package's groups.
@@ -22,7 +27,7 @@ impl State {
             }
         };
         for channel in self.channels.values() {
-            add(Need::Channel(channel.name.clone()), &mut channel.releases.keys());
+            add(Need::Channel(channel.name.clone()), &mut self.needs_of_channel(channel, package).into_iter());
         }
         for group in self.groups.values().filter(|group| group.package == *package) {
             let name = || group.name.clone();
@@ -41,6 +46,52 @@ impl State {
             }
         }
         needs
+    }
+
+    /// The channel's highest usable releases of the package, and those that are quarantined or not stored.
+    ///
+    /// A release counts only for the groups within the limits of its upload and its promotion. So each pair of limits has its
+    /// own highest releases, and no team displaces another's.
+    fn needs_of_channel<'a>(&self, channel: &'a Channel, package: &PackageName) -> Vec<&'a ReleaseIdent> {
+        let mut promotions =
+            Vec::from_iter(channel.releases.iter().filter(|(release, _)| release.package() == package));
+        if !self.has(Feature::ChannelExpiry) {
+            return promotions.into_iter().map(|(release, _)| release).collect();
+        }
+        promotions.stable_sort_by(|(left, _), (right, _)| self.compare_releases(right, left));
+        let quarantined = self.quarantined_releases();
+        let mut limits_of_kept: Vec<(&Patterns, &Patterns)> = Vec::new();
+        let mut needed = Vec::new();
+        for (release, promotion) in promotions {
+            if let Some(stored) = self.store.get(release).filter(|_| !quarantined.contains(release)) {
+                let limits = (&stored.groups, &promotion.groups);
+                if limits_of_kept.iter().filter(|kept| **kept == limits).count() == CHANNEL_DEPTH {
+                    continue;
+                }
+                limits_of_kept.push(limits);
+            }
+            needed.push(release);
+        }
+        needed
+    }
+
+    /// The releases that are in quarantine for any group, with any configuration.
+    fn quarantined_releases(&self) -> BTreeSet<ReleaseIdent> {
+        self.quarantine.keys().map(ReleaseIdent::bare).collect()
+    }
+
+    /// The package's stored releases that expire by `keep_count`, the latest upload first.
+    ///
+    /// A quarantined one stays. A repeated upload of its files then gets its ident, and no new one outside the quarantine.
+    pub(crate) fn expiring_releases(&self, package: &PackageName) -> Vec<ReleaseIdent> {
+        let needs = self.needs_for(package);
+        let quarantined = if self.has(Feature::ChannelExpiry) { self.quarantined_releases() } else { BTreeSet::new() };
+        let stored = self.store.of_package(package);
+        let mut expiring = Vec::from_iter(
+            stored.filter(|(release, _)| !needs.contains_key(release) && !quarantined.contains(release)),
+        );
+        expiring.stable_sort_by_key(|(release, stored)| (Reverse(stored.revision), (*release).clone()));
+        expiring.into_iter().map(|(release, _)| release.clone()).collect()
     }
 
     /// The newest stored release with this version and these contents that the package's groups may run.

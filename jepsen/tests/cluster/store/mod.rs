@@ -1,6 +1,7 @@
 //! The release store on real peers: uploads, damage, changes of the peers, and backups.
 
 mod backups;
+mod expiry;
 mod peers;
 mod uploads;
 

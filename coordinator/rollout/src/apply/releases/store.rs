@@ -1,9 +1,8 @@
 //! Records and removes stored releases.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, GroupName, Hop, PackageName, ReleaseIdent, Revision, RolloutId, StableSort as _};
+use rollcall_ident::{Feature, GroupName, Hop, PackageName, ReleaseIdent, Revision, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Rejection, Reply};
@@ -207,12 +206,9 @@ impl Transition<'_> {
 
     /// Removes the package's unneeded releases, except the `keep_count` that were uploaded last.
     fn expire_releases(&mut self, package: &PackageName) {
-        let (store, needs) = (&self.state.store, self.state.needs_for(package));
-        let unneeded = store.of_package(package).filter(|(release, _)| !needs.contains_key(release));
-        let mut unneeded: Vec<_> =
-            unneeded.map(|(release, stored)| (Reverse(stored.revision), release.clone())).collect();
-        unneeded.stable_sort();
-        for (_, release) in unneeded.into_iter().skip(store.limits.keep_count as usize) {
+        for release in
+            self.state.expiring_releases(package).into_iter().skip(self.state.store.limits.keep_count as usize)
+        {
             self.drop_release(&release);
             self.emit(Event::Store(StoreEvent::ReleaseExpired { release }));
         }
@@ -227,5 +223,6 @@ impl Transition<'_> {
             oldest.into_iter().for_each(|oldest| store.removed.put(oldest, None));
         }
         store.removed.insert(release.clone(), (stored.archive.file.digest, self.revision));
+        self.withdraw_from_channels(release);
     }
 }

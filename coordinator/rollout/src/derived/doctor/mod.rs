@@ -24,6 +24,8 @@ mod releases;
 mod reminder;
 mod rollouts;
 mod schedules;
+mod selection;
+mod store;
 
 use std::collections::BTreeSet;
 
@@ -77,7 +79,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 89] = [
+const CHECKS: [(&str, Check); 90] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -116,6 +118,7 @@ const CHECKS: [(&str, Check); 89] = [
     ("pack_outdated", releases::pack_outdated),
     ("release_demoted", releases::release_demoted),
     ("awaits_finalize", releases::awaits_finalize),
+    ("store_nearly_full", store::store_nearly_full),
     ("group_without_members", groups::group_without_members),
     ("unknown_group", groups::unknown_group),
     ("assignment_not_taken_up", assignments::not_taken_up),

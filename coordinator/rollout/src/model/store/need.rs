@@ -6,7 +6,7 @@ use rollcall_ident::{ChannelName, GroupName};
 /// Why a release is kept.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, strum::Display)]
 pub enum Need {
-    /// It is in the channel.
+    /// It is one of the channel's three highest usable releases, or is in the channel and in quarantine.
     #[strum(to_string = "channel {0}")]
     Channel(ChannelName),
     /// The group, or a step of it, moves to the release or has reached it.

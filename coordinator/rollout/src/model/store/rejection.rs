@@ -26,7 +26,7 @@ pub enum StoreRejection {
     )]
     ReleaseTooLarge { size: Size, limit: Size },
     #[error(
-        "the archive has {size}, and only {free} of the store's {quota} are free; make room with `rollcall package remove IDENT`, or an admin can raise the quota: `rollcall package limits --quota SIZE`"
+        "the archive has {size}, and only {free} of the store's {quota} are free; make room with `rollcall package remove IDENT` for a release that `rollcall package list --stored` shows as not needed, or an admin can raise the quota: `rollcall package limits --quota SIZE`"
     )]
     QuotaExceeded { size: Size, free: Size, quota: Size },
     #[error("the store has its limit of {0} releases; remove some with `rollcall package remove IDENT`")]

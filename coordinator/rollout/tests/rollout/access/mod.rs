@@ -46,6 +46,8 @@ scenarios!(
     digests,
     store,
     store_needs,
+    channel_expiry,
+    channel_expiry_teams,
     trust,
     publishers,
     suspects,
@@ -186,6 +188,18 @@ fn store_needs_level_6() {
     scenario.expect("claim:ann upload 1 => level_too_low");
     scenario.world.raise_level();
     scenario.expect("claim:ann upload 1");
+}
+
+#[test]
+fn channel_needs_every_release_until_level_11() {
+    let mut scenario = Scenario { world: crate::support::World::at_level(10), last: None };
+    scenario.expect("claim:ann limits keep=1");
+    for version in 1..=6 {
+        scenario.expect(&format!("claim:ann upload {version}\nclaim:ann promote {version}"));
+    }
+    scenario.expect("? stored => [1, 2, 3, 4, 5, 6]\nclaim:ann unstore 1 => release_needed");
+    scenario.world.raise_level();
+    scenario.expect("claim:ann upload 7\n? stored => [4, 5, 6, 7]\n? channel => [4, 5, 6]");
 }
 
 #[test]

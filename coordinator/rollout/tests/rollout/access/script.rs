@@ -239,6 +239,10 @@ impl Scenario {
             ("schedule", query) => vec![crate::maintenance::tasks::schedules::query(world, query)],
             ("suspects-on", name) => state.barred_versions_on(&state.nodes()[&world.id(name)]).into_keys().collect(),
             ("stored", _) => state.store().releases().keys().map(|it| it.version().to_owned()).collect(),
+            ("channel", _) => {
+                let promoted = state.channels().values().flat_map(|channel| channel.releases.keys());
+                promoted.map(|release| release.version().to_owned()).collect()
+            }
             ("settings", version) => state.store().releases()[&release(version)].settings.values().cloned().collect(),
             ("trusted", _) => {
                 state.groups_trusted_by(&state.groups()[&world.group]).iter().map(ToString::to_string).collect()
