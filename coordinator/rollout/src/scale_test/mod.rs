@@ -4,6 +4,7 @@
 //! `--nocapture` prints the costs. [`pins`] also bounds the work for each entry.
 
 mod alerts;
+mod groups;
 mod meter;
 mod offers;
 mod packages;

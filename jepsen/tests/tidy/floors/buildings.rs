@@ -21,6 +21,7 @@ pub const STATE_MACHINE: Building = Building {
     top_files: &[
         "lib.rs",
         "scale_test/alerts.rs",
+        "scale_test/groups.rs",
         "scale_test/meter.rs",
         "scale_test/mod.rs",
         "scale_test/offers.rs",

@@ -1,9 +1,11 @@
 //! Checks of assignments.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use rollcall_ident::{ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
 
+use super::selection::NodeIndex;
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::Advice;
 use crate::derived::explain::adoption_advice;
@@ -16,10 +18,10 @@ const DELIBERATE_SETTINGS: [&str; 6] =
 /// An assigned node does not run the service. Severity: warning.
 pub(super) fn not_taken_up(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
+    let nodes = LazyCell::new(|| NodeIndex::of(state));
     for group in state.groups.values() {
         let Some(assignment) = &group.assignment else { continue };
-        let selected =
-            state.nodes.values().filter(|node| node.session().is_some() && assignment.selector.matches(node));
+        let selected = nodes.selected_by(&assignment.selector).filter(|node| node.session().is_some());
         let outside = selected.filter(|node| !node.services.contains_key(&group.name));
         if let Some(names) = few(outside.map(|node| node.name.as_str())) {
             let text = format!("it selects {names}, but their agents have not taken the service up");
