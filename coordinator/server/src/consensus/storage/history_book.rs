@@ -101,8 +101,6 @@ pub(super) struct HistoryDb {
     packer: Packer,
     gaps: GapsV1,
     index: TopicIndex,
-    /// The index lacks the stored revisions after the first, up to the second.
-    unindexed: (Revision, Revision),
     /// BOUND: the number of revisions to keep.
     retained: u64,
 }
@@ -155,8 +153,7 @@ impl HistoryDb {
             tail: Tail::default(),
             packer: Packer::new()?,
             gaps,
-            index: TopicIndex::default(),
-            unindexed: (meta.floor, meta.applied),
+            index: TopicIndex::lacking_up_to(meta.applied),
             retained,
         })
     }
@@ -279,21 +276,15 @@ impl HistoryDb {
     }
 
     fn is_indexed(&self) -> bool {
-        self.unindexed.0.max(self.meta.floor) >= self.unindexed.1
+        self.index.first_lacking(self.meta.floor).is_none()
     }
 
     /// Adds some stored records to the index. Returns whether it should be called again. It stops at damage, which the next
     /// read of those records reports.
     pub(super) fn index_stored(&mut self) -> bool {
-        if self.is_indexed() {
-            return false;
-        }
-        let from = Revision(self.unindexed.0.max(self.meta.floor).0 + 1);
+        let Some(from) = self.index.first_lacking(self.meta.floor) else { return false };
         let Ok(page) = self.read(from, INDEXED_AT_ONCE) else { return false };
-        for chained in &page.records {
-            self.index.add(chained.record.revision, &Topic::all_of(&chained.record));
-        }
-        self.unindexed.0 = Revision(page.next.0 - 1);
+        self.index.add_stored(&page);
         true
     }
 

@@ -12,6 +12,8 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use rollcall_ident::{GroupName, NodeId, Revision, RolloutId};
 use rollcall_rollout::HistoryRecord;
 
+use super::history::HistoryPage;
+
 /// BOUND: the revisions that one entry of the index stands for. That is about one pack.
 pub(super) const BLOCK_REVISIONS: u64 = 32;
 
@@ -60,14 +62,33 @@ impl Topic {
 }
 
 /// The blocks of revisions in which each topic occurs.
-#[derive(Default)]
 pub(super) struct TopicIndex {
     blocks: BTreeSet<(Topic, u64)>,
     /// The number of entries after the last removal.
     kept_count: usize,
+    /// The first and the last stored revision that it lacks.
+    lacking: (Revision, Revision),
 }
 
 impl TopicIndex {
+    /// An empty index for a history that ends at `last`.
+    pub fn lacking_up_to(last: Revision) -> Self {
+        Self { blocks: BTreeSet::new(), kept_count: 0, lacking: (Revision(0), last) }
+    }
+
+    /// The first revision after `floor` that it lacks. While there is one, searches can't use the index.
+    pub fn first_lacking(&self, floor: Revision) -> Option<Revision> {
+        Some(self.lacking.0.max(Revision(floor.0 + 1))).filter(|first| *first <= self.lacking.1)
+    }
+
+    /// Adds a page that begins with the first lacking revision.
+    pub fn add_stored(&mut self, page: &HistoryPage) {
+        for chained in &page.records {
+            self.add(chained.record.revision, &Topic::all_of(&chained.record));
+        }
+        self.lacking.0 = page.next;
+    }
+
     pub fn add(&mut self, revision: Revision, topics: &[Topic]) {
         self.blocks.extend(topics.iter().map(|topic| (*topic, revision.0 / BLOCK_REVISIONS)));
     }
