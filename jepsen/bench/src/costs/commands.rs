@@ -22,10 +22,10 @@ const GROUP_SIZE: usize = 10;
 const ROLLING_NODE: usize = GROUP_SIZE;
 
 /// The answer is the same at both sizes.
-const CONSTANT: Growth = Growth { goal: 1.5, guard: 3.0 };
+const CONSTANT: Growth = Growth { goal: 1.5, guard: Some(3.0) };
 
 /// The answer lists or counts all nodes or all groups.
-const LINEAR: Growth = Growth { goal: 12.0, guard: 20.0 };
+const LINEAR: Growth = Growth { goal: 12.0, guard: Some(20.0) };
 
 /// The id, the arguments and the growth of each command. `GROUP` has an active rollout, and `NODE` joined halfway.
 const COMMANDS: [(&str, &str, Growth); 20] = [
@@ -48,8 +48,9 @@ const COMMANDS: [(&str, &str, Growth); 20] = [
     ("group.get", "group get GROUP", LINEAR),
     ("node.list", "node list", LINEAR),
     ("node.get", "node get NODE", CONSTANT),
-    ("updates", "updates --nodes NODE", CONSTANT),
-    ("patch", "patch --dry-run --nodes NODE", CONSTANT),
+    // These compare the pattern with each node's name.
+    ("updates", "updates --nodes NODE", LINEAR),
+    ("patch", "patch --dry-run --nodes NODE", LINEAR),
 ];
 
 pub async fn measure(binaries: &Binaries, quick: bool) -> Result<Vec<Row>> {

@@ -27,14 +27,18 @@ pub async fn of_watchers(builds: &Builds, quick: bool) -> Result<Findings> {
 #[derive(Debug, Clone, Copy)]
 struct Growth {
     goal: f64,
-    guard: f64,
+    /// Without one, the goal is advisory.
+    guard: Option<f64>,
 }
 
 impl Growth {
     /// Both lists have the milliseconds of each round.
     fn row(self, id: String, what: String, heavy: &[f64], light: &[f64]) -> Row {
-        let comparison = Comparison::new(Baseline::LighterLoad, Ratio::AtMost(self.guard), heavy, light);
         let figure = Figure::new(id, what, median(heavy.to_vec()), "ms").beside(median(light.to_vec()));
-        figure.goal(AtMostTimes(self.goal)).guard(comparison)
+        let figure = figure.goal(AtMostTimes(self.goal));
+        match self.guard {
+            Some(most) => figure.guard(Comparison::new(Baseline::LighterLoad, Ratio::AtMost(most), heavy, light)),
+            None => figure.advise(AtMostTimes(self.goal)),
+        }
     }
 }

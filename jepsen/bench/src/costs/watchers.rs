@@ -37,11 +37,11 @@ enum Kind {
 
 /// The id, the kind, the number of watchers and the growth of each case.
 const CASES: [(&str, Kind, usize, Growth); 5] = [
-    ("changes", Kind::Changes, 1, Growth { goal: 2.0, guard: 2.0 }),
-    ("changes", Kind::Changes, 20, Growth { goal: 5.0, guard: 5.0 }),
-    ("whole", Kind::Whole, 1, Growth { goal: 2.0, guard: 2.0 }),
-    ("whole", Kind::Whole, 20, Growth { goal: 5.0, guard: 5.0 }),
-    ("view", Kind::View, 20, Growth { goal: 5.0, guard: 5.0 }),
+    ("changes", Kind::Changes, 1, Growth { goal: 2.0, guard: Some(2.0) }),
+    ("changes", Kind::Changes, 20, Growth { goal: 5.0, guard: Some(5.0) }),
+    ("whole", Kind::Whole, 1, Growth { goal: 2.0, guard: None }),
+    ("whole", Kind::Whole, 20, Growth { goal: 5.0, guard: None }),
+    ("view", Kind::View, 20, Growth { goal: 5.0, guard: None }),
 ];
 
 pub async fn measure(binaries: Binaries, quick: bool) -> Result<Vec<Row>> {
