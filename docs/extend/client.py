@@ -28,12 +28,15 @@ def connect(peers: str, ca_file: str) -> grpc.Channel:
         grpc.ssl_channel_credentials(Path(ca_file).read_bytes()),
         grpc.access_token_call_credentials(os.environ["ROLLCALL_KEY"]),
     )
-    options = [("grpc.ssl_target_name_override", "server.rollcall")]
-    options += [("grpc.lb_policy_name", "round_robin")]
-    # A watch notices a frozen peer only by unanswered pings.
-    options += [("grpc.keepalive_time_ms", 5000), ("grpc.keepalive_timeout_ms", 5000)]
-    options += [("grpc.http2.ping_timeout_ms", 5000)]
-    options += [("grpc.http2.max_pings_without_data", 0)]
+    options: list[tuple[str, str | int]] = [
+        ("grpc.ssl_target_name_override", "server.rollcall"),
+        ("grpc.lb_policy_name", "round_robin"),
+        # A watch notices a frozen peer only by unanswered pings.
+        ("grpc.keepalive_time_ms", 5000),
+        ("grpc.keepalive_timeout_ms", 5000),
+        ("grpc.http2.ping_timeout_ms", 5000),
+        ("grpc.http2.max_pings_without_data", 0),
+    ]
     return grpc.secure_channel(f"ipv4:{peers}", credentials, options)
 
 
