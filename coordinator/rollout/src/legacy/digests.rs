@@ -9,7 +9,7 @@ pub(crate) fn reached_digest(state: &State, group: &GroupName, release: &Release
     if !state.has(Feature::InheritedDigests) || state.has(Feature::PinnedDigests) {
         return None;
     }
-    let of_group = state.rollouts.values().rev().filter(|it| it.group == *group && !it.kind.is_restart());
+    let of_group = state.rollouts.of_group(group).rev().filter(|it| !it.kind.is_restart());
     let mut reached = of_group.filter(|it| it.is_active() || it.status == RolloutStatus::Succeeded);
     reached.find(|it| it.target.bare() == release.bare())?.digest
 }

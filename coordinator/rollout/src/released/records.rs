@@ -20,8 +20,8 @@ use crate::model::map::Map;
 use crate::model::policy::{Closed, Freeze, UpdateCondition, Window};
 use crate::model::state::{
     AfterTurnBack, Agenda, AlarmKey, Batch, DeadlineKey, EndedBy, GoingBack, Health, HealthOverride, Hold, Instance,
-    PauseCause, PausedBy, Peer, Phase, Prefetch, Presence, Rank, RolloutKind, RolloutStatus, SkipCause, Source,
-    StepFailure, StepTimings, Tally, Token, Way,
+    PauseCause, PausedBy, Peer, Phase, Prefetch, Presence, Rank, RolloutKind, RolloutStatus, Rollouts, SkipCause,
+    Source, StepFailure, StepTimings, Tally, Token, Way,
 };
 
 /// The first section of the state in a snapshot.
@@ -81,7 +81,7 @@ impl Released<crate::model::state::State> for State {
             removed_nodes: state.removed_nodes.clone(),
             groups: Map::from_current(&state.groups),
             channels: Map::from_current(&state.channels),
-            rollouts: Map::from_current(&state.rollouts),
+            rollouts: Map::from_current(state.rollouts()),
             tokens: state.tokens(),
             sessions: state.sessions.clone(),
             quarantine: Map::from_current(&state.quarantine),
@@ -108,7 +108,7 @@ impl Released<crate::model::state::State> for State {
             removed_nodes: self.removed_nodes.clone(),
             groups: self.groups.to_current(),
             channels: self.channels.to_current(),
-            rollouts: self.rollouts.to_current(),
+            rollouts: Rollouts::from(self.rollouts.to_current()),
             disruptions: self.tokens.iter().map(|(node, token)| (*node, disruption_of(token))).collect(),
             sessions: self.sessions.clone(),
             quarantine: self.quarantine.to_current(),

@@ -38,7 +38,7 @@ impl State {
             add(Need::WayBack(name()), &mut way.and_then(|way| way.earlier_target()).into_iter());
             add(Need::WayBack(name()), &mut group.adopted_releases());
             // The steps of a rollout that has ended may still be in flight.
-            let rollouts = self.rollouts.values().filter(|it| it.group == group.name && !it.kind.is_restart());
+            let rollouts = self.rollouts.of_group(&group.name).filter(|it| !it.kind.is_restart());
             for rollout in rollouts.filter(|it| it.is_active() || !it.in_flight.is_empty()) {
                 add(Need::Target(name()), &mut [&rollout.target].into_iter());
                 let origins = rollout.steps.values().filter_map(|step| step.origin.as_ref());

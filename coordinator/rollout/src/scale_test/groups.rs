@@ -5,10 +5,11 @@ use rollcall_ident::{GroupName, NodePattern};
 use super::meter::Work;
 use super::{Fleet, release};
 use crate::derived::doctor::diagnose;
+use crate::derived::explain::undo_of_last_rollout;
 use crate::model::assignment::AssignmentPatch;
 use crate::model::log::Command;
 use crate::model::policy::PolicyPatch;
-use crate::model::state::GroupPatch;
+use crate::model::state::{GroupPatch, RolloutKind};
 
 /// Each node has a group of its own that assigns it, by its name or by its label. No agent has taken it up.
 fn fleet_with_assignments(size: u128) -> Fleet {
@@ -56,4 +57,19 @@ fn doctor_costs_the_same_for_each_group_with_an_assignment() {
         work.cost()
     });
     assert!(large <= 12 * small, "{small} grows to {large}");
+}
+
+#[test]
+fn the_way_back_of_a_group_costs_the_same_beside_many_groups() {
+    let [small, large] = [20, 200].map(|size| {
+        let mut fleet = fleet_with_assignments(size);
+        let names: Vec<GroupName> = fleet.state.groups.keys().cloned().collect();
+        for group in names {
+            fleet.run(Command::StartRollout { group, target: release(2), digest: None, kind: RolloutKind::Update });
+        }
+        let group = &fleet.state.groups[&"redis.g0".parse().unwrap()];
+        assert_eq!(fleet.state.rollouts_of(&group.name).len(), 1);
+        Work::measure(|| undo_of_last_rollout(&fleet.state, group)).1.cost()
+    });
+    assert!(large <= 2 * small, "{small} grows to {large}");
 }

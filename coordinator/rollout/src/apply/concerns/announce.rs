@@ -34,7 +34,7 @@ impl Watched {
     pub fn of(state: &State) -> Self {
         let has_receivers = !state.receivers().is_empty();
         Self {
-            rollouts: has_receivers.then(|| state.rollouts.clone()),
+            rollouts: has_receivers.then(|| state.rollouts().clone()),
             locks: watched_locks(state),
             concerns: state.has(Feature::Concerns).then(|| Sources::of(state)),
             delay_ends_at: state.deadlines.get(&DeadlineKey::MessageDelay),
@@ -65,7 +65,7 @@ impl Transition<'_> {
             self.state.notifications.told = Map::default();
             return;
         };
-        let rollouts = self.state.rollouts.clone();
+        let rollouts = self.state.rollouts().clone();
         for (id, earlier, rollout) in earlier.changes(&rollouts) {
             let is_news = earlier.is_none_or(Rollout::is_active);
             let told = rollout.filter(|_| is_news).and_then(|rollout| self.announce_rollout(earlier, rollout));

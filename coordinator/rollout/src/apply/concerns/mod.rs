@@ -43,7 +43,7 @@ impl Sources {
     pub fn of(state: &State) -> Self {
         Self {
             groups: state.groups.clone(),
-            rollouts: state.rollouts.clone(),
+            rollouts: state.rollouts().clone(),
             tasks: state.tasks.clone(),
             nodes: state.nodes.clone(),
             locks: state.locks.clone(),

@@ -27,7 +27,7 @@ impl State {
         if group.digests.len() < MAX_PINNED {
             return None;
         }
-        let rollouts = self.rollouts.values().filter(|rollout| rollout.group == group.name);
+        let rollouts = self.rollouts.of_group(&group.name);
         let targets = rollouts.flat_map(|rollout| rollout.previous.iter().chain([&rollout.target]));
         let running = self.members(group).filter_map(|(_, service)| service.release.as_ref());
         let used: BTreeSet<_> = targets.chain(running).map(ReleaseIdent::bare).collect();

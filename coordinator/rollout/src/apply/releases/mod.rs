@@ -205,7 +205,7 @@ impl Transition<'_> {
         if self.state.feature_level != Feature::DowngradeGuard.level() {
             return;
         }
-        for rollout in self.state.rollouts.clone().values().filter(|rollout| !rollout.kind.is_restart()) {
+        for rollout in self.state.rollouts().clone().values().filter(|rollout| !rollout.kind.is_restart()) {
             self.migrate_rollout(rollout);
         }
         for (name, group) in self.state.groups.clone().iter() {

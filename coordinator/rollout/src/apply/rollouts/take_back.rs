@@ -54,8 +54,7 @@ impl Transition<'_> {
     pub(in crate::apply) fn decline_replaced_head(&mut self, name: &GroupName) {
         let (state, group) = (&*self.state, &self.state.groups[name]);
         let was_replaced = |head: &ReleaseIdent| {
-            let mut begun =
-                state.rollouts.values().filter(|it| it.group == *name && it.begun && it.target.bare() == *head);
+            let mut begun = state.rollouts.of_group(name).filter(|it| it.begun && it.target.bare() == *head);
             let is_unfinished = |it: &Rollout| matches!(it.status, RolloutStatus::Superseded | RolloutStatus::Stopped);
             !downgrade::is_target(group, head) && begun.any(is_unfinished)
         };

@@ -25,6 +25,7 @@ mod records;
 mod releases;
 mod resoak;
 mod rollout;
+mod rollouts;
 mod step;
 mod step_set;
 mod tally;
@@ -64,6 +65,7 @@ pub(crate) use resoak::{Resoak, Resoaks};
 pub use rollout::{
     Batch, EndRequest, EndedBy, GoingBack, PauseCause, PausedBy, Rollout, RolloutKind, RolloutStatus, Source,
 };
+pub(crate) use rollouts::Rollouts;
 pub use step::{AfterTurnBack, RebootAnswer, SkipCause, Step, StepFailure, StepTimings, Token, Way};
 pub(crate) use step::{NEIGHBOUR_UNHEALTHY, NEIGHBOUR_WAS_UNHEALTHY, Replaced, last_line_of};
 pub(crate) use step_set::{StepIndex, StepSet};
@@ -111,7 +113,7 @@ pub struct State {
     pub(crate) removed_nodes: Map<NodeId, Stamp>,
     pub(crate) groups: Map<GroupName, Group>,
     pub(crate) channels: Map<ChannelName, Channel>,
-    pub(crate) rollouts: Map<RolloutId, Rollout>,
+    pub(crate) rollouts: Rollouts,
     pub(crate) tasks: Map<RolloutId, Task>,
     /// The tasks that are active or have a step in flight.
     pub(crate) open_tasks: Map<RolloutId, ()>,
@@ -310,7 +312,7 @@ impl State {
     /// The group's rollouts, the oldest first. Below feature level 8, they are in the order of their ids.
     #[must_use]
     pub fn rollouts_of(&self, group: &GroupName) -> Vec<&Rollout> {
-        let mut rollouts: Vec<&Rollout> = self.rollouts.values().filter(|it| it.group == *group).collect();
+        let mut rollouts: Vec<&Rollout> = self.rollouts.of_group(group).collect();
         if self.has(Feature::WayBack) {
             rollouts.stable_sort_by_key(|rollout| rollout.start_order());
         }

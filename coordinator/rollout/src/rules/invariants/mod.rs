@@ -151,6 +151,7 @@ fn check_locks(state: &State, found: &mut Findings) {
 }
 
 fn check_rollouts(state: &State, found: &mut Findings) {
+    found.require("I-19", state.rollouts.is_indexed(), || "the groups' index of rollouts is out of date".to_owned());
     for rollout in state.rollouts.values() {
         let id = rollout.id;
         let is_groups = state.groups.get(&rollout.group).is_some_and(|group| group.active_rollout == Some(id));

@@ -26,8 +26,7 @@ impl<'a> WayBack<'a> {
         // A later occurrence only continues an upgrade, and its own rollback leaves the earlier members as they are.
         let continues = |rollout: &Rollout| rollout.upgrade_terms.is_some() && rollout.is_repair();
         let is_chosen = |rollout: &&Rollout| is_chosen(rollout) && !continues(rollout);
-        let mut chosen: Vec<&Rollout> =
-            state.rollouts.values().filter(|it| it.group == *name).filter(is_chosen).collect();
+        let mut chosen: Vec<&Rollout> = state.rollouts.of_group(name).filter(is_chosen).collect();
         chosen.stable_sort_by_key(|rollout| std::cmp::Reverse(rollout.start_order()));
         let mut earlier = chosen.into_iter();
         let update = earlier.find(|it| was_aborted(it) || has_set_target(group, it)).ok_or_else(|| no_target(name))?;

@@ -30,7 +30,7 @@ impl NodeService for Services {
             .nodes_by_name(after.as_ref())
             .filter(|node| group.as_ref().is_none_or(|group| node.services.contains_key(group)));
         let (nodes, next_page_token) =
-            convert::page(behind, size, |node| node.name.to_string(), convert::node_converter(&view.state));
+            convert::page(behind, size, |node| node.name.to_string(), |node| convert::node(&view.state, node));
         Ok(Response::new(v1::ListNodesResponse { revision: view.revision.0, nodes, next_page_token }))
     }
 

@@ -70,7 +70,7 @@ impl Context<'_> {
                 .iter()
                 .filter_map(|(id, (_, kind))| Some((id.to_string(), (*kind)?.to_string())))
                 .collect(),
-            nodes: nodes.into_iter().map(|(_, id)| node(id)).map(convert::node_converter(self.state)).collect(),
+            nodes: nodes.into_iter().map(|(_, id)| convert::node(self.state, node(id))).collect(),
             range,
         })
     }

@@ -1,7 +1,5 @@
 //! How far the groups that follow a channel are with one of its releases.
 
-use std::collections::BTreeMap;
-
 use rollcall_ident::{GroupName, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_rollout::{Channel, Group, Rollout, RolloutStatus, State, StayReason, promotion_effects};
@@ -13,29 +11,22 @@ pub fn deployments(
     release: &ReleaseIdent,
     only: Option<&GroupName>,
 ) -> Vec<v1::Deployment> {
-    let latest = latest_rollouts(state, release);
     let followers = promotion_effects(state, &channel.name, std::slice::from_ref(release), &[]);
     let wanted = followers.into_iter().filter(|follower| only.is_none_or(|only| follower.group == *only));
     wanted
         .filter_map(|follower| {
             let group = state.groups().get(&follower.group)?;
             let stay_reason = follower.outcome.err()?;
-            Some(deployment(state, channel, release, group, latest.get(&group.name).copied(), &stay_reason))
+            Some(deployment(state, channel, release, group, latest_rollout_to(state, group, release), &stay_reason))
         })
         .collect()
 }
 
-/// Each group's latest rollout to `release`, with any configuration.
-fn latest_rollouts<'a>(state: &'a State, release: &ReleaseIdent) -> BTreeMap<&'a GroupName, &'a Rollout> {
-    let order = |rollout: &Rollout| (rollout.is_active(), rollout.started_at.cluster_time);
-    let mut latest = BTreeMap::new();
-    for rollout in state.rollouts().values() {
-        if !rollout.kind.is_restart() && rollout.target.bare() == *release {
-            let known = latest.entry(&rollout.group).or_insert(rollout);
-            *known = std::cmp::max_by_key(*known, rollout, |rollout| order(rollout));
-        }
-    }
-    latest
+/// The group's latest rollout to `release`, with any configuration.
+fn latest_rollout_to<'a>(state: &'a State, group: &Group, release: &ReleaseIdent) -> Option<&'a Rollout> {
+    let own = state.rollouts_of(&group.name).into_iter();
+    own.filter(|rollout| !rollout.kind.is_restart() && rollout.target.bare() == *release)
+        .max_by_key(|rollout| (rollout.is_active(), rollout.started_at.cluster_time))
 }
 
 fn deployment(

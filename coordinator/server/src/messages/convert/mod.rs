@@ -62,7 +62,7 @@ pub use group::{group, group_patch, group_spec, with_defaults};
 pub use job::parse_job;
 pub use lock::locks;
 pub use moment::{moment, timestamp, wall_time};
-pub use node::{member, node, node_converter, phase, redundancy};
+pub use node::{member, node, phase, redundancy};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
 pub use patch::{parse_package_names, parse_plan, parse_sets, patch_query, rollback_query};

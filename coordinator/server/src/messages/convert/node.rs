@@ -1,11 +1,9 @@
 //! Nodes and their services.
 
-use std::collections::BTreeMap;
-
 use rollcall_ident::GroupName;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Group, Health, HealthOverride, Hold, Instance, Node, Out, Phase, Presence, Redundancy, Rollout, Service, State,
+    Group, Health, HealthOverride, Hold, Instance, Node, Out, Phase, Presence, Redundancy, Service, State,
 };
 
 use super::facts::member_facts;
@@ -14,27 +12,8 @@ use super::{moment, timestamp};
 
 /// A node.
 pub fn node(state: &State, node: &Node) -> v1::Node {
-    let own = state.rollouts().values().filter(|rollout| node.services.contains_key(&rollout.group));
-    node_among(state, node, &by_group(own))
-}
-
-/// Converts many nodes with one pass over the rollouts.
-pub fn node_converter(state: &State) -> impl Fn(&Node) -> v1::Node {
-    let rollouts = by_group(state.rollouts().values());
-    move |node| node_among(state, node, &rollouts)
-}
-
-type RolloutsByGroup<'a> = BTreeMap<&'a GroupName, Vec<&'a Rollout>>;
-
-fn by_group<'a>(rollouts: impl Iterator<Item = &'a Rollout>) -> RolloutsByGroup<'a> {
-    let mut groups = RolloutsByGroup::new();
-    rollouts.for_each(|rollout| groups.entry(&rollout.group).or_default().push(rollout));
-    groups
-}
-
-fn node_among(state: &State, node: &Node, rollouts: &RolloutsByGroup<'_>) -> v1::Node {
     let session = node.session();
-    let services = node.services.iter().map(|(group, service)| service_state(state, node, group, service, rollouts));
+    let services = node.services.iter().map(|(group, service)| service_state(state, node, group, service));
     v1::Node {
         node_id: node.id.to_string(),
         name: node.name.to_string(),
@@ -66,15 +45,9 @@ fn node_among(state: &State, node: &Node, rollouts: &RolloutsByGroup<'_>) -> v1:
     }
 }
 
-fn service_state(
-    state: &State,
-    node: &Node,
-    group: &GroupName,
-    service: &Service,
-    rollouts: &RolloutsByGroup<'_>,
-) -> v1::NodeServiceState {
+fn service_state(state: &State, node: &Node, group: &GroupName, service: &Service) -> v1::NodeServiceState {
     let group_unknown = !state.groups().contains_key(group);
-    let rollouts = rollouts.get(group).into_iter().flatten();
+    let rollouts = state.rollouts_of(group).into_iter();
     let latest_grant = rollouts.filter_map(|rollout| rollout.steps.get(&node.id)).max_by_key(|step| step.fence);
     v1::NodeServiceState {
         group: group.to_string(),

@@ -28,8 +28,7 @@ pub fn started_task(state: &State, task: &Task) -> v1::StartedRollout {
 
 /// Finds the rollout that the entry which started `rollout` superseded.
 fn replaced_by(state: &State, rollout: &Rollout) -> Option<v1::ReplacedRollout> {
-    let mut others =
-        state.rollouts().values().rev().filter(|other| other.group == rollout.group && other.id != rollout.id);
+    let mut others = state.rollouts_of(&rollout.group).into_iter().rev().filter(|other| other.id != rollout.id);
     let ended_then = |other: &Rollout| other.ended.as_ref().is_some_and(|ended| ended.at == rollout.started_at);
     let previous = others.find(|other| other.status == RolloutStatus::Superseded && ended_then(other))?;
     Some(v1::ReplacedRollout {

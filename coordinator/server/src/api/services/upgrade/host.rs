@@ -100,7 +100,7 @@ impl Cluster for Host {
     async fn nodes(&self, group: &GroupName) -> Result<Vec<v1::Node>, PlanError> {
         let state = &self.view()?.state;
         let members = state.groups().get(group).into_iter().flat_map(|group| state.members(group));
-        Ok(members.map(|(node, _)| node).map(convert::node_converter(state)).collect())
+        Ok(members.map(|(node, _)| convert::node(state, node)).collect())
     }
 
     async fn rollouts(&self, group: &GroupName) -> Result<Vec<v1::Rollout>, PlanError> {
