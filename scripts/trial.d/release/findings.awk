@@ -61,6 +61,8 @@ event == "end" {
     if (hook == "undrain" && $6 == 0) is_drained[machine] = 0
     # The policy may let a warning pass.
     if (hook == "health-check" && $6 <= 1) { has_passed[machine] = 1; result[machine " " $4 " run"] = 0 }
+    # A check that a signal has ended says nothing about the service.
+    if (hook == "health-check" && $6 > 1 && $6 < 128) has_passed[machine] = 0
 }
 
 { count_members_down() }
