@@ -83,8 +83,8 @@ Examples:
   rollcall package limits --max-release 2GiB --quota 20GiB
 
 By default, a release may have 1 GiB, all together 10 GiB, and each package keeps 10 releases that
-nothing needs. A release is needed while it is in a channel, is a group's target, runs on a member,
-or is what a rollback would install.
+nothing needs. A release is needed while it is one of a channel's three highest, is quarantined in a
+channel, is a group's target, runs on a member, or is what a rollback would install.
 
 With `--downloads groups`, only the operators, publishers and approvers of a group that runs a
 package may download its releases. With `viewers`, everyone with a role may.")]
