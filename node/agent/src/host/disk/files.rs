@@ -1,8 +1,8 @@
 //! Atomic file replacement and other file helpers.
 
-use std::fs::{self, Permissions};
-use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::fs::{self, OpenOptions, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rollcall_os::{AtomicWriter, folder_of, sync_folder};
@@ -38,8 +38,23 @@ fn write_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), DiskErr
 /// # Errors
 /// [`DiskError`]. The old content is intact.
 pub fn write_volatile(path: &Path, content: &[u8]) -> Result<(), DiskError> {
+    write_volatile_with_mode(path, content, 0o666)
+}
+
+/// Like [`write_volatile`], but only the owner can read the file.
+///
+/// # Errors
+/// [`DiskError`]. The old content is intact.
+pub fn write_volatile_private(path: &Path, content: &[u8]) -> Result<(), DiskError> {
+    write_volatile_with_mode(path, content, OWNER_ONLY)
+}
+
+fn write_volatile_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), DiskError> {
     let temporary = temporary_of(path);
-    fs::write(&temporary, content).and_then(|()| fs::rename(&temporary, path)).map_err(DiskError::new("write", path))
+    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(mode).open(&temporary);
+    file.and_then(|mut file| file.write_all(content))
+        .and_then(|()| fs::rename(&temporary, path))
+        .map_err(DiskError::new("write", path))
 }
 
 /// Makes the entries of a folder durable.

@@ -24,7 +24,7 @@ pub use claims::Claims;
 pub use error::{DiskError, way_out};
 pub use files::{
     create_data_dir, create_dir, read_optional, remove_temporaries, sync_dir, write_atomic, write_private,
-    write_volatile,
+    write_volatile, write_volatile_private,
 };
 pub use identity::{Identity, boot_id, machine_id};
 pub use journal::{Journal, JournalError, highest_fence, keep_highest_fence, read_state};

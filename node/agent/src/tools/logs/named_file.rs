@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::host::disk::{DiskError, ServiceLayout, write_volatile};
+use crate::host::disk::{DiskError, ServiceLayout, write_volatile_private};
 
 /// A file whose path the service may control.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,7 +38,7 @@ impl NamedFile {
             return Ok(());
         }
         let record = serde_json::to_vec(&file).expect("the agent's paths are text");
-        let written = write_volatile(&layout.named_log(), &record);
+        let written = write_volatile_private(&layout.named_log(), &record);
         self.0.send_replace(file);
         written
     }

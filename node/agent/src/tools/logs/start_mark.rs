@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::host::disk::{DiskError, write_volatile};
+use crate::host::disk::{DiskError, write_volatile_private};
 use crate::host::task::spawn_blocking;
 
 /// BOUND: a file system that hangs must not delay a start for long.
@@ -52,7 +52,7 @@ impl StartMark {
     }
 
     pub fn store(&self, record: &Path) -> Result<(), DiskError> {
-        write_volatile(record, &serde_json::to_vec(self).expect("numbers and times always serialise"))
+        write_volatile_private(record, &serde_json::to_vec(self).expect("numbers and times always serialise"))
     }
 
     /// The offset of the first new byte in this file, or `None` if the mark does not know the file.
