@@ -37,7 +37,10 @@ fn has_recovered(state: &State, group: &Group, node: &Node, culprit: &Culprit) -
     let Culprit::Release { release, neighbours } = culprit else { return !is_broken(state, node, &group.name) };
     let runs_it = node.services[&group.name].release.as_ref().is_some_and(|running| running.is_same_release(release));
     let awaits_soak = state.is_disrupted(node.id, &group.name) && state.disruptions[&node.id].updates(&group.name);
-    !(runs_it && awaits_soak) && !neighbours.iter().chain([&group.name]).any(|name| is_broken(state, node, name))
+    if runs_it && awaits_soak {
+        return false;
+    }
+    !neighbours.iter().chain([&group.name]).any(|name| is_broken(state, node, name))
 }
 
 fn is_broken(state: &State, node: &Node, name: &GroupName) -> bool {
