@@ -7,8 +7,8 @@ PEERS='m9 m10 m11'
 
 agent_pid() { property "$1" rollcall-node MainPID; }
 
-# has_new_agent MACHINE OLD_PID
-has_new_agent() { on "$1" systemctl is-active rollcall-node && [ "$(agent_pid "$1")" != "$2" ]; }
+# has_new_agent MACHINE OLD_PID: the unit may still be active just after the kill, so the pid comes first.
+has_new_agent() { [ "$(agent_pid "$1")" != "$2" ] && on "$1" systemctl is-active rollcall-node; }
 
 fault_agent() {
     local old
