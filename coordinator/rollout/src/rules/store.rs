@@ -106,6 +106,17 @@ impl State {
         same.map(|(other, _)| other).find(suits)
     }
 
+    /// An expired release with this version and these contents, if a later build of that version is stored. Under a new
+    /// timestamp, its old files would replace that build.
+    #[must_use]
+    pub fn expired_alike<'a>(&'a self, release: &'a ReleaseIdent, contents: Digest) -> Option<&'a ReleaseIdent> {
+        let is_same_version =
+            |other: &ReleaseIdent| other.package() == release.package() && other.version() == release.version();
+        let latest = self.store.releases.keys().filter(|stored| is_same_version(stored)).max()?;
+        let is_alike = |(other, known): &(&ReleaseIdent, &Digest)| **known == contents && is_same_version(other);
+        self.store.expired.iter().filter(is_alike).map(|(other, _)| other).find(|other| *other < latest)
+    }
+
     /// Whether a node's key may list and download the release: one of its groups must run the package. That includes
     /// a group that assigns the node, because an agent fetches the adopted release before it joins.
     #[must_use]

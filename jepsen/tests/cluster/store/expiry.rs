@@ -1,9 +1,11 @@
 //! A pipeline that uploads and promotes for ever, and the advice of `doctor` for a store that fills up.
 
-use rollcall_jepsen::store::{bytes_for, upload};
+use rollcall_jepsen::store::{bytes_for, offer, upload};
+use rollcall_proto::v1;
 use serde_json::Value;
 
-use super::{at, ident};
+use super::uploads::check;
+use super::{at, ident, reason};
 use crate::support::{Peers, done};
 
 const RELEASE_BYTES: usize = 1000;
@@ -35,6 +37,25 @@ async fn old_releases_of_a_channel_expire_without_a_demotion() {
     let promoted: Vec<u32> = (1..=12).filter(|version| channels.contains(&ident(*version))).collect();
     assert_eq!(promoted, [8, 9, 10, 11, 12]);
     assert!(!peers.ask(&["events"]).to_string().contains("release_demoted"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_job_of_an_expired_build_does_not_replace_a_later_one() {
+    let peers = Peers::of(1);
+    let peer = &peers.machines[0];
+    let build = |number: u64| format!("acme/app/1/2026010100000{number}");
+    let repeat =
+        |number: u64| v1::ReleaseOffer { any_timestamp: true, ..offer(&build(9), &bytes_for(number, RELEASE_BYTES)) };
+    run(&peers, "package limits --keep 2");
+    for number in 1..=3 {
+        upload(at(peer), &build(number), &bytes_for(number, RELEASE_BYTES)).await.unwrap();
+    }
+    assert_eq!(reason(check(peer, repeat(1)).await), "build_expired");
+
+    // A person who has removed a build may upload its files again, and a timestamp of its own brings back an expired one.
+    run(&peers, &format!("package remove {}", build(2)));
+    assert!(check(peer, repeat(2)).await.is_ok());
+    assert!(upload(at(peer), &build(9), &bytes_for(1, RELEASE_BYTES)).await.unwrap().created);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -8,7 +8,10 @@ use super::{MIB, OpenUpload, at, await_copy, file_count, file_of, flip_bit, iden
 use crate::support::own_process::passes_in_own_process;
 use crate::support::{PeerMachine, Peers, done, eventually, metric};
 
-async fn check(machine: &PeerMachine, offer: v1::ReleaseOffer) -> Result<v1::CheckUploadResponse, tonic::Status> {
+pub(super) async fn check(
+    machine: &PeerMachine,
+    offer: v1::ReleaseOffer,
+) -> Result<v1::CheckUploadResponse, tonic::Status> {
     let request = v1::CheckUploadRequest { offer: Some(offer) };
     Ok(StoreServiceClient::new(at(machine)).check_upload(request).await?.into_inner())
 }

@@ -10,7 +10,7 @@ use crate::model::history::Event;
 use crate::model::log::Actor;
 use crate::model::state::{Group, Rollout, State};
 use crate::model::store::{
-    Archive, MAX_RELEASES, Need, Size, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
+    Archive, MAX_RELEASES, Need, Size, Store, StoreCommand, StoreEvent, StoreLimits, StoreRejection, StoredRelease,
 };
 use crate::rules::access::is_same_person;
 use crate::rules::releases::hops::hops_of;
@@ -21,6 +21,13 @@ impl State {
         let reached = rollout.previous.as_ref().filter(|_| rollout.was_settled);
         let is_new = !rollout.kind.is_restart() && reached.is_none_or(|it| it.bare() != rollout.target.bare());
         self.store.get(&rollout.target).filter(|_| is_new).map(|stored| &stored.uploader)
+    }
+}
+
+impl Store {
+    fn forget_removal(&mut self, release: &ReleaseIdent) {
+        self.removed.remove(release);
+        self.expired.remove(release);
     }
 }
 
@@ -138,7 +145,7 @@ impl Transition<'_> {
         if size.0 > max_release_bytes {
             return Err(StoreRejection::ReleaseTooLarge { size, limit: Size(max_release_bytes) });
         }
-        self.state.store.removed.remove(&release);
+        self.state.store.forget_removal(&release);
         self.state.store.releases.insert(release.clone(), stored);
         self.emit(Event::Store(StoreEvent::ReleaseStored { release: release.clone(), file }));
         self.judge_hops_again(&release);
@@ -209,6 +216,10 @@ impl Transition<'_> {
         for release in
             self.state.expiring_releases(package).into_iter().skip(self.state.store.limits.keep_count as usize)
         {
+            if self.state.has(Feature::ChannelExpiry) {
+                let contents = self.state.store.releases[&release].archive.contents;
+                self.state.store.expired.insert(release.clone(), contents);
+            }
             self.drop_release(&release);
             self.emit(Event::Store(StoreEvent::ReleaseExpired { release }));
         }
@@ -220,7 +231,7 @@ impl Transition<'_> {
         let Some(stored) = store.releases.remove(release) else { return };
         if store.removed.len() >= MAX_RELEASES {
             let oldest = store.removed.iter().min_by_key(|(_, (_, revision))| *revision).map(|(it, _)| it.clone());
-            oldest.into_iter().for_each(|oldest| store.removed.put(oldest, None));
+            oldest.into_iter().for_each(|oldest| store.forget_removal(&oldest));
         }
         store.removed.insert(release.clone(), (stored.archive.file.digest, self.revision));
         self.withdraw_from_channels(release);

@@ -38,11 +38,13 @@ pub struct Store {
     pub(crate) modified_revision: Revision,
     /// Since feature level 7.
     pub(crate) restricts_downloads: bool,
+    /// The contents of those removed releases that have expired. Since feature level 11.
+    pub(crate) expired: Map<ReleaseIdent, Digest>,
 }
 
 record! { Store {
     required: [],
-    optional: [1 releases, 2 removed, 3 limits, 4 modified_revision, 5 restricts_downloads],
+    optional: [1 releases, 2 removed, 3 limits, 4 modified_revision, 5 restricts_downloads, 6 expired],
 }}
 
 /// One stored release.

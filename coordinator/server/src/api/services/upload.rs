@@ -36,8 +36,7 @@ pub async fn check(
     let (view, offered) = (api.read(caller, None).await?, offer.release.clone());
     let store = view.state.store();
     if offer.is_any_timestamp {
-        let alike = view.state.stored_alike(&offered, offer.archive.contents).cloned();
-        offer.release = alike.unwrap_or_else(|| first_free(store, &offered));
+        offer.release = earlier_ident(&view, &offer)?.unwrap_or_else(|| first_free(store, &offered));
     }
     if let Some(digest) =
         store.digest_of(&offer.release).filter(|_| !offer.has_digest && store.get(&offer.release).is_none())
@@ -77,8 +76,8 @@ pub async fn receive(
         return Err(FieldError::new("digest", "is missing").into());
     }
     let (view, file) = (api.read(&caller, None).await?, offer.archive.file);
-    let alike = view.state.stored_alike(&offer.release, offer.archive.contents).filter(|_| offer.is_any_timestamp);
-    let offer = Offer { release: alike.unwrap_or(&offer.release).clone(), ..offer };
+    let earlier = if offer.is_any_timestamp { earlier_ident(&view, &offer)? } else { None };
+    let offer = Offer { release: earlier.unwrap_or_else(|| offer.release.clone()), ..offer };
     let recorded = recorded_file(&caller, &view, &offer, options.clone()).await?;
     let (view, is_created) = match recorded {
         // The same contents in other bytes can't replace a copy.
@@ -91,6 +90,20 @@ pub async fn receive(
     confirm_copies(&consensus, &view, &offer.release).await?;
     let stored = Some(stored_in(&view, &offer.release)?);
     Ok(v1::UploadResponse { revision: view.revision.0, stored, created: is_created })
+}
+
+/// The ident under which the contents of an offer without a timestamp are stored. It refuses those of an expired build.
+fn earlier_ident(view: &View, offer: &Offer) -> Result<Option<ReleaseIdent>, Status> {
+    let contents = offer.archive.contents;
+    if let Some(stored) = view.state.stored_alike(&offer.release, contents) {
+        return Ok(Some(stored.clone()));
+    }
+    let Some(expired) = view.state.expired_alike(&offer.release, contents) else { return Ok(None) };
+    let message = format!(
+        "these files were {expired}, which has expired, and they would replace a later build of that version; \
+         if you want that, give the release a new version or a timestamp"
+    );
+    Err(convert::problem(Code::FailedPrecondition, "build_expired", message))
 }
 
 /// Checks the rights and the limits. Returns the file that the log has for these contents, if it has one.
