@@ -44,7 +44,7 @@ fn after_failure() -> TracedCluster {
 #[track_caller]
 fn assert_release_2_is_barred(cluster: &TracedCluster) {
     assert_ne!(cluster.json("group get web")["target"], ident("web", 2));
-    assert_mentions(&cluster.json("quarantine list").to_string(), &[&ident("web", 2), "had broken node-1"]);
+    assert_mentions(&cluster.json("quarantine list").to_string(), &[&ident("web", 2), "was failing on node-1"]);
 }
 
 #[test]

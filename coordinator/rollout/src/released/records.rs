@@ -228,7 +228,7 @@ released! {
     }
     lacks [
         fetched, facts, overruled, sets, has_doubtful_sets, formerly_labelled_sets, former_domain, one_way_release,
-        restored, recheck_askers, missed_recheck, culprit
+        restored, recheck_askers, missed_recheck, culprit, last_crash
     ]
 }
 

@@ -4,13 +4,15 @@
 //! an absent one, and damage by other work don't count.
 //!
 //! The first cause of a fault stays its [`Culprit`] until the member recovers. So a vain repair does not clear a release, and
-//! a release takes no blame for a machine that other work had broken before.
+//! a release takes no blame for a machine that other work had broken before. There is one exception: a release whose own step
+//! fails takes the blame from an earlier release, because nothing shows that it can run.
 
-use rollcall_ident::{GroupName, NodeName, ReleaseIdent, StableSort as _, natural_key};
+use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, StableSort as _, natural_key};
 
 use crate::model::answer::{Cause, NameList};
 use crate::model::state::{
-    Culprit, Group, NEIGHBOUR_WAS_UNHEALTHY, Node, Phase, Rollout, RolloutKind, RolloutStatus, State, StepFailure, Way,
+    Crash, Culprit, Group, NEIGHBOUR_WAS_UNHEALTHY, Node, Phase, Rollout, RolloutKind, RolloutStatus, State,
+    StepFailure, Way,
 };
 use crate::rules::releases::way_back::WayBack;
 use crate::rules::work::aftermath::awaits_planned_stop;
@@ -20,6 +22,9 @@ const FAILURES_OF_HOOKS: [&str; 4] = ["hook_failed", "hook_timeout", "hook_not_e
 
 /// The failures that say nothing about the release.
 const FAILURES_WITHOUT_VERDICT: [&str; 4] = ["revoked", "superseded", "turned_back", NEIGHBOUR_WAS_UNHEALTHY];
+
+/// A service that has crashed twice within this time has recovered only once it has not crashed for as long.
+const CRASH_LOOP_TIME: Millis = Millis::from_secs(10 * 60);
 
 /// The member's culprit as of now.
 pub(crate) fn culprit_of(state: &State, group: &Group, node: &Node) -> Option<Culprit> {
@@ -70,7 +75,31 @@ fn cause_of_new_fault(state: &State, group: &Group, node: &Node) -> Option<Culpr
     if is_by_other_work {
         return Some(Culprit::OtherWork);
     }
-    Some(Culprit::Release { release: service.release.as_ref()?.bare(), neighbours: Vec::new() })
+    Some(Culprit::Release { release: service.release.clone()?, neighbours: Vec::new() })
+}
+
+/// The crash to record, if the member's new fault is one.
+pub(crate) fn crash_of(state: &State, group: &GroupName, node: &Node, culprit: &Culprit) -> Option<Crash> {
+    let Culprit::Release { release, .. } = culprit else { return None };
+    let is_repeated = recent_crash(state, group, node).is_some();
+    node.is_down(group).then(|| Crash { release: release.clone(), at: state.clock(), is_repeated })
+}
+
+/// The member's last crash, if it is recent and the member still runs that release.
+fn recent_crash<'a>(state: &State, group: &GroupName, node: &'a Node) -> Option<&'a Crash> {
+    let service = node.services.get(group)?;
+    let crash = service.last_crash.as_deref()?;
+    let is_recent = state.clock() < crash.at + CRASH_LOOP_TIME;
+    (is_recent && service.release.as_ref() == Some(&crash.release)).then_some(crash)
+}
+
+/// The release by which a connected member is still broken. A crash loop counts between its crashes too.
+fn blamed_release(state: &State, group: &Group, node: &Node) -> Option<ReleaseIdent> {
+    node.session()?;
+    if let Some(Culprit::Release { release, .. }) = culprit_of(state, group, node) {
+        return Some(release);
+    }
+    recent_crash(state, &group.name, node).filter(|crash| crash.is_repeated).map(|crash| crash.release.clone())
 }
 
 /// The step's release as the culprit, if this failure of the step counts against it.
@@ -90,25 +119,23 @@ pub(crate) fn culprit_of_failure(
     };
     // A way back that does not help leaves the blame where it was.
     let goes_forward = step.way == Way::Forward && rollout.kind != RolloutKind::Rollback;
-    let may_take_blame = match node.services.get(&rollout.group)?.culprit.as_deref() {
-        None | Some(Culprit::Boot { .. }) => true,
-        Some(Culprit::Release { .. }) => goes_forward,
-        Some(Culprit::OtherWork) => false,
+    let target = rollout.target_of(step);
+    let release = match node.services.get(&rollout.group)?.culprit.as_deref() {
+        None | Some(Culprit::Boot { .. }) => target,
+        // A new configuration that does not help leaves the blame on the earlier one.
+        Some(Culprit::Release { release, .. }) if goes_forward && release.is_same_release(target) => release,
+        Some(Culprit::Release { .. }) if goes_forward => target,
+        Some(Culprit::Release { .. } | Culprit::OtherWork) => return None,
     };
     let neighbours = node.services.keys().filter(|name| !is_own_broken && is_broken(state, node, name));
-    (is_evidence && may_take_blame && !rollout.kind.is_restart()).then(|| Culprit::Release {
-        release: rollout.target_of(step).bare(),
-        neighbours: neighbours.cloned().collect(),
-    })
+    (is_evidence && !rollout.kind.is_restart())
+        .then(|| Culprit::Release { release: release.clone(), neighbours: neighbours.cloned().collect() })
 }
 
 /// The connected members that are still broken by the release.
 fn broken_by<'a>(state: &'a State, group: &'a Group, release: &ReleaseIdent) -> Vec<&'a NodeName> {
-    let is_victim = |node: &&Node| {
-        let culprit = culprit_of(state, group, node);
-        node.session().is_some()
-            && matches!(culprit, Some(Culprit::Release { release: blamed, .. }) if blamed.is_same_release(release))
-    };
+    let is_victim =
+        |node: &&Node| blamed_release(state, group, node).is_some_and(|blamed| blamed.is_same_release(release));
     let mut names: Vec<&NodeName> =
         state.members(group).map(|(node, _)| node).filter(is_victim).map(|node| &node.name).collect();
     names.stable_sort_by_key(|name| natural_key(name.as_str()));
@@ -152,6 +179,17 @@ pub(crate) fn ident_to_quarantine(state: &State, group: &Group, target: &Release
     } else {
         Some(target.bare())
     }
+}
+
+/// The ident to quarantine for a bad target, if the group leaves its release altogether.
+///
+/// A new configuration does not make the release innocent of what it had broken under the earlier one.
+pub(crate) fn ident_of_left_release(state: &State, group: &Group, target: &ReleaseIdent) -> Option<ReleaseIdent> {
+    let earlier = unfinished_update(state, group).and_then(|way| way.earlier_target());
+    let was_broken_before = earlier.filter(|earlier| earlier.is_same_release(target)).is_some_and(|earlier| {
+        state.members(group).any(|(node, _)| blamed_release(state, group, node).as_ref() == Some(earlier))
+    });
+    if was_broken_before { Some(target.bare()) } else { ident_to_quarantine(state, group, target) }
 }
 
 /// The quarantined release to which the rollout's rollback would return a member, if the group has left it as broken.

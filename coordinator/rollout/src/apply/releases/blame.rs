@@ -24,8 +24,14 @@ impl Transition<'_> {
         let Some(node) = self.state.nodes.get(&id).filter(|_| self.records_culprits()) else { return };
         let Some((group, service)) = self.state.groups.get(name).zip(node.services.get(name)) else { return };
         let culprit = blame::culprit_of(self.state, group, node);
-        if culprit.as_ref() != service.culprit.as_deref() {
-            self.service_mut(id, name).culprit = culprit.map(Box::new);
+        if culprit.as_ref() == service.culprit.as_deref() {
+            return;
+        }
+        let crash = culprit.as_ref().and_then(|culprit| blame::crash_of(self.state, name, node, culprit));
+        let service = self.service_mut(id, name);
+        service.culprit = culprit.map(Box::new);
+        if let Some(crash) = crash {
+            service.last_crash = Some(Box::new(crash));
         }
     }
 
@@ -78,7 +84,7 @@ impl Transition<'_> {
         } else {
             blame::evidence_against_replaced(self.state, group, target)
         }?;
-        Some(Ban { release: blame::ident_to_quarantine(self.state, group, target)?, why: why.into() })
+        Some(Ban { release: blame::ident_of_left_release(self.state, group, target)?, why: why.into() })
     }
 
     /// The ban on the rollout's target, if its rollback begins now and a member is broken by it.

@@ -318,6 +318,8 @@ pub struct Service {
     pub(crate) missed_recheck: Option<Revision>,
     /// What has broken it, until it recovers. Since feature level 11.
     pub(crate) culprit: Option<Box<super::Culprit>>,
+    /// Its last crash, which outlasts its recovery. Since feature level 11.
+    pub(crate) last_crash: Option<Box<super::Crash>>,
 }
 
 /// The result of fetching a release.
@@ -365,6 +367,7 @@ impl Service {
             recheck_askers: BTreeMap::new(),
             missed_recheck: None,
             culprit: None,
+            last_crash: None,
         }
     }
 }

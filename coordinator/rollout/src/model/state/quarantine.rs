@@ -34,9 +34,19 @@ pub(crate) enum Culprit {
     },
     /// A release.
     Release {
-        /// Its ident, without a configuration.
+        /// Its ident, with the configuration under which the fault began.
         release: ReleaseIdent,
         /// The groups of the machine's other services, if its step has broken those in place of its own.
         neighbours: Vec<GroupName>,
     },
+}
+
+/// The last crash of a member's service for which its release has taken the blame.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct Crash {
+    /// The release, with its configuration.
+    pub release: ReleaseIdent,
+    pub at: ClusterTime,
+    /// The same release had crashed shortly before.
+    pub is_repeated: bool,
 }

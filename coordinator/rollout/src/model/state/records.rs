@@ -130,7 +130,7 @@ record! { Service {
     optional: [
         1 release, 2 instance, 3 health_detail, 4 primary, 5 priority, 6 prefetch, 7 fetched, 8 facts, 9 overruled,
         10 sets, 11 has_doubtful_sets, 12 formerly_labelled_sets, 13 former_domain,
-        14 one_way_release, 15 restored, 16 recheck_askers, 17 missed_recheck, 18 culprit,
+        14 one_way_release, 15 restored, 16 recheck_askers, 17 missed_recheck, 18 culprit, 19 last_crash,
     ],
 }}
 

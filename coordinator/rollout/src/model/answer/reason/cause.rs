@@ -317,7 +317,7 @@ causes! {
     186 StillBroken => "it is still broken with the newer versions";
 
     // Quarantines
-    190 LeftWhileBroken { group: GroupName, nodes: NameList } => "it had broken {nodes} when {group} left it";
+    190 LeftWhileBroken { group: GroupName, nodes: NameList } => "it was failing on {nodes} when {group} left it";
 }
 
 fn except(skipped: u64) -> String {
