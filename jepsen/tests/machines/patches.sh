@@ -298,8 +298,8 @@ patch_waits_for_the_lock_and_plans_again() {
 
 patch_survives_the_agent_and_a_power_cut() {
     local waits='echo begin >>/mnt/script; while [ -e /mnt/hold-script ]; do sleep 0.1; done; echo end >>/mnt/script'
-    start_with_library cut m2
-    library libcut 2 "$waits"
+    start_with_library outage m2
+    library liboutage 2 "$waits"
     touch "$SITE/shared/hold-script"
     start_patch
     eventually expect begin cat "$SITE/shared/script"
@@ -307,9 +307,9 @@ patch_survives_the_agent_and_a_power_cut() {
     rm "$SITE/shared/hold-script"
     finishes "$patch"
     expect $'begin\nend' cat "$SITE/shared/script"
-    expect_hooks cut m2 "start drain 1 start undrain 1"
+    expect_hooks outage m2 "start drain 1 start undrain 1"
 
-    library libcut 3 "$waits"
+    library liboutage 3 "$waits"
     rm "$SITE/shared/script" && touch "$SITE/shared/hold-script"
     start_patch
     eventually expect begin cat "$SITE/shared/script"
@@ -318,8 +318,8 @@ patch_survives_the_agent_and_a_power_cut() {
     eventually expect $'begin\nbegin' cat "$SITE/shared/script"
     rm "$SITE/shared/hold-script"
     eventually finishes "$patch"
-    expect_package m2 libcut 3
-    expect_running m2 cut 1
+    expect_package m2 liboutage 3
+    expect_running m2 outage 1
     answers 0 "nothing to patch" patch --yes
 }
 
