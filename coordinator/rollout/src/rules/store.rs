@@ -112,9 +112,8 @@ impl State {
     pub fn expired_alike<'a>(&'a self, release: &'a ReleaseIdent, contents: Digest) -> Option<&'a ReleaseIdent> {
         let is_same_version =
             |other: &ReleaseIdent| other.package() == release.package() && other.version() == release.version();
-        let latest = self.store.releases.keys().filter(|stored| is_same_version(stored)).max()?;
-        let is_alike = |(other, known): &(&ReleaseIdent, &Digest)| **known == contents && is_same_version(other);
-        self.store.expired.iter().filter(is_alike).map(|(other, _)| other).find(|other| *other < latest)
+        let alike = self.store.expired.iter().filter(|(other, known)| **known == contents && is_same_version(other));
+        alike.map(|(other, _)| other).find(|other| self.store.has_later_build(other))
     }
 
     /// Whether a node's key may list and download the release: one of its groups must run the package. That includes

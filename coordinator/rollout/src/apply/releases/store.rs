@@ -216,7 +216,7 @@ impl Transition<'_> {
         for release in
             self.state.expiring_releases(package).into_iter().skip(self.state.store.limits.keep_count as usize)
         {
-            if self.state.has(Feature::ChannelExpiry) {
+            if self.state.has(Feature::ChannelExpiry) && self.state.store.has_later_build(&release) {
                 let contents = self.state.store.releases[&release].archive.contents;
                 self.state.store.expired.insert(release.clone(), contents);
             }

@@ -38,7 +38,7 @@ pub struct Store {
     pub(crate) modified_revision: Revision,
     /// Since feature level 7.
     pub(crate) restricts_downloads: bool,
-    /// The contents of those removed releases that have expired. Since feature level 11.
+    /// The contents of those that have expired behind a later build of their version. Since feature level 11.
     pub(crate) expired: Map<ReleaseIdent, Digest>,
 }
 
@@ -184,6 +184,11 @@ impl Store {
         package: &'a PackageName,
     ) -> impl DoubleEndedIterator<Item = (&'a ReleaseIdent, &'a StoredRelease)> {
         self.releases.iter().filter(move |(release, _)| release.package() == package)
+    }
+
+    /// Whether a release of the same version with a later timestamp is stored.
+    pub(crate) fn has_later_build(&self, release: &ReleaseIdent) -> bool {
+        self.of_package(release.package()).any(|(other, _)| other.version() == release.version() && other > release)
     }
 
     /// Checks that a digest which a caller gave is that of the stored release, if there is one.
