@@ -16,3 +16,5 @@ check_port=''
 check_host=''
 # Without check_url and check_port: require that each site which answers before a turn does so after it
 check_sites='true'
+# The risks to accept, separated by spaces; a check that refuses names its risk
+accept=''

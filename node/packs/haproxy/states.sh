@@ -18,17 +18,21 @@ ask_unix_socket() {
 s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n"); print(s.makefile().read())' "$@"
 }
 
-# Sets $reply to the states, from the first stats socket that tells them.
-read_states() {
+# ask_sockets COMMANDS PATTERN: sets $reply to the first answer of a stats socket that matches the pattern.
+ask_sockets() {
     for socket in $(layout_column socket 2 | tr , '\n' | sed 's/^[a-z46+]*@//; s/^\*\?:\([0-9]*\)$/127.0.0.1:\1/'); do
+        # shellcheck disable=SC2016,SC2254 # bash expands the argument, and the pattern is meant as one.
         case $socket in
-            /*) reply=$(ask_unix_socket "$socket" 'show servers state' 2>/dev/null) ;;
-            *:*) connect "${socket%:*}" "${socket##*:}" 'echo "show servers state" >&3; cat <&3' ;;
+            /*) reply=$(ask_unix_socket "$socket" "$1" 2>/dev/null) ;;
+            *:*) connect "${socket%:*}" "${socket##*:}" 'echo "$1" >&3; cat <&3' "$1" ;;
             *) false ;;
-        esac && case $reply in "1"?"# be_id "*) return 0 ;; esac
+        esac && case $reply in $2) return 0 ;; esac
     done
     return 1
 }
+
+# Sets $reply to the states.
+read_states() { ask_sockets 'show servers state' '1?# be_id *'; }
 
 # replace_file PATH: writes its input there. HAProxy's user may own the folder, so this follows no link in the file's place.
 replace_file() { (rm -f "$1.rollcall" && set -C && cat >"$1.rollcall" && sync "$1.rollcall" && mv -fT "$1.rollcall" "$1"); }
@@ -64,6 +68,9 @@ report_forgotten_states() {
     layout=$(print_layout) forgotten='status forgets=which servers are down or in maintenance'
     [ -n "$(layout_column server 2)" ] || return 0
     backend=$(layout_column server 2 | grep -vxF "$(layout_column file 2)" | head -n 1)
+    if [ -n "$backend" ] && ask_sockets 'show cli level' 'admin*'; then
+        forgotten='status forgets=which servers are down, and for a moment which are in maintenance'
+    fi
     [ -z "$backend" ] || { echo "$forgotten, because the backend $backend loads no server-state-file" && return; }
     read_states || { echo "$forgotten, because no stats socket answers" && return; }
     printf '%s\n' "$layout" "$reply" | awk '$1 == "server" { port[$2, $3] = $5 }

@@ -6,7 +6,7 @@ client_packages='curl nginx'
 member_count=2
 cases='upgrade rollback reload restart patch drain dead'
 config_file=/etc/haproxy/haproxy.cfg
-traps='library_patch upgrade_while_down server_states new_variable invalid_configuration'
+traps='library_patch upgrade_while_down maintenance server_states new_variable invalid_configuration'
 cases_without_failures='upgrade rollback reload run return twice library_patch invalid_configuration'
 max_gap=3
 
@@ -36,6 +36,31 @@ answers() { curl -sS "http://10.0.0.[1-2]:8000/[1-6]" | grep -v '^--' | sort -u 
 
 # expect_answers NAMES: these servers get the requests.
 expect_answers() { expect "$1" client answers || fail_case "requests reach $(client answers), and not only $1"; }
+
+# Debian's configuration has an admin socket, and no state file.
+maintenance() {
+    printf 'server { listen %s; return 200 "%s\\n"; }\n' 9001 primary 9002 replica >"$SITE/m9/etc/nginx/conf.d/trial.conf"
+    on m9 systemctl restart nginx
+    on_each "$MEMBERS" sh -ec "cp $config_file /var/tmp/before-maintenance
+        printf '%s\n' 'listen database' 'bind :8000' 'server primary 10.0.0.9:9001' 'server replica 10.0.0.9:9002' >>$config_file
+        systemctl restart haproxy"
+    admin 'set server database/replica state maint'
+    case_upgrade
+    expect_answers primary
+    rollcall run --group "$GROUP" --reload --yes -- true
+    expect_answers primary
+    case_restart
+    expect_answers primary
+    admin 'set server database/replica state ready'
+    rollcall run --group "$GROUP" --reload --yes -- true
+    expect_answers 'primary replica'
+
+    on_each "$MEMBERS" sh -ec "sed -i 's/level admin/level operator/' $config_file
+        sed -i '/^listen database/i listen control\nbind :8404\nstats enable\nstats uri /\nstats admin if TRUE' $config_file; systemctl restart haproxy"
+    client curl -fsS -d 's=replica&action=maint&b=database' http://10.0.0.1:8404/
+    without_restart expect_refusal forgets-maintenance rollcall run --group "$GROUP" --nodes m1 --reload --yes -- true
+    on_each "$MEMBERS" sh -ec "cp /var/tmp/before-maintenance $config_file; systemctl restart haproxy"
+}
 
 # The checks are rare, so a forgotten state would last.
 server_states() {

@@ -80,9 +80,17 @@ require_safe_restart() {
     for_each_source require_connection
 }
 
+# A dump marks its queries. A local program also counts between them.
+require_no_dump() {
+    sql "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT /*!40001 SQL_NO_CACHE */%'" || state_unknown "$reply"
+    [ -n "$reply" ] || pgrep --ns "${ROLLCALL_PID:-$$}" --nslist pid -x 'mariadb-dump|mysqldump|mariadb-backup|mariabackup|mydumper' >/dev/null || return 0
+    refuse running-dump "a dump or a backup is running, and a stop would cut it: let it end"
+}
+
 require_safe_stop() {
     service_runs || finish 0 "the server is down"
     require_no_galera
     read_state || state_unknown "$reply"
     require_safe_restart
+    require_no_dump
 }

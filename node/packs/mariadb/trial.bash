@@ -8,7 +8,7 @@ member_count=2
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/mysql/mariadb.conf.d/99-trial.cnf
 traps='replica_goes_first_and_returns repair_after_a_failed_start stopped_replica unreachable_source delayed_replica'
-traps+=' rows_in_memory read_only_at_next_start writable_at_next_start semi_synchronous_replica galera_appears'
+traps+=' running_dump bad_options rows_in_memory read_only_at_next_start writable_at_next_start semi_synchronous_replica galera_appears'
 
 set_up() {
     local machine
@@ -65,10 +65,34 @@ replica_goes_first_and_returns() {
 
 # The turn of the repair finds the server down, so it can't ask which replication ran.
 repair_after_a_failed_start() {
-    fails failed restart_only m2 sh -c "printf 'skip-slave-start\nno_such_option\n' >>$config_file"
+    fails failed restart_only m2 sh -c "printf 'skip-slave-start\ninnodb_page_size=4k\n' >>$config_file"
     stop_open_rollouts
-    restart_only m2 sed -i /no_such_option/d $config_file
+    restart_only m2 sed -i /innodb_page_size/d $config_file
     expect '*Slave_running?ON' as_admin m2 "SHOW STATUS LIKE 'Slave_running'"
+    restore_config m2
+}
+
+# The dump's reader stands still, as a slow upload does.
+running_dump() {
+    on m1 systemd-run --quiet --unit dump --setenv HOME=/root bash -o pipefail -c \
+        'mariadb-dump --all-databases --single-transaction | { until [ -e /mnt/go ]; do sleep 0.2; done; tail -n 1 >/mnt/dumped; }'
+    eventually on m1 pgrep -x mariadb-dump
+    without_restart expect_refusal running-dump restart_only m1 true
+    touch "$SITE/shared/go"
+    restart_only m1 true
+    expect '*Dump completed*' cat "$SITE/shared/dumped"
+}
+
+bad_options() {
+    local line
+    as_admin m2 "INSTALL SONAME 'server_audit'"
+    for line in no_such_option innodb_flush_method=fastest; do
+        without_restart expect_refusal bad-options restart_only m2 sh -c "echo $line >>$config_file"
+        without_restart expect_refusal bad-options rollcall patch --nodes m2 --reboot always --yes
+        restore_config m2
+    done
+    echo no_such_option >>"$SITE/m2$config_file"
+    restart_only m2 sed -i s/no_such_option/server_audit_events=CONNECT/ $config_file
     restore_config m2
 }
 

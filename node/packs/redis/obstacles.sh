@@ -4,6 +4,7 @@
 
 . "$ROLLCALL_PKG_PATH/persistence.sh"
 . "$ROLLCALL_PKG_PATH/refusals.sh"
+. "$ROLLCALL_PKG_PATH/rivals.sh"
 . "$ROLLCALL_PKG_PATH/users.sh"
 
 upgrade="rollcall upgrade ${ROLLCALL_GROUP%.default}"
@@ -66,4 +67,5 @@ require_safe_stop() {
     read_own_state || case $problem in *"Connection refused"*) not_listening "$own" ;; *) state_unknown "$problem" ;; esac
     find_obstacle
     require_no_obstacle
+    require_no_rival
 }

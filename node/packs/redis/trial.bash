@@ -8,7 +8,7 @@ client_packages=$flavor-tools
 cases='upgrade rollback restart patch drain dead silent'
 config_file=/etc/$flavor/$flavor.conf
 # The last one changes the group's pack.
-traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user slow_primary replicas_locked_out cluster_mode_appears cache'
+traps='saves_nothing night_leaves_the_primary next_start file_replaced_by_a_command unsaved_user two_primaries slow_primary replicas_locked_out cluster_mode_appears cache'
 [ -n "${TRIAL_SECURE:-}" ] || traps+=' busy_primary replica_connected_twice sentinel_appears'
 
 # add_lines MACHINE LINE…
@@ -272,6 +272,28 @@ replica_connected_twice() {
     eventually expect '*online*online*online*' primary info replication
     restart_primary true
     has_both_replicas || fail_case "the restart has succeeded without the replicas"
+}
+
+# Somebody promotes a replica, and forgets the old primary.
+two_primaries() {
+    local machine before
+    for machine in m1 m3; do expect_no_obstacle $machine; done
+    # Otherwise the trial's client would write there too.
+    client server 10.0.0.3 config set min-replicas-to-write 1 save '3600 1'
+    client server 10.0.0.3 replicaof no one
+    on m3 sed -i '/^replicaof/d; /^save ""/d' "$config_file"
+    expect_obstacle m3 'critical: *'
+    expect 'critical: *' obstacle_of m1
+    EVENTUALLY_SECONDS=90 eventually expect '*concern*also a primary*' eval 'rollcall status || :'
+    for machine in m1 m3; do
+        before=$(service_processes $machine)
+        expect_refusal two-primaries rollcall run --group "$GROUP" --nodes $machine --restart --yes -- true
+        expect "$before" service_processes $machine
+    done
+    restore_file m3
+    on m3 systemctl restart "$flavor-server"
+    eventually has_both_replicas
+    for machine in m3 m1; do expect_no_obstacle $machine; done
 }
 
 cluster_mode_appears() {

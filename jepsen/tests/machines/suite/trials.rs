@@ -70,6 +70,9 @@ passes! {
     rabbitmq_pair_names_its_outage_and_keeps_its_queue: "TRIAL_PAIR=1 scripts/trial rabbitmq pause_minority restart drain",
     mariadb_keeps_a_replica_read_only_and_names_a_semi_synchronous_one:
         "scripts/trial mariadb writable_at_next_start semi_synchronous_replica",
+    mariadb_waits_for_a_dump_and_tests_its_options: "scripts/trial mariadb running_dump bad_options",
+    haproxy_keeps_maintenance_without_a_state_file: "scripts/trial haproxy maintenance",
+    redis_restarts_neither_of_two_primaries: "scripts/trial redis two_primaries",
     redis_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis unsaved_user busy_primary",
     sentinel_keeps_its_users_and_a_busy_primary_alarms_nobody: "scripts/trial redis-sentinel unsaved_user busy_primary",
     redis_passes: "scripts/trial redis upgrade rollback restart patch drain dead silent run return twice rewrite long",
