@@ -66,7 +66,7 @@ pub struct Unit {
     pub is_active: bool,
     /// The group for which the agent manages it.
     pub group: Option<String>,
-    /// Its `User=`, if the agent names one.
+    /// The user of its server, if the agent names one.
     pub user: Option<String>,
     /// The package with its unit file, or an empty name. `None` if the agent has not looked.
     pub owner: Option<String>,

@@ -18,7 +18,7 @@ pub enum Proposed<'a> {
 
 impl<'a> Proposed<'a> {
     /// The units' own user, unless one is named or the group has one that exists. A unit that runs as root or names no
-    /// user leaves the proposed one, because its server may change to that.
+    /// user leaves the proposed one, because its server may change to that. If no node has that user, root remains.
     ///
     /// # Errors
     /// The nodes need different users, or one lacks the user.
@@ -28,10 +28,13 @@ impl<'a> Proposed<'a> {
             Self::Earlier(user) => (user, !nodes.iter().any(|node| node.inventory.lacks_user)),
             Self::Default(user) => (user, false),
         };
-        let user_on = |node: &Adoptee<'a>| {
+        let user_of_unit = |node: &Adoptee<'a>| {
             let unit = node.inventory.units.iter().find(|unit| unit.name == node.finding.unit);
-            unit.and_then(|unit| unit.user.as_deref()).filter(|user| !is_final && *user != "root").unwrap_or(proposed)
+            unit.and_then(|unit| unit.user.as_deref()).filter(|_| !is_final)
         };
+        let is_root_only = nodes.iter().all(|node| node.inventory.lacks_user && user_of_unit(node) == Some("root"));
+        let user_on =
+            |node: &Adoptee<'a>| user_of_unit(node).filter(|user| is_root_only || *user != "root").unwrap_or(proposed);
         let users: BTreeSet<&str> = nodes.iter().map(user_on).collect();
         let problem_of = |node: &Adoptee<'a>| match user_on(node) {
             user if user == proposed && node.inventory.lacks_user => {

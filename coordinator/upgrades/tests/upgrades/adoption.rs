@@ -131,6 +131,7 @@ fn units_give_the_user_unless_it_is_named_missing_or_root() {
     let default = Proposed::Default("redis");
     assert_eq!(chosen(default, &[(Some("valkey"), true), (Some("valkey"), false)]), "valkey");
     assert_eq!(chosen(default, &[(Some("root"), false), (None, false), (Some("redis"), false)]), "redis");
+    assert_eq!(chosen(default, &[(Some("root"), true), (Some("root"), true)]), "root");
     assert_eq!(chosen(Proposed::Named("app"), &[(Some("valkey"), false)]), "app");
     assert_eq!(chosen(Proposed::Earlier("app"), &[(Some("valkey"), false)]), "app");
     assert_eq!(chosen(Proposed::Earlier("redis"), &[(Some("valkey"), true)]), "valkey");

@@ -70,7 +70,7 @@ pub struct AdoptArgs {
     /// The pack with the service's checks; one that `rollcall pack` lists, or a folder like ./zookeeper [default: detected]
     #[arg(long, value_name = "PACK", value_parser = parse_pack)]
     pack: Option<Pack>,
-    /// The systemd unit, or a pattern for it [default: the one that the package has]
+    /// The systemd unit on the named nodes, or a pattern for it [default: the one that the package has]
     #[arg(long, value_name = "UNIT")]
     unit: Option<String>,
     /// Add other units of the machine that the service needs to the policy key needed_units

@@ -1,5 +1,7 @@
 //! Finds the service on the selected nodes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use rollcall_ident::{ReleaseIdent, StableSort as _};
 use rollcall_planning::{Inspected, PackRelease};
 use rollcall_proto::v1;
@@ -44,7 +46,8 @@ pub(super) async fn find_services(
     let packages = [search.packages.clone(), search.extra_packages.clone()].concat();
     let user = recipe.values().remove(USER_SETTING).unwrap_or_default();
     let query = v1::InventoryQuery { packages, units: search.units.clone(), user, ..v1::InventoryQuery::default() };
-    let answers = args.selector.inspect(request, query, app).await?;
+    let mut answers = args.selector.inspect(request, query.clone(), app).await?;
+    keep_units_of_other_members(&mut answers, args, (request, query), group, app).await?;
     let mut nodes = Vec::new();
     for node in &answers {
         match node.obstacle_to_assignment().filter(|_| member_of(group, node).is_some()) {
@@ -70,6 +73,39 @@ pub(super) async fn find_services(
         running: member_of(group, node).and_then(|member| member.release.as_ref()?.parse().ok()),
     });
     Ok(found.collect())
+}
+
+/// With `--nodes`, the option `--unit` is only for the nodes that the command names. The others answer for their own unit.
+async fn keep_units_of_other_members(
+    answers: &mut [Inspected],
+    args: &AdoptArgs,
+    (request, query): (&v1::AssignRequest, v1::InventoryQuery),
+    group: Option<&GroupView>,
+    app: &App,
+) -> Result<(), Failure> {
+    let assignment = group.and_then(|group| group.proposed_assignment.as_ref().or(group.assignment.as_ref()));
+    let names_nodes = args.selector.patterns().next().is_some();
+    let Some(assignment) = assignment.filter(|_| args.unit.is_some() && names_nodes) else { return Ok(()) };
+    let kept_unit = |node: &Inspected| {
+        let own = assignment.adopted.get(&node.id).map(|adoption| &adoption.unit);
+        let is_named = args.selector.patterns().any(|pattern| pattern.matches(&node.name));
+        own.or(assignment.unit.as_ref()).filter(|_| !is_named)
+    };
+    let units: BTreeSet<String> = answers.iter().filter_map(kept_unit).cloned().collect();
+    if units.is_empty() {
+        return Ok(());
+    }
+    let query = v1::InventoryQuery { units: units.into_iter().collect(), ..query };
+    let again = args.selector.inspect(request, query, app).await?;
+    let mut by_id: BTreeMap<String, Inspected> = again.into_iter().map(|node| (node.id.clone(), node)).collect();
+    for node in answers {
+        let Some(unit) = kept_unit(node) else { continue };
+        if let Some(answer) = by_id.remove(&node.id) {
+            *node = answer;
+        }
+        node.inventory.units.retain(|found| found.name == *unit);
+    }
+    Ok(())
 }
 
 /// What the options omit comes from the group, and then from the pack.
