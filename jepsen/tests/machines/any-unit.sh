@@ -7,7 +7,7 @@
     . schedules.sh
 }
 ANY_UNIT_CASES="machines_without_a_group_can_go_together unit_without_a_package_is_discovered_and_only_guarded
-    new_check_and_drain_restart_nothing etcd_from_a_tarball_keeps_its_quorum"
+    new_check_and_drain_restart_nothing new_member_with_another_unit_moves_no_other etcd_from_a_tarball_keeps_its_quorum"
 
 # The installation on m2 and on m3 ends only when both have begun it. m1 goes first, and alone.
 machines_without_a_group_can_go_together() {
@@ -37,6 +37,16 @@ unit_without_a_package_is_discovered_and_only_guarded() {
     answers 0 "vault.default has nothing to upgrade" upgrade vault --yes
     answers 1 "vault.default has nothing to upgrade" upgrade vault --to 2 --yes
     expect_not '*vault*' rollcall doctor
+}
+
+new_member_with_another_unit_moves_no_other() {
+    add_unit m2 blue 'ExecStart=/bin/sleep infinity'
+    add_unit m2 green 'ExecStart=/bin/sleep infinity'
+    add_unit m3 green 'ExecStart=/bin/sleep infinity'
+    answers 0 healthy adopt colours --nodes m2 --unit blue.service --yes
+    answers 0 healthy adopt colours --nodes m3 --unit green.service --yes
+    expect 'blue.service green.service' eval "rollcall group get colours -o json | jq -r '.. | .adopted? // empty | .[].unit' | sort | xargs"
+    hurry colours
 }
 
 # swaps GROUP UNIT OPTION…

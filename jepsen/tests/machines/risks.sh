@@ -13,6 +13,9 @@ MACHINE_RISK_CASES="begin_listening disabled_unit_puts_the_reboot_off typo_in_th
 CLUSTER_RISK_CASES="begin_listening member_of_another_cluster_waits_for_a_check_or_a_drain
     further_units_of_a_member_restart_only_while_it_is_drained guests_put_off_their_packages_and_the_reboot
     guest_in_a_unit_of_its_own_puts_the_restart_off"
+BOOT_RISK_CASES="begin_listening unit_that_is_enabled_until_the_boot_is_a_risk missing_disk_puts_the_reboot_off
+    process_tells_a_cluster_or_a_guest broken_config_of_bind_is_a_risk"
+FALSE_ALARM_CASES="begin_listening unusual_services_are_no_false_alarm etcd_that_runs_as_root_needs_no_other_user"
 DATABASE_RISK_CASES="begin_listening lone_databases_put_nothing_off replicating_database_without_a_group_waits"
 CONTAINER_RISK_CASES="begin_listening shorten_deadline start_containers container_that_no_boot_starts_puts_the_reboot_off"
 ORDINARY_CASES="begin_listening shorten_deadline start_containers ordinary_machines_have_no_false_alarm"
@@ -35,14 +38,100 @@ disabled_unit_puts_the_reboot_off() {
     night complete ''
     pending_library libkernel m2 "$ASKS_FOR_REBOOT"
     set_schedule --overdue-after 1s
-    stays_up m2 night incomplete "*has not done a due reboot*m2: not rebooted, because $cause*systemctl enable by-hand.service*installed: libkernel*"
+    stays_up m2 night incomplete "*has put off a reboot*m2: not rebooted, because $cause*systemctl enable by-hand.service*installed: libkernel*"
     stays_up m2 night incomplete ''
-    eventually answers 1 "a reboot or a restart has been due on m2 for 1s or more" status
+    eventually answers 1 "a reboot, a restart or an update has been due on m2 for 1s or more" status
     answers 0 "$cause" patch --nodes m2 --dry-run
     set_schedule --accept no_autostart
     night complete '*rebooted: m2*'
     eventually answers 0 "no concerns" status
     set_schedule
+}
+
+unit_that_is_enabled_until_the_boot_is_a_risk() {
+    add_unit m2 brief 'ExecStart=/bin/sleep infinity'
+    on m2 sh -ec 'systemctl --quiet disable brief; systemctl --quiet enable --runtime brief'
+    preview 'm2: brief.service is enabled only with --runtime*systemctl enable brief.service'
+    on m2 systemctl --quiet enable brief
+    expect_not '*brief.service*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+}
+
+missing_disk_puts_the_reboot_off() {
+    printf '%s\n' 'UUID=00000000-0000-0000-0000-000000000001 /data ext4 defaults 0 2' 'files:/home /home nfs noauto 0 0' >"$SITE/m2/etc/fstab"
+    pending_library libdisk m2 "$ASKS_FOR_REBOOT"
+    stays_up m2 night incomplete '*m2: not rebooted, because /etc/fstab needs UUID=*for /data*nofail*--accept blocked-boot*'
+    sed -i s/defaults/nofail/ "$SITE/m2/etc/fstab"
+    night complete '*rebooted: m2*'
+}
+
+# add_lookalike UNIT PROGRAM: the unit runs a copy of `sleep` with this name.
+add_lookalike() {
+    install "$SITE/m2/usr/bin/sleep" "$SITE/m2/usr/local/bin/$2"
+    add_unit m2 "$1" "ExecStart=/usr/local/bin/$2 infinity"
+}
+
+process_tells_a_cluster_or_a_guest() {
+    add_lookalike k3s-node k3s-agent
+    preview 'k3s-node.service may be part of a Kubernetes cluster'
+    remove_unit m2 k3s-node
+    add_lookalike snap.k8s.kubelet kubelet
+    add_lookalike snap.microceph.osd ceph-osd
+    preview 'snap.k8s.kubelet.service may be part of a Kubernetes cluster'
+    preview 'snap.microceph.osd.service may be part of a Ceph cluster'
+    remove_unit m2 snap.k8s.kubelet snap.microceph.osd
+    install "$SITE/m2/usr/bin/sleep" "$SITE/m2/usr/local/bin/lxc-autostart"
+    add_unit m2 guests 'ExecStart=@/usr/local/bin/lxc-autostart "[lxc monitor] /var/lib/lxc guest" infinity'
+    preview 'm2: LXC guests are running'
+    remove_unit m2 guests
+}
+
+broken_config_of_bind_is_a_risk() {
+    install_from_debian m2 bind9
+    on m2 systemctl --quiet enable --now named
+    expect_not '*named.service*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    echo 'no-such-option yes;' >>"$SITE/m2/etc/bind/named.conf.local"
+    preview 'the configuration of named.service fails its test*no-such-option'
+}
+
+# add_unusual_services LIBRARY: each looks like a risk or a loss on m2, and is none. An update of the library restarts them.
+add_unusual_services() {
+    local folder
+    install_from_debian m2 apache2 nginx
+    echo 'server { listen 8081; return 200; } server { listen 8082; return 502; }' >"$SITE/m2/etc/nginx/sites-available/default"
+    on m2 sh -ec 'systemctl restart nginx; systemctl --quiet enable --now apache2
+        systemctl --quiet disable apache-htcacheclean; systemctl start apache-htcacheclean'
+    {
+        echo 'pid /run/web/pid; error_log stderr; events {} http { access_log off; server { listen 81; return 200; }'
+        for folder in client_body proxy fastcgi uwsgi scgi; do echo "${folder}_temp_path /run/web/$folder;"; done
+        echo '}'
+    } >"$SITE/m2/etc/web.conf"
+    add_unit m2 web User=www-data AmbientCapabilities=CAP_NET_BIND_SERVICE RuntimeDirectory=web "Environment=LD_PRELOAD=/usr/lib/$1.so" \
+        "ExecStart=/usr/sbin/nginx -c /etc/web.conf -e stderr -g 'daemon off;'"
+    add_lookalike exporter php-fpm_exporter
+    add_listener m2 high "$1" 'listen $((61000 + $$ % 4000))'
+    add_listener m2 numbered "$1" 'listen /run/numbered.$$.sock'
+    # It crashes once, a little after each restart of its database.
+    printf '%s\n' "$AWAIT_RESTART" 'await_restart high; sleep 3; exit 1' >"$SITE/shared/client.sh"
+    add_unit m2 client Restart=on-failure 'ExecStart=/bin/sh /mnt/client.sh'
+}
+
+unusual_services_are_no_false_alarm() {
+    pending_library libusual m2
+    add_unusual_services libusual
+    expect_not '*so a night*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    night complete '*installed: libusual*'
+    expect 1 property m2 client NRestarts
+    library libusual 3 "$ASKS_FOR_REBOOT"
+    night complete '*rebooted: m2*'
+}
+
+etcd_that_runs_as_root_needs_no_other_user() {
+    install_from_debian m2 etcd-server etcd-client
+    printf '%s\n' '[Service]' User= Group= | install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/etcd.service.d/root.conf"
+    on m2 sh -ec 'systemctl stop etcd; userdel etcd; systemctl daemon-reload; systemctl --quiet enable --now etcd'
+    expect_not '*the database*' rollcall schedule set nightly --start 03:00 --length 1h --dry-run
+    answers 0 'rollcall adopt etcd' discover
+    answers 0 healthy adopt etcd --nodes m2 --yes
 }
 
 typo_in_the_config_of_sshd_puts_its_restart_off() {
@@ -275,13 +364,13 @@ container_that_no_boot_starts_puts_the_reboot_off() {
 }
 
 # m1 is a stock machine with containers. m2 also has a lone database, containers that come and go, a moving port, short jobs
-# of cron and of a timer, and a site that is broken already.
+# of cron and of a timer, a site that is broken already, and the unusual services.
 ordinary_machines_have_no_false_alarm() {
     local number machine
-    install_from_debian m2 redis-server nginx cron openssh-server
+    install_from_debian m2 redis-server cron openssh-server
     library libevery 0
     install_shipped "$MEMBERS" libevery
-    echo 'server { listen 8081; return 200; } server { listen 8082; return 502; }' >"$SITE/m2/etc/nginx/sites-available/default"
+    add_unusual_services libevery
     echo '* * * * * root sleep 10' >"$SITE/m2/etc/cron.d/report"
     printf '%s\n' '[Service]' Type=oneshot 'ExecStart=/bin/sleep 2' >"$SITE/m2/etc/systemd/system/export.service"
     printf '%s\n' '[Timer]' OnActiveSec=1 OnUnitInactiveSec=2 AccuracySec=1ms '[Install]' WantedBy=timers.target >"$SITE/m2/etc/systemd/system/export.timer"
@@ -291,6 +380,8 @@ ordinary_machines_have_no_false_alarm() {
     printf '%s\n' '[Service]' Environment=LD_PRELOAD=/usr/lib/libevery.so |
         install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/redis-server.service.d/library.conf"
     on m2 sh -ec 'systemctl daemon-reload; systemctl --quiet enable --now export.timer; systemctl restart nginx redis-server'
+    # A unit that has crashed a moment ago gets the default time to run steadily.
+    configure_agent m2 ''
     for number in $(seq 30); do
         echo "== night $number, after $SECONDS s"
         case $((number % 3)) in

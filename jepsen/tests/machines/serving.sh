@@ -6,15 +6,12 @@
 SERVED_FILE=/var/lib/rollcall-node/tasks/packages/served.json
 PORT_CASES="shorten_deadline next_machine_waits_for_a_late_port lost_port_fails_the_patch_and_its_retry
     lost_port_fails_the_upgrade_of_a_neighbour moving_ports_and_drained_units_are_no_failure"
+LOSS_CASES="shorten_deadline application_that_exits_with_0_fails_the_patch oneshot_that_fails_after_the_reboot_fails_the_patch
+    lost_udp_port_and_unix_socket_fail_the_patch renamed_unit_must_listen_again containerd_follows_its_own_update"
 SITE_CASES="shorten_deadline apache_with_a_broken_php_fails_the_patch nginx_must_keep_its_pages_with_and_without_a_group
     plan_claims_no_check_of_a_site_that_wants_a_password"
 CONTAINER_CASES="shorten_deadline start_containers containers_that_come_and_go_are_no_failure
-    container_must_get_its_health_back broken_runtime_stops_the_patch_at_the_first_reboot"
-
-shorten_deadline() {
-    local machine
-    for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
-}
+    container_must_get_its_health_back slow_first_health_check_is_awaited broken_runtime_stops_the_patch_at_the_first_reboot"
 
 # add_listener MACHINE NAME LIBRARY SCRIPT: the unit loads the library, and its script may call `listen PORT`.
 add_listener() {
@@ -101,6 +98,86 @@ moving_ports_and_drained_units_are_no_failure() {
     eventually listens m2 8005
     is_false listens m2 8006
     remove_unit m2 moving guest
+}
+
+# The script's `await_restart UNIT` returns once that unit has started again.
+AWAIT_RESTART='await_restart() {
+    run() { systemctl show --value --property InvocationID "$1"; }
+    until systemctl --quiet is-active "$1"; do sleep 0.2; done
+    first=$(run "$1")
+    while [ "$(run "$1")" = "$first" ]; do sleep 0.2; done
+}'
+
+application_that_exits_with_0_fails_the_patch() {
+    library libsteady 1
+    install_shipped m2 libsteady
+    pending_library libdatabase m2
+    add_listener m2 database libdatabase 'listen 8010'
+    add_listener m2 application libsteady "$AWAIT_RESTART; listen 8011 & await_restart database"
+    eventually listens m2 8011
+    patch_fails 'application.service listened on port 8011 before the turn'
+    withdraw_patch libdatabase
+    remove_unit m2 database application
+}
+
+oneshot_that_fails_after_the_reboot_fails_the_patch() {
+    add_unit m2 firewall Type=oneshot RemainAfterExit=yes 'ExecStart=/bin/test ! -e /mnt/bad-rules'
+    pending_library libfirewall m2 '[ -z "$2" ] || touch /mnt/bad-rules /run/reboot-required'
+    patch_fails 'firewall.service has failed'
+    withdraw_patch libfirewall
+    remove_unit m2 firewall
+}
+
+lost_udp_port_and_unix_socket_fail_the_patch() {
+    pending_library libmute m2 '[ -z "$2" ] || touch /mnt/mute'
+    add_listener m2 logger libmute '[ ! -e /mnt/mute ] || exec sleep infinity; listen udp:514'
+    add_listener m2 server libmute '[ ! -e /mnt/mute ] || exec sleep infinity; listen /run/server.sock'
+    eventually on m2 sh -c 'grep -q :0202 /proc/net/udp && [ -S /run/server.sock ]'
+    patch_fails 'logger.service listened on UDP port 514 before the turn*server.service listened on /run/server.sock'
+    withdraw_patch libmute
+    remove_unit m2 logger server
+}
+
+# renamed VERSION COMMAND: each version of the package has a unit with another name.
+renamed() {
+    package renamed "$1"
+    printf '%s\n' '[Install]' WantedBy=multi-user.target '[Service]' "ExecStart=$2" | with_file "/usr/lib/systemd/system/name$1.service"
+    before_removal="systemctl disable --now name$1"
+    after_install="systemctl daemon-reload; systemctl enable name$1; systemctl start name$1"
+    ship
+    index_packages
+}
+
+renamed_unit_must_listen_again() {
+    renamed 1 '/usr/bin/perl /mnt/listen.pl 8012'
+    install_shipped m2 renamed
+    on m2 systemctl --quiet enable --now name1
+    eventually listens m2 8012
+    renamed 2 '/usr/bin/perl /mnt/listen.pl 8012'
+    answers 0 succeeded patch --yes
+    listens m2 8012
+    renamed 3 '/bin/sleep infinity'
+    patch_fails 'name2.service listened on port 8012 before the turn'
+    rollcall rollout stop "$patch"
+}
+
+# The package `containerd` only has a unit of that name, and `docker` is one that needs it.
+containerd_follows_its_own_update() {
+    local boot
+    daemon containerd 1
+    install_shipped m2 containerd
+    printf '%s\n' '[Service]' KillMode=process | install -D -m 644 /dev/stdin "$SITE/m2/etc/systemd/system/containerd.service.d/kill.conf"
+    on m2 sh -ec 'systemctl daemon-reload; systemctl --quiet enable --now containerd'
+    boot=$(boot_id m2)
+    daemon containerd 2
+    answers 0 succeeded patch --yes
+    expect "2 $boot" eval 'echo "$(on m2 cat /run/containerd.version) $(boot_id m2)"'
+
+    add_unit m2 docker 'ExecStart=/bin/sleep infinity' '[Unit]' Requires=containerd.service
+    daemon containerd 3
+    answers 0 'containerd.service needs its new version*succeeded' patch --yes
+    has_rebooted m2 "$boot"
+    expect 3 on m2 cat /run/containerd.version
 }
 
 shop_status() { curl -s --noproxy '*' -H 'Host: shop.example' -o /dev/null -w '%{http_code}\n' "http://10.0.0.${1#m}/"; }
@@ -209,6 +286,20 @@ container_must_get_its_health_back() {
     rm "$SITE/shared/sick"
     rollcall rollout retry "$patch"
     answers 0 succeeded rollout status "$patch" --watch --fail-on-pause
+}
+
+# Its health is `starting` for longer than the agent's deadline.
+slow_first_health_check_is_awaited() {
+    local boot
+    boot=$(boot_id m2)
+    run_container m2 slow --restart always --health-cmd '[ ! -e /mnt/warming ]' --health-interval 1s --health-start-period 90s
+    eventually expect healthy on m2 podman inspect --format '{{.State.Health.Status}}' slow
+    pending_library libslow m2 '[ -z "$2" ] || touch /mnt/warming /run/reboot-required'
+    (eventually has_rebooted m2 "$boot" && sleep 45 && rm "$SITE/shared/warming") &
+    answers 0 succeeded patch --yes
+    is_false test -e "$SITE/shared/warming"
+    wait $!
+    on m2 podman rm --force slow
 }
 
 broken_runtime_stops_the_patch_at_the_first_reboot() {

@@ -26,7 +26,7 @@ storage "raft" {
 }
 CONFIG
     on "$1" useradd --system vault
-    add_unit "$1" vault User=vault StateDirectory=vault 'ExecStart=/mnt/vault server -config /etc/vault.hcl'
+    add_unit "$1" vault User=vault AmbientCapabilities=CAP_NET_BIND_SERVICE StateDirectory=vault 'ExecStart=/mnt/vault server -config /etc/vault.hcl'
     eventually listens "$1" 8200
 }
 

@@ -23,11 +23,16 @@ pending_library() {
     library "$1" 2 "${3:-:}"
 }
 
-# configure_agent MACHINE LINE: an empty line takes the last one back.
+# configure_agent MACHINE LINE: it replaces the line of the last call.
 configure_agent() {
-    sed -i -e '/# of a test$/d' -e "1i $2 # of a test" "$SITE/$1/etc/rollcall/node.toml"
+    sed -i -e "1i $2 # of a test" -e '/# of a test$/d' "$SITE/$1/etc/rollcall/node.toml"
     on "$1" systemctl restart rollcall-node
     eventually answers 0 "" patch --dry-run --nodes "$1"
+}
+
+shorten_deadline() {
+    local machine
+    for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
 }
 
 unit_that_crashes_after_its_restart_fails_the_step() {
@@ -486,9 +491,10 @@ obsolete_package_is_replaced_unless_it_is_protected() {
     withdraw usurper 2
 }
 
-UNIT_CASES="unit_that_crashes_after_its_restart_fails_the_step unit_that_fails_later_pauses_the_patch_before_the_next_machine
+UNIT_CASES="shorten_deadline unit_that_crashes_after_its_restart_fails_the_step
+    unit_that_fails_later_pauses_the_patch_before_the_next_machine
     reboot_is_checked_before_and_afterwards lock_that_begins_during_the_installation_blocks_the_reboot
-    config_spares_a_unit_for_good server_of_an_init_script_is_restarted upgrade_that_breaks_another_unit_fails"
+    config_spares_a_unit_for_good server_of_an_init_script_is_restarted shorten_deadline upgrade_that_breaks_another_unit_fails"
 SCRIPT_CASES="stop_and_start_of_a_script_happen stop_of_a_group_that_is_not_drained_ends_the_installation
     interpreter_is_restarted_after_its_module_has_changed deleted_file_counts_only_if_a_package_has_owned_it
     old_kernels_are_removed_on_request"

@@ -62,6 +62,7 @@ pub use systemd::{
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
 pub use workload::{
-    Container, Containers, Guest, OtherContainer, RunningJob, RunningUnit, Runtime, Workload, container_problems,
-    program_of, running_containers, running_jobs, workload,
+    BootObstacle, Container, Containers, Guest, OtherContainer, RunningJob, RunningUnit, Runtime, Workload,
+    boot_obstacles, container_problems, program_of, running_containers, running_jobs, short_command_of,
+    time_until_health_is_known, workload,
 };

@@ -42,7 +42,8 @@ pub struct FoundService {
     pub name: String,
     /// Its `ActiveState`.
     pub state: String,
-    /// Its `User=`, which is a name or a number. Empty if it has none, or if that user exists only while it runs.
+    /// Its `User=`, which is a name or a number, or else `root` if its server runs as that. Empty if it has none, or if
+    /// that user exists only while it runs.
     pub user: String,
     /// The package with its unit file, or an empty name. `None` if one of the wanted packages is installed.
     pub owner: Option<String>,
@@ -181,7 +182,7 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
         names.extend(systemd::loaded_among(std::slice::from_ref(&pattern))?);
         names.extend(systemd::unit_files(&pattern)?);
     }
-    let units = match systemd::show("Id,Type,LoadState,ActiveState,User,DynamicUser", &names) {
+    let units = match systemd::show("Id,Type,LoadState,ActiveState,User,DynamicUser,MainPID", &names) {
         Err(error) if !systemd::is_running() => {
             survey.warnings.push(format!("systemd can't list the units: {error}"));
             return Ok(());
@@ -195,6 +196,7 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
             survey.oneshot_units.push(id);
         } else if property("LoadState") != "not-found" && !survey.units.iter().any(|known| known.name == id) {
             let user = if property("DynamicUser") == "yes" { String::new() } else { property("User") };
+            let user = if user.is_empty() && is_root_process(&property("MainPID")) { "root".to_owned() } else { user };
             survey.units.push(FoundService { name: id, state: property("ActiveState"), user, owner: None });
         }
     }
@@ -202,6 +204,10 @@ fn find_units(patterns: &[String], survey: &mut Survey) -> Result<()> {
         survey.warnings.push(format!("{id} has Type=oneshot: name the unit that runs the server"));
     }
     Ok(())
+}
+
+fn is_root_process(pid: &str) -> bool {
+    pid.parse().ok().and_then(|pid| rollcall_os::proc::status_of(pid).ok()).is_some_and(|status| status.euid == 0)
 }
 
 /// Looks for replaced files in the machine's services. `packages` are the names that those of process `pid` may have.

@@ -52,6 +52,11 @@ pub(crate) fn serving_services() -> Result<Vec<String>> {
     if is_running() { list_units(&["*.service".to_owned()], "--state=running") } else { Ok(Vec::new()) }
 }
 
+/// The services that are active without a process.
+pub(crate) fn finished_services() -> Result<Vec<String>> {
+    if is_running() { list_units(&["*.service".to_owned()], "--state=exited") } else { Ok(Vec::new()) }
+}
+
 fn list_units(patterns: &[String], selection: &str) -> Result<Vec<String>> {
     if patterns.is_empty() {
         return Ok(Vec::new());

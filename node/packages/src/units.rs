@@ -1,6 +1,7 @@
 //! What systemd knows of some units, and what follows from that for a stop or a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
 use rollcall_ident::StableSort as _;
@@ -14,6 +15,9 @@ const STARTED_WITH: [&str; 4] = ["WantedBy", "RequiredBy", "BoundBy", "UpheldBy"
 
 /// Every boot reaches these.
 const BOOT_TARGETS: [&str; 3] = ["sysinit.target", "basic.target", "multi-user.target"];
+
+/// `systemctl enable --runtime` puts its links there, and a boot forgets them. Generators have other folders.
+const RUNTIME_FOLDER: &str = "/run/systemd/system";
 
 const PROPERTIES: &str = "\
     Id,Names,LoadState,ActiveState,SubState,Result,UnitFileState,FragmentPath,SourcePath,Type,BusName,KillMode,MainPID,InvocationID,\
@@ -29,11 +33,13 @@ const CLOCK_TICK: Duration = Duration::from_millis(10);
 pub(crate) struct Units {
     known: BTreeMap<String, Properties>,
     spared: Patterns,
+    /// The container runtimes whose own packages change.
+    updated_runtimes: BTreeSet<String>,
 }
 
 impl Units {
     fn none(spared: &[String]) -> Result<Self> {
-        Ok(Self { known: BTreeMap::new(), spared: Patterns::new(spared)? })
+        Ok(Self { known: BTreeMap::new(), spared: Patterns::new(spared)?, updated_runtimes: BTreeSet::new() })
     }
 
     /// Loads these units, and all that restart with them. `spared` are the operator's patterns.
@@ -84,15 +90,33 @@ impl Units {
             unclear.iter().filter(|it| self.named_in(it, &STARTED_WITH).next().is_some()).cloned().collect(),
             &STARTED_WITH,
         )?;
-        let is_reached =
-            |unit: &String| wider.closure_of(unit, &STARTED_WITH).iter().any(|it| wider.is_part_of_boot(it));
+        let is_reached = |unit: &String| {
+            let starters = closure_of(unit, |started| wider.lasting_starters_of(started));
+            starters.iter().any(|starter| wider.is_part_of_boot(starter))
+        };
         booted.extend(unclear.into_iter().filter(is_reached));
         Ok(booted)
     }
 
     fn is_part_of_boot(&self, unit: &str) -> bool {
         self.has_name(unit, |name| name == "default.target")
-            || self.named_in(unit, &STARTED_WITH).any(|name| BOOT_TARGETS.contains(&name))
+            || self.lasting_starters_of(unit).any(|name| BOOT_TARGETS.contains(&name))
+    }
+
+    /// The units that start this one, also after the next boot.
+    fn lasting_starters_of<'a>(&'a self, unit: &'a str) -> impl Iterator<Item = &'a str> {
+        self.named_in(unit, &STARTED_WITH).filter(move |starter| !self.is_wanted_until_boot_by(unit, starter))
+    }
+
+    fn is_wanted_until_boot_by(&self, unit: &str, starter: &str) -> bool {
+        self.get(unit, "UnitFileState") == "enabled-runtime"
+            && starter.ends_with(".target")
+            && Path::new(RUNTIME_FOLDER).join(format!("{starter}.wants/{unit}")).is_symlink()
+    }
+
+    /// Whether somebody has enabled it with `--runtime`.
+    pub fn is_enabled_until_boot(&self, unit: &str) -> bool {
+        self.named_in(unit, &STARTED_WITH).any(|starter| self.is_wanted_until_boot_by(unit, starter))
     }
 
     /// Whether a socket, a path, the bus or a device starts it when it is needed.
@@ -142,15 +166,6 @@ impl Units {
         properties.iter().flat_map(move |property| self.get(unit, property).split_whitespace())
     }
 
-    /// The units that these properties lead to from `unit`, whether they run or not.
-    fn closure_of<'a>(&'a self, unit: &'a str, properties: &'a [&str]) -> BTreeSet<&'a str> {
-        let (mut seen, mut open) = (BTreeSet::new(), vec![unit]);
-        while let Some(next) = open.pop() {
-            open.extend(self.named_in(next, properties).filter(|it| seen.insert(*it)));
-        }
-        seen
-    }
-
     /// The unit, and the running units that restart with it.
     pub fn reach_of<'a>(&'a self, unit: &'a str) -> BTreeSet<&'a str> {
         let mut reach = BTreeSet::from([unit]);
@@ -181,12 +196,30 @@ impl Units {
 
     /// Whether a unit among `names` can't run without this one, whether it runs now or not.
     pub fn is_needed_by(&self, unit: &str, names: &[String]) -> bool {
-        self.closure_of(unit, &STOPPED_WITH_IT).iter().any(|it| self.is_among(it, names))
+        closure_of(unit, |stopped| self.named_in(stopped, &STOPPED_WITH_IT)).iter().any(|it| self.is_among(it, names))
     }
 
     /// Whether the unit itself must not be restarted. A job that is under way would run twice.
     pub fn is_forbidden(&self, unit: &str) -> bool {
-        self.has_name(unit, rollcall_ident::is_only_listed) || self.is_job(unit) || self.is_spared(unit)
+        let keeps_its_containers = self.is_updated_runtime(unit) && self.stops_only_its_main_process(unit);
+        (self.has_name(unit, rollcall_ident::is_only_listed) && !keeps_its_containers)
+            || self.is_job(unit)
+            || self.is_spared(unit)
+    }
+
+    /// Notes that the own packages of these units change. A container runtime among them may then restart.
+    pub fn note_updated<'a>(&mut self, units: impl IntoIterator<Item = &'a String>) {
+        let runtimes = units.into_iter().filter(|unit| rollcall_ident::needs_restart_for_own_update(unit));
+        self.updated_runtimes.extend(runtimes.cloned());
+    }
+
+    /// Whether it is a container runtime that can't start containers until it restarts.
+    pub fn is_updated_runtime(&self, unit: &str) -> bool {
+        self.updated_runtimes.contains(unit)
+    }
+
+    pub fn stops_only_its_main_process(&self, unit: &str) -> bool {
+        matches!(self.get(unit, "KillMode"), "process" | "none")
     }
 
     /// Whether its restart would be refused, or would reach a unit that must not be restarted or is `protected`.
@@ -199,7 +232,7 @@ impl Units {
     ///
     /// An init script has no main process. It ends its server itself, so only what is older than its start has outlived it.
     pub fn outlive_a_restart(&self, unit: &str, pids: &[u32], started_at: impl Fn(u32) -> Option<Duration>) -> bool {
-        if !matches!(self.get(unit, "KillMode"), "process" | "none") {
+        if !self.stops_only_its_main_process(unit) {
             return false;
         }
         match self.get(unit, "MainPID").parse() {
@@ -223,6 +256,18 @@ impl Units {
         });
         widest_first
     }
+}
+
+/// The units that `neighbours_of` leads to from `unit`, whether they run or not.
+fn closure_of<'a, Neighbours: Iterator<Item = &'a str>>(
+    unit: &'a str,
+    neighbours_of: impl Fn(&'a str) -> Neighbours,
+) -> BTreeSet<&'a str> {
+    let (mut seen, mut open) = (BTreeSet::new(), vec![unit]);
+    while let Some(next) = open.pop() {
+        open.extend(neighbours_of(next).filter(|neighbour| seen.insert(*neighbour)));
+    }
+    seen
 }
 
 #[cfg(test)]
@@ -262,6 +307,21 @@ pub(crate) mod tests {
         let protected = ["group.service".to_owned()];
         let restarted: Vec<_> = units.known.keys().filter(|unit| !units.is_only_listed(unit, &protected)).collect();
         assert_eq!(restarted, ["free.service"]);
+    }
+
+    #[test]
+    fn containerd_restarts_only_for_its_own_update_and_if_nothing_else_stops() {
+        let name = "containerd.service".to_owned();
+        for (properties, is_updated, is_restarted) in [
+            ("KillMode=process", true, true),
+            ("KillMode=process", false, false),
+            ("KillMode=control-group", true, false),
+            ("KillMode=process RequiredBy=docker.service", true, false),
+        ] {
+            let mut units = units(&[&format!("{name} {properties}"), "docker.service"], &[]);
+            units.note_updated(is_updated.then_some(&name));
+            assert_eq!(!units.is_only_listed(&name, &[]), is_restarted, "{properties}");
+        }
     }
 
     #[test]

@@ -277,6 +277,8 @@ features! {
         BrokenReleases,
         /// A channel needs only its highest releases, and the others expire.
         ChannelExpiry,
+        /// Any update that waits because of a risk makes its night incomplete.
+        WithheldUpdates,
     }
 }
 

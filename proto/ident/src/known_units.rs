@@ -13,6 +13,12 @@ const NEVER_RESTARTED: &str = "\
     systemd-nspawn@* iscsid open-iscsi rc-local cloud-init* cloud-config cloud-final \
     apt-daily apt-daily-upgrade unattended-upgrades packagekit dnf-automatic* dnf5-automatic dnf-makecache";
 
+/// These are among those, but can't work beside a newer version of their own helper programs. Their containers outlive a restart.
+const RESTARTED_FOR_OWN_UPDATE: &str = "containerd";
+
+/// Their packages start them without enabling them, and nothing misses them after a boot.
+const DISPENSABLE: &str = "apache-htcacheclean apache-htcacheclean@*";
+
 /// These listen for other machines, but serve only their own. Their copies form no cluster.
 const MACHINE_DAEMONS: &str = "\
     postfix postfix@* exim exim4 sendmail opensmtpd \
@@ -33,6 +39,18 @@ pub fn is_login_session(unit: &str) -> bool {
 #[must_use]
 pub fn is_only_listed(unit: &str) -> bool {
     is_login_session(unit) || is_among(unit, NEVER_RESTARTED)
+}
+
+/// Whether a unit that is only listed must restart all the same when its own package changes.
+#[must_use]
+pub fn needs_restart_for_own_update(unit: &str) -> bool {
+    is_among(unit, RESTARTED_FOR_OWN_UPDATE)
+}
+
+/// Whether it does no harm that a boot leaves the unit off.
+#[must_use]
+pub fn is_dispensable(unit: &str) -> bool {
+    is_among(unit, DISPENSABLE)
 }
 
 /// Whether the unit is one of the usual daemons of every machine, which need no group.

@@ -52,7 +52,10 @@ pub use hops::{Hop, HopBan, HopRules, series_of};
 pub use id::{
     BootId, ClusterId, ConfigId, Digest, Fence, FreezeId, NodeId, PeerId, Revision, RolloutId, SessionEpoch, WindowId,
 };
-pub use known_units::{is_login_session, is_machine_daemon, is_only_listed, is_template_instance};
+pub use known_units::{
+    is_dispensable, is_login_session, is_machine_daemon, is_only_listed, is_template_instance,
+    needs_restart_for_own_update,
+};
 pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
 pub use mask::mask_secrets;

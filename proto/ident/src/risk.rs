@@ -7,11 +7,11 @@ use std::str::FromStr;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Risk {
-    /// A unit or a container runs, and no boot would start it. The reboot waits. A container without a restart policy counts if
-    /// it has run for a day, and publishes a port or listens in the machine's network.
+    /// A unit or a container runs, and no boot would start it, as after `systemctl enable --runtime`. The reboot waits. A
+    /// container without a restart policy counts if it has run for a day, and publishes a port or listens in the machine's network.
     NoAutostart,
-    /// The configuration of a running sshd, nginx, HAProxy, Apache or PHP-FPM fails the program's own test, or that test takes
-    /// over 20 seconds. Its updates, its restart and the reboot wait.
+    /// The configuration of a running sshd, nginx, HAProxy, Apache, PHP-FPM or BIND fails the program's own test, or that test
+    /// takes over 20 seconds. Its updates, its restart and the reboot wait.
     BrokenConfig,
     /// A job of a timer or of cron is at work. The reboot waits for two nights. Jobs that are over a day old, that call
     /// Rollcall, or that are the distribution's housekeeping don't count.
@@ -27,6 +27,9 @@ pub enum Risk {
     /// A database without a group replicates, keeps nothing on disk, or can't be asked. Its updates, its restart and the reboot
     /// wait. Adopting it ends the risk.
     UnguardedDatabase,
+    /// The next boot would wait for a person. `fstab` names a missing local source without `nofail` or `noauto`, or the root
+    /// is encrypted without a key file, a key script or a token. The reboot waits.
+    BlockedBoot,
 }
 
 impl Risk {
@@ -38,6 +41,7 @@ impl Risk {
         Self::UnguardedCluster,
         Self::RunningGuests,
         Self::UnguardedDatabase,
+        Self::BlockedBoot,
     ];
 
     /// Its name in commands and in the API.
@@ -50,6 +54,7 @@ impl Risk {
             Self::UnguardedCluster => "unguarded-cluster",
             Self::RunningGuests => "running-guests",
             Self::UnguardedDatabase => "unguarded-database",
+            Self::BlockedBoot => "blocked-boot",
         }
     }
 }

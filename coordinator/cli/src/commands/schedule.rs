@@ -81,7 +81,7 @@ pub struct SetArgs {
     /// The default, for a command line that was written for `rollcall patch`
     #[arg(long, hide = true, conflicts_with = "keep_old_kernels")]
     remove_old_kernels: bool,
-    /// Restart and reboot in spite of this risk: no-autostart, broken-config, running-job, unguarded-cluster, running-guests or unguarded-database
+    /// Restart and reboot in spite of this risk: no-autostart, broken-config, running-job, unguarded-cluster, running-guests, unguarded-database or blocked-boot
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     accept: Vec<Risk>,
     /// What follows if a package's script fails or a service breaks; rollback takes that machine back, and goes on with the others

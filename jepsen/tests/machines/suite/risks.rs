@@ -20,6 +20,19 @@ fn night_spares_clusters_and_guests() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn night_finds_risks_in_links_fstab_processes_and_bind() {
+    machines_offering(&["bind9"]).run(". risks.sh; run_cases apt 'm1 m2' $BOOT_RISK_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
+fn unusual_services_have_no_false_alarm() {
+    machines_offering(&["apache2", "nginx", "etcd-server", "etcd-client"])
+        .run(". risks.sh; run_cases apt 'm1 m2' $FALSE_ALARM_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn night_leaves_vault_unsealed() {
     // ORDER: the machines' network reaches no registry.
     let mut install = Command::new(tree::root().join("jepsen/tests/cluster/packs/servers"));
@@ -47,6 +60,6 @@ fn night_spares_the_containers_that_no_boot_starts() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn ordinary_machines_have_no_false_alarm_for_a_month() {
-    machines_offering(&["podman", "crun", "redis-server", "nginx", "cron", "openssh-server"])
+    machines_offering(&["podman", "crun", "redis-server", "nginx", "cron", "openssh-server", "apache2"])
         .run(". risks.sh; run_cases apt 'm1 m2' $ORDINARY_CASES");
 }

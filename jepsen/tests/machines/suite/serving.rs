@@ -11,6 +11,12 @@ fn turn_waits_for_the_fixed_ports() {
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
+fn turn_notices_ended_units_lost_listeners_and_an_old_containerd() {
+    SystemdMachines::start().run(". serving.sh; run_cases apt 'm1 m2' $LOSS_CASES");
+}
+
+#[test]
+#[ignore = "needs root and machines with systemd"]
 fn turn_waits_for_the_sites_of_apache_and_nginx() {
     machines_offering(&["apache2", "nginx", "php8.4-fpm", "php8.4-mbstring"])
         .run(". serving.sh; run_cases apt 'm1 m2' $SITE_CASES");

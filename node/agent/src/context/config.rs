@@ -44,7 +44,7 @@ pub struct Config {
     reboot_patience: Millis,
     /// How long a reboot waits for a lock of `systemd-inhibit`.
     inhibitor_timeout: Millis,
-    /// How long a patch or an upgrade waits for the containers, ports and sites that the machine has served.
+    /// How long a patch or an upgrade waits for the units, containers, listeners and sites that the machine had.
     pub serving_deadline: Millis,
     /// Shell patterns of the units that no package and no patch restarts or stops.
     pub no_restart: Vec<String>,
@@ -182,7 +182,7 @@ struct File {
     /// How long a reboot waits for a lock of `systemd-inhibit`. The step then fails. Default: `"30m"`.
     #[serde(default = "default_inhibitor_timeout", deserialize_with = "parsed")]
     inhibitor_timeout: Millis,
-    /// How long a patch or an upgrade waits for the machine's containers, ports and sites. Default: `"4m"`.
+    /// How long a patch or an upgrade waits for the machine's units, containers, listeners and sites. Default: `"4m"`.
     #[serde(default = "default_serving_deadline", deserialize_with = "parsed")]
     serving_deadline: Millis,
     /// Shell patterns of the units that no patch and no package restarts or stops. A reboot still does.

@@ -40,15 +40,17 @@ pub(super) async fn run_as_server(
     run_for_unit(node, pack, Script::Text(script), unit, Some(user).filter(|user| !user.is_own())).await
 }
 
-/// The user of the pack's hooks on a unit with this `User=`. `None` stands for the agent's own.
+/// The user of the pack's hooks on a unit with this `User=` and this main process. `None` stands for the agent's own.
 ///
 /// # Errors
-/// The machine lacks the pack's usual user.
-pub(super) fn user_of_hooks(pack: &str, user_of_unit: &str) -> Result<Option<Account>, String> {
+/// The machine lacks the pack's usual user, and the server does not run as root.
+pub(super) fn user_of_hooks(pack: &str, user_of_unit: &str, main_pid: u32) -> Result<Option<Account>, String> {
     let manifest: toml::Table = built_in_text(&format!("{pack}/rollcall.toml")).parse().unwrap_or_default();
     let usual_user = manifest.get("service").and_then(|table| table.get("user")?.as_str());
     let of_unit = || Account::find_by_name_or_id(user_of_unit).filter(|account| account.uid != 0);
-    usual_user.map(|usual| of_unit().map_or_else(|| Account::find(usual), Ok)).transpose()
+    let as_root = || Account::of_process(main_pid).filter(|account| account.uid == 0);
+    let or_usual = |usual: &str| Account::find(usual).or_else(|problem| as_root().ok_or(problem));
+    usual_user.map(|usual| of_unit().map_or_else(|| or_usual(usual), Ok)).transpose()
 }
 
 /// Unpacks the pack, and runs the script as `user`, or else as the agent's user.

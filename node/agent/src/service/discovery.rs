@@ -205,7 +205,7 @@ async fn detect(
     service: &RunningService,
     state: &UnitState,
 ) -> Result<Option<Detection>, Doubt> {
-    let user = user_of_hooks(pack, &service.user)?;
+    let user = user_of_hooks(pack, &service.user, state.main_pid)?;
     let end = run_for_unit(node, pack, Script::Detect, state, user).await?;
     let words = |key: &str| {
         let all = end.output.status_lines.get(key).unwrap_or_default().split_whitespace();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rollcall_packages::{Breakage, CheckTime, Folders, UnitVerdict};
+use tokio::time::Instant;
 
 use crate::host::systemd::{is_running, until_booted};
 use crate::host::task::spawn_blocking;
@@ -41,17 +42,24 @@ pub async fn begin_soak(folders: Folders, rollout: String) -> Result<(), UnitsFa
     begun.map_err(UnitsFailure::unknown)?.map_err(UnitsFailure::unknown)
 }
 
-/// Waits until the journalled units pass, except `of_groups`, which have health checks.
+/// Waits until the journalled units pass, except `of_groups`, which have health checks. One that crashes has until
+/// the `deadline` to run steadily.
 ///
 /// # Errors
 /// A unit is broken, or the check has no result.
-pub async fn check_units(folders: Folders, time: CheckTime, of_groups: Vec<String>) -> Result<(), UnitsFailure> {
+pub async fn check_units(
+    folders: Folders,
+    time: CheckTime,
+    of_groups: Vec<String>,
+    deadline: Instant,
+) -> Result<(), UnitsFailure> {
     if !is_running() {
         return Ok(());
     }
     until_booted().await;
     let broken = loop {
-        let question = Question::CheckUnits(folders.clone(), time, of_groups.clone());
+        let may_wait = Instant::now() < deadline;
+        let question = Question::CheckUnits { folders: folders.clone(), time, of_groups: of_groups.clone(), may_wait };
         match ask(question, LOOK_LIMIT).await.map_err(UnitsFailure::unknown)? {
             UnitVerdict::Well => return Ok(()),
             UnitVerdict::NotYet(wait) => tokio::time::sleep(wait).await,

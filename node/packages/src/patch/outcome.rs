@@ -128,6 +128,8 @@ pub enum RebootCause {
     Kernel(String),
     /// The distribution asks for it, because of these packages if it names any.
     Signal(Vec<String>),
+    /// The container runtime with this unit is updated, and can't restart alone.
+    Runtime(String),
 }
 
 /// What is left to do on a machine.
@@ -136,6 +138,9 @@ pub enum RebootCause {
 pub struct PatchCheck {
     /// The units that a patch restarts, and that use replaced files or are still owed a restart.
     pub stale_units: Vec<String>,
+    /// Why some of them are down, if the patch has restarted them in vain.
+    #[serde(default)]
+    pub failed_restart: Option<String>,
     /// The protected units in that state.
     pub protected_units: Vec<String>,
     /// The units in that state that must not be restarted.
@@ -213,6 +218,9 @@ impl fmt::Display for RebootCause {
             Self::Kernel(release) => write!(f, "new kernel {release}"),
             Self::Signal(packages) if packages.is_empty() => f.write_str("the distribution asks for it"),
             Self::Signal(packages) => write!(f, "the distribution asks for it, because of {}", packages.join(" ")),
+            Self::Runtime(unit) => {
+                write!(f, "{unit} needs its new version, and its restart would stop more than itself")
+            }
         }
     }
 }

@@ -127,10 +127,10 @@ pub fn pending(folders: &Folders, spared: &[String]) -> Result<Pending> {
     Ok(Pending {
         updates,
         sources: installed.0.iter().map(|(name, package)| (name.clone(), package.source_name().to_owned())).collect(),
+        reboot: reboot.or_else(|| needs.reboot_cause()),
         processes: needs.restarted.iter().chain(&needs.listed).filter_map(process_of).collect(),
         stale_units: needs.restarted.into_iter().collect(),
         listed_units: needs.listed.into_iter().collect(),
-        reboot,
         basis,
         coverage: Coverage::of(manager.as_ref(), basis.refreshed_at.is_some())?,
         has_dead_source: dead_source_mark(&manager.shelves()).exists(),

@@ -334,6 +334,7 @@ impl Transactions {
         let needs = Needs::find(owed, Some(&wish.occasion.rollout), &users.by_unit, &plan.shipped_units, &rules)?;
         let reach: BTreeSet<&str> = needs.restarted.iter().flat_map(|unit| needs.units.reach_of(unit)).collect();
         let stale_units: BTreeSet<&String> = stale.by_unit.keys().chain(needs.owed.units.keys()).collect();
+        patch.reboot = patch.reboot.take().or_else(|| needs.reboot_cause());
         patch.restarted_units = reach.into_iter().map(str::to_owned).collect();
         patch.stale_units = stale_units.into_iter().cloned().collect();
         patch.listed_units = needs.listed.into_iter().filter(|unit| !patch.restarted_units.contains(unit)).collect();

@@ -40,11 +40,12 @@ impl Needs {
         shipped: &[String],
         rules: &RestartRules,
     ) -> Result<Self> {
-        let units = Units::load(owed.units.keys().chain(users.keys()).chain(shipped), &rules.no_restart)?;
+        let mut units = Units::load(owed.units.keys().chain(users.keys()).chain(shipped), &rules.no_restart)?;
         owed.forget_settled(&units, rollout);
         // A unit without a process has done its work, and a restart would repeat that.
         let shipped = shipped.iter().filter(|unit| units.get(unit, "SubState") == "running");
         let certain: BTreeSet<&String> = owed.units.keys().chain(shipped).collect();
+        units.note_updated(certain.iter().copied());
         let (mut restarted, mut protected, mut listed) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for unit in certain.iter().copied().chain(users.keys()) {
             let is_futile = !certain.contains(unit) && units.outlive_a_restart(unit, &users[unit], started_after_boot);
@@ -62,6 +63,12 @@ impl Needs {
             class.insert(unit.clone());
         }
         Ok(Self { units, owed, restarted, protected, listed })
+    }
+
+    /// Only a reboot renews a container runtime that must not restart. The operator may have spared it on purpose.
+    pub fn reboot_cause(&self) -> Option<RebootCause> {
+        let mut runtimes = self.listed.iter().filter(|unit| self.units.is_updated_runtime(unit));
+        runtimes.find(|unit| !self.units.is_spared(unit)).cloned().map(RebootCause::Runtime)
     }
 
     fn at_present(folders: &Folders, stale: &Users, rules: &RestartRules) -> Result<Self> {
@@ -126,18 +133,20 @@ impl Transactions {
         let rollout = self.folders.prepared_patch()?.map(|patch| patch.plan.occasion.rollout);
         let notes =
             rollout.as_ref().map(|rollout| self.folders.installation_notes(rollout)).transpose()?.unwrap_or_default();
+        let dead = needs.restarted.iter().filter(|unit| !needs.units.is_up(unit));
         Ok(PatchCheck {
+            failed_restart: failed_restart_of(dead.cloned().collect()),
             passed_over_kernel: notes.kernel.filter(|planned| kernels.passes_over(planned)),
             wanted_kernel: kernels.wanted(notes.earlier_kernel),
             failed_scripts: notes.failed_scripts.into_iter().collect(),
             new_config_files: rollout.map(|rollout| self.folders.new_config_files(&rollout)).unwrap_or_default(),
             has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),
+            reboot: reboot_cause(self.manager(), &kernels, &[])?.or_else(|| needs.reboot_cause()),
             stale_units: needs.restarted.into_iter().collect(),
             protected_units: needs.protected.into_iter().collect(),
             listed_units: needs.listed.into_iter().collect(),
             is_init_stale: stale.has_init(),
             processes: stale.pids,
-            reboot: reboot_cause(self.manager(), &kernels, &[])?,
             expected_kernel: kernels.expected().cloned(),
             running_kernel: kernels.running,
         })
@@ -183,7 +192,8 @@ fn restart_orders<'a>(units: &'a Units, roots: &[&'a str], reach: &'a [String]) 
     orders
 }
 
-/// Notes which of the units have come back, and names the others.
+/// Notes which of the units have come back, and names the others. One that systemd starts again after a crash is left to
+/// the soak, because it may have needed another that was restarting too.
 fn settle(mut owed: Owed, records: &Path, restarted: &[String]) -> Result<()> {
     let before = Units::load(restarted, &[])?;
     let on_trial = restarted.iter().filter(|unit| !SELF_REPORTING.contains(&before.get(unit, "Type")));
@@ -193,23 +203,20 @@ fn settle(mut owed: Owed, records: &Path, restarted: &[String]) -> Result<()> {
     let mut dead = Vec::new();
     for (unit, debt) in owed.units.iter_mut().filter(|(unit, _)| restarted.contains(unit)) {
         let invocation = after.get(unit, "InvocationID");
-        debt.has_come_back = matches!(after.get(unit, "ActiveState"), "active" | "reloading")
-            && invocation == before.get(unit, "InvocationID")
-            && debt.invocation.as_deref() != Some(invocation);
+        debt.has_come_back = after.is_up(unit) && debt.invocation.as_deref() != Some(invocation);
         if !debt.has_come_back {
             dead.push(unit.clone());
-            // A unit that systemd starts again and again is active at times.
+            // It has not restarted, so its next start settles nothing.
             debt.invocation.take_if(|_| after.is_up(unit));
         }
     }
     owed.store(records)?;
-    let dead = listed(dead);
-    if dead.is_empty() {
-        return Ok(());
-    }
-    Err(Error::Failed(format!(
-        "{dead} did not come back after the restart: see `systemctl status {dead}`, and repair or mask it"
-    )))
+    failed_restart_of(dead).map_or(Ok(()), |problem| Err(Error::Failed(problem)))
+}
+
+fn failed_restart_of(dead_units: Vec<String>) -> Option<String> {
+    let dead = Some(listed(dead_units)).filter(|dead| !dead.is_empty())?;
+    Some(format!("{dead} did not come back after the restart: see `systemctl status {dead}`, and repair or mask it"))
 }
 
 /// Exists from the cancellation of a script's reboot until the next boot. A reboot is due meanwhile.

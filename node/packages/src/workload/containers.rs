@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -61,7 +62,7 @@ pub struct Container {
     pub name: String,
     /// The unit that starts it, if no restart policy does.
     pub unit: Option<String>,
-    /// It has a health check, which passes.
+    /// It has a health check, which passes, and which runs often enough for a turn to wait for it.
     pub is_healthy: bool,
     /// What would make a boot start it, if none does.
     pub boot_remedy: Option<String>,
@@ -236,11 +237,7 @@ fn starters_of(containers: &[&Inspected]) -> Result<Vec<Starter>> {
 /// removed it, or its runtime.
 #[must_use]
 pub fn container_problems(noted: &[Container], time: CheckTime) -> Vec<Option<String>> {
-    let inspected = [Runtime::Docker, Runtime::Podman].map(|runtime| {
-        let names: Vec<&str> = noted.iter().filter(|it| it.runtime == runtime).map(|it| it.name.as_str()).collect();
-        (runtime, runtime.inspect_again(&names))
-    });
-    let inspected = BTreeMap::from(inspected);
+    let inspected = inspect_noted(noted);
     let problem = |container: &Container| {
         let absence = match &inspected[&container.runtime] {
             Ok(all) => match all.iter().find(|it| it.name() == container.name) {
@@ -252,4 +249,21 @@ pub fn container_problems(noted: &[Container], time: CheckTime) -> Vec<Option<St
         (time == CheckTime::InTurn).then_some(absence)
     };
     noted.iter().map(problem).collect()
+}
+
+/// The longest time that the runtimes may still take for their verdict on the health of these containers.
+#[must_use]
+pub fn time_until_health_is_known(noted: &[Container]) -> Duration {
+    let inspected = inspect_noted(noted).into_values().flatten().flatten();
+    inspected
+        .map(|container| container.time_until_health_is_known(age_of(container.state.pid)))
+        .max()
+        .unwrap_or_default()
+}
+
+fn inspect_noted(noted: &[Container]) -> BTreeMap<Runtime, Result<Vec<Inspected>>> {
+    BTreeMap::from([Runtime::Docker, Runtime::Podman].map(|runtime| {
+        let names: Vec<&str> = noted.iter().filter(|it| it.runtime == runtime).map(|it| it.name.as_str()).collect();
+        (runtime, runtime.inspect_again(&names))
+    }))
 }

@@ -13,6 +13,13 @@ use crate::patch::{CheckTime, SOAK, STABLE_AFTER};
 /// A container that has run for this long is no experiment.
 const LASTING_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
+/// Both runtimes have these defaults for a health check's interval and time limit, and for its tries.
+const DEFAULT_CHECK_TIME: Duration = Duration::from_secs(30);
+const DEFAULT_CHECK_TRIES: u32 = 3;
+
+/// BOUND: no turn waits for a health check that runs more rarely.
+const LONGEST_CHECK_INTERVAL: Duration = Duration::from_secs(1800);
+
 /// An orchestrator gives its containers one of these labels. It may start them elsewhere, or under another name.
 const ORCHESTRATOR_LABELS: [&str; 4] = [
     "io.kubernetes.pod.name",
@@ -57,6 +64,27 @@ struct Health {
 #[serde(default, rename_all = "PascalCase")]
 struct Config {
     labels: Option<BTreeMap<String, String>>,
+    healthcheck: Option<HealthCheck>,
+}
+
+/// The times are in nanoseconds. Zero stands for the default.
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct HealthCheck {
+    interval: u64,
+    timeout: u64,
+    start_period: u64,
+    retries: u32,
+}
+
+impl HealthCheck {
+    /// The age up to which a container's health may be `starting`.
+    fn longest_start(self) -> Duration {
+        let or_default = |nanos: u64| if nanos == 0 { DEFAULT_CHECK_TIME } else { Duration::from_nanos(nanos) };
+        let try_count = if self.retries == 0 { DEFAULT_CHECK_TRIES } else { self.retries };
+        let tries = (or_default(self.interval) + or_default(self.timeout)).saturating_mul(try_count);
+        tries.saturating_add(Duration::from_nanos(self.start_period))
+    }
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -121,6 +149,12 @@ impl Inspected {
         self.state.health.as_ref().or(self.state.healthcheck.as_ref()).map_or("", |health| &health.status)
     }
 
+    /// How long the runtime may still take for its verdict.
+    pub fn time_until_health_is_known(&self, age: Option<Duration>) -> Duration {
+        let check = self.config.healthcheck.filter(|_| self.state.status == "running" && self.health() == "starting");
+        check.zip(age).map_or(Duration::ZERO, |(check, age)| check.longest_start().saturating_sub(age))
+    }
+
     fn policy(&self) -> &str {
         self.host_config.restart_policy.as_ref().map_or("", |policy| &policy.name)
     }
@@ -155,7 +189,9 @@ impl Inspected {
             None => Some(format!("create it with `--restart always`, and enable {}", by_policy.unit)),
         };
         let (name, unit) = (self.name().to_owned(), starter.map(|starter| starter.unit.clone()));
-        Some(Container { runtime, name, unit, is_healthy: self.health() == "healthy", boot_remedy })
+        let interval = Duration::from_nanos(self.config.healthcheck.unwrap_or_default().interval);
+        let is_healthy = self.health() == "healthy" && interval <= LONGEST_CHECK_INTERVAL;
+        Some(Container { runtime, name, unit, is_healthy, boot_remedy })
     }
 
     /// For one that nothing keeps running.
@@ -217,6 +253,20 @@ mod tests {
             let kept = shop(policy, "{}", "").kept_by(Runtime::Podman, &by_policy(is_enabled, takes_all), &[]);
             assert_eq!(kept.unwrap().boot_remedy.unwrap_or_default(), expected, "{policy}");
         }
+    }
+
+    #[test]
+    fn runtime_gets_the_time_of_its_health_check_only_while_it_has_no_verdict() {
+        let seconds_left = |check: &str, health: &str| {
+            let labels = format!(r#"null, "Healthcheck": {check}"#);
+            let container =
+                shop("always", &labels, &format!(r#""Status": "running", "Health": {{"Status": "{health}"}}"#));
+            container.time_until_health_is_known(YOUNG).as_secs()
+        };
+        let slow = r#"{"Interval": 300000000000, "Timeout": 3000000000, "StartPeriod": 10000000000, "Retries": 1}"#;
+        assert_eq!(seconds_left(slow, "starting"), 311);
+        assert_eq!(seconds_left(r#"{"Test": ["CMD", "true"]}"#, "starting"), 178);
+        assert_eq!(seconds_left(slow, "unhealthy"), 0);
     }
 
     #[test]

@@ -3,12 +3,16 @@
 mod containers;
 mod inspected;
 mod jobs;
+mod next_boot;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub use containers::{Container, Containers, OtherContainer, Runtime, container_problems, running_containers};
+pub use containers::{
+    Container, Containers, OtherContainer, Runtime, container_problems, running_containers, time_until_health_is_known,
+};
 pub use jobs::{RunningJob, running_jobs};
+pub use next_boot::{BootObstacle, boot_obstacles};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Result;
@@ -61,10 +65,14 @@ pub struct RunningUnit {
     pub program: String,
     /// The processes that its next start would bring back.
     pub lasting_pids: Vec<u32>,
+    /// For each of them, its name and its first argument, such as `vault server`.
+    pub commands: BTreeMap<u32, String>,
     /// It neither starts on demand nor keeps crashing.
     pub is_steady: bool,
     /// It is steady, and the default target does not lead to it.
     pub is_left_off_by_boot: bool,
+    /// Somebody has enabled it with `--runtime`.
+    pub is_enabled_until_boot: bool,
 }
 
 /// Looks at the machine.
@@ -79,14 +87,17 @@ pub fn workload() -> Result<Workload> {
     let details = &running.details;
     let describe = |name: &String| {
         let pids = processes.get(name).map(Vec::as_slice).unwrap_or_default();
+        let lasting_pids = lasting_among(pids, details, name, |pid| started_after_boot(pid).zip(age_of(pid)));
         RunningUnit {
             name: name.clone(),
             unit_file: details.get(name, "FragmentPath").to_owned(),
             invocation: details.get(name, "InvocationID").to_owned(),
             program: details.main_pid(name).and_then(name_of).unwrap_or_default(),
-            lasting_pids: lasting_among(pids, details, name, |pid| started_after_boot(pid).zip(age_of(pid))),
+            commands: lasting_pids.iter().filter_map(|pid| Some((*pid, short_command_of(*pid)?))).collect(),
+            lasting_pids,
             is_steady: running.units.contains_key(name),
             is_left_off_by_boot: running.not_enabled.contains(name),
+            is_enabled_until_boot: details.is_enabled_until_boot(name),
         }
     };
     let is_service = |name: &&String| Some(*name) != own.as_ref() && !details.is_job(name) && !details.is_session(name);
@@ -108,21 +119,24 @@ pub fn program_of(pid: u32) -> Option<String> {
     Some(link.to_string_lossy().trim_end_matches(" (deleted)").to_owned())
 }
 
-fn ends_with_unit(pid: u32, unit: &str, units: &Units, processes: &BTreeMap<String, Vec<u32>>) -> bool {
-    let is_member = processes.get(unit).is_some_and(|pids| pids.contains(&pid));
-    is_member && (units.main_pid(unit) == Some(pid) || !stops_only_its_main_process(units, unit))
+/// The process's name and its first argument, such as `vault server`. `None` if it has ended.
+#[must_use]
+pub fn short_command_of(pid: u32) -> Option<String> {
+    Some(format!("{} {}", name_of(pid)?, command_of(pid).split_whitespace().nth(1).unwrap_or_default()))
 }
 
-fn stops_only_its_main_process(units: &Units, unit: &str) -> bool {
-    matches!(units.get(unit, "KillMode"), "process" | "none")
+fn ends_with_unit(pid: u32, unit: &str, units: &Units, processes: &BTreeMap<String, Vec<u32>>) -> bool {
+    let is_member = processes.get(unit).is_some_and(|pids| pids.contains(&pid));
+    is_member && (units.main_pid(unit) == Some(pid) || !units.stops_only_its_main_process(unit))
 }
 
 /// The kernel's own threads have no arguments.
 fn kind_of_guest(pid: u32) -> Option<&'static str> {
     let kind = match name_of(pid)?.as_str() {
         name if name.starts_with("qemu-system") || ["qemu-kvm", "kvm"].contains(&name) => "QEMU",
-        "lxc-start" | "lxd" | "incusd" if command_of(pid).starts_with("[lxc monitor]") => "LXC",
         "lxc-start" | "libvirt_lxc" => "LXC",
+        // The monitor keeps the name of whatever has started the guest, such as `lxc-autostart` or `incusd`.
+        _ if command_of(pid).starts_with("[lxc monitor]") => "LXC",
         _ => return None,
     };
     (is_of_machine(pid) && !command_of(pid).is_empty()).then_some(kind)
@@ -137,7 +151,7 @@ fn lasting_among(
 ) -> Vec<u32> {
     let main = units.main_pid(unit);
     // Its other processes are work that it has started for others, as those of cron, Docker and Pacemaker are.
-    if main.is_some() && stops_only_its_main_process(units, unit) {
+    if main.is_some() && units.stops_only_its_main_process(unit) {
         return Vec::from_iter(main);
     }
     let latest_start = units.time_of(unit, "InactiveExit") + STARTS_WITH_UNIT;

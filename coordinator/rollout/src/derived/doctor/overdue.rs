@@ -136,7 +136,10 @@ fn clauses_of(schedule: &Schedule, overdue: &Overdue<'_>) -> Vec<String> {
         Some(if kind == RemainderKind::SecurityUpdates {
             format!("security updates have been pending on {nodes} for {limit} or more; {}: {remainder}", first.name)
         } else if kind == RemainderKind::PutOff {
-            format!("a reboot or a restart has been due on {nodes} for {limit} or more; {}: {remainder}", first.name)
+            format!(
+                "a reboot, a restart or an update has been due on {nodes} for {limit} or more; {}: {remainder}",
+                first.name
+            )
         } else {
             format!(
                 "the updates of {nodes} have been unknown for {limit} or more; {}: {}",

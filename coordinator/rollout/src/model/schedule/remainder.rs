@@ -81,7 +81,7 @@ pub enum RemainderKind {
     SecurityUpdates,
     /// Nobody knows what it lacks.
     Unknown,
-    /// Its reboot or a restart waits, because something would not come back.
+    /// Its reboot, a restart or an update waits, because something would not come back.
     PutOff,
     /// The night has not finished it, and no security update is known to wait for that.
     Unfinished,
@@ -136,7 +136,7 @@ pub struct Remainders {
     pub lacking_count: u32,
     /// The machines of which that is unknown.
     pub unknown_count: u32,
-    /// The machines whose reboot or restart is put off.
+    /// The machines on which a reboot, a restart or an update is put off.
     pub put_off_count: u32,
     /// The machines for which a person must act.
     pub needing_person_count: u32,
@@ -253,7 +253,7 @@ impl Remainders {
             ("needs your help with", self.needing_person_count),
             ("has not installed security updates on", self.lacking_count),
             ("can't tell what is pending on", self.unknown_count),
-            ("has not done a due reboot or restart on", self.put_off_count),
+            ("has put off a reboot, a restart or an update on", self.put_off_count),
         ];
         let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
         let clauses: Vec<String> = clauses.map(|(words, count)| format!("{words} {}", machines(count))).collect();

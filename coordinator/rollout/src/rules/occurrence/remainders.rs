@@ -4,7 +4,7 @@
 
 use std::mem::discriminant;
 
-use rollcall_ident::{GroupName, StableSort as _, WallTime};
+use rollcall_ident::{Feature, GroupName, StableSort as _, WallTime};
 
 use crate::model::schedule::{
     GroupOutcome, LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
@@ -112,13 +112,17 @@ impl MachineFacts<'_> {
         ScannedUpdate { is_security, ..scanned.clone() }
     }
 
-    /// Updates that wait without any old code are a remark, unless they are named as security updates.
+    /// Updates that wait without any old code get a remainder too, unless they are named as security updates.
     fn add_put_off(&self, scan: Option<&MachineScan>, found: &mut Vec<Remainder>) {
+        // With `--security`, the night would have left the other updates out anyway.
+        let counts_all = self.state.has(Feature::WithheldUpdates) && !self.schedule.spec.patch.rules.is_security_only;
         for put_off in scan.iter().flat_map(|scan| &scan.put_off) {
             let reason = LeftReason::PutOff(Box::new(put_off.clone()));
-            if put_off.keeps_old_code() {
+            let is_named = |remainder: &Remainder| remainder.reason == reason;
+            let is_trouble = found.iter().any(|remainder| is_named(remainder) && remainder.kind.is_trouble());
+            if put_off.keeps_old_code() || (counts_all && !is_trouble) {
                 found.push(self.remainder(RemainderKind::PutOff, reason));
-            } else if !found.iter().any(|remainder| remainder.reason == reason) {
+            } else if !found.iter().any(is_named) {
                 found.push(self.remainder(RemainderKind::Remark, reason));
             }
         }

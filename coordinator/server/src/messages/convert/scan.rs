@@ -72,6 +72,13 @@ fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> boo
         "pending" | "held" | "blocked" | "phased" => row.class == "security",
         _ => false,
     };
+    let excluded: BTreeSet<String> =
+        list.packages.iter().filter(|row| is_excluded(row)).map(|row| row.name.clone()).collect();
+    // An excluded update does not wait for a risk.
+    let still_due = |mut risk: v1::MachineRisk| {
+        risk.packages.retain(|name| !excluded.contains(name));
+        (risk.reboot || !risk.units.is_empty() || !risk.packages.is_empty()).then_some(risk)
+    };
     for row in list.packages.into_iter().filter(is_lacked) {
         let is_excluded = is_excluded(&row);
         let cause = text(row.obstacle);
@@ -100,7 +107,7 @@ fn scan_of(list: v1::UpdateList, is_excluded: &dyn Fn(&v1::PackageUpdate) -> boo
         unoffered_system_package: text(report.unoffered_system_package),
         reboot: text(report.reboot),
         stale_units: report.stale_units.into_iter().take(MAX_UNITS).map(cut).collect(),
-        put_off: list.put_off.into_iter().take(MAX_RISKS).map(put_off).collect(),
+        put_off: list.put_off.into_iter().filter_map(still_due).take(MAX_RISKS).map(put_off).collect(),
         interrupted_jobs: list.interrupted_jobs.into_iter().take(MAX_UNITS).map(cut).collect(),
     }
 }

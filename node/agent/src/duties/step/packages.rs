@@ -153,7 +153,9 @@ impl Engine {
         let (node, time) = (&self.context.node, CheckTime::InTurn);
         let check = async {
             begin_soak(folders.clone(), rollout.clone()).await?;
-            MachineCheck { node, folders, rollout, time, units_of_groups }.run(node.serving_deadline).await
+            let check = MachineCheck { node, folders, rollout, time, units_of_groups };
+            check.await_slow_health_checks(node.serving_deadline).await;
+            check.run(node.serving_deadline).await
         };
         check.await.map_err(|UnitsFailure { detail, output, .. }| Failure {
             reason: FailureReason::UnitFailed,

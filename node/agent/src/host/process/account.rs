@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use nix::unistd::{Gid, Uid, User, getgrouplist};
+use rustix::thread::CapabilitySet;
 
 /// An entry of the machine's user database.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,11 +19,20 @@ pub struct Account {
     pub gid: u32,
     home: PathBuf,
     shell: PathBuf,
+    /// The capabilities that a program gets beside the user's rights.
+    pub(super) ambient_capabilities: CapabilitySet,
 }
 
 impl From<User> for Account {
     fn from(user: User) -> Self {
-        Self { name: user.name, uid: user.uid.as_raw(), gid: user.gid.as_raw(), home: user.dir, shell: user.shell }
+        Self {
+            name: user.name,
+            uid: user.uid.as_raw(),
+            gid: user.gid.as_raw(),
+            home: user.dir,
+            shell: user.shell,
+            ambient_capabilities: CapabilitySet::empty(),
+        }
     }
 }
 
@@ -48,11 +58,13 @@ impl Account {
         }
     }
 
-    /// The user that has started the process. `None` if it has ended, or the user has no entry.
+    /// The user that has started the process, with its ambient capabilities. `None` if it has ended, or the user has no entry.
     #[must_use]
     pub fn of_process(pid: u32) -> Option<Self> {
         // The owner of its folder is root if the process protects its memory.
-        Self::find_by_name_or_id(&rollcall_os::proc::status_of(pid).ok()?.ruid.to_string())
+        let status = rollcall_os::proc::status_of(pid).ok()?;
+        let ambient_capabilities = CapabilitySet::from_bits_retain(status.capamb.unwrap_or_default());
+        Some(Self { ambient_capabilities, ..Self::find_by_name_or_id(&status.ruid.to_string())? })
     }
 
     /// The user's primary and supplementary groups, as `id` shows them.

@@ -11,7 +11,10 @@ use std::thread;
 use nix::sys::signal::SigSet;
 use rollcall_tls::secret_input::secret_variables;
 use rustix::process::{dumpable_behavior, set_dumpable_behavior};
-use rustix::thread::{CapabilitySet, capabilities, set_capabilities, set_thread_groups, set_thread_res_gid};
+use rustix::thread::{
+    CapabilitiesSecureBits, CapabilitySet, capabilities, configure_capability_in_ambient_set, set_capabilities,
+    set_capabilities_secure_bits, set_no_new_privs, set_thread_groups, set_thread_res_gid,
+};
 
 use super::Account;
 use super::open_files::with_original_limit;
@@ -50,12 +53,31 @@ fn withhold_secrets(command: &mut Command) {
 fn launch_as(command: &mut Command, account: &Account) -> io::Result<Child> {
     let dumpable = dumpable_behavior();
     take_groups_or_explain(account)?;
+    pass_on_capabilities(account.ambient_capabilities)?;
     let child = command.uid(account.uid).spawn();
     // Changing the group id disabled core dumps for the whole agent. Restore the setting.
     if let Ok(dumpable) = dumpable {
         let _ = set_dumpable_behavior(dumpable);
     }
     child
+}
+
+/// Permanently changes this thread, so that a program of another user gets these capabilities, as far as the agent has them.
+fn pass_on_capabilities(wanted: CapabilitySet) -> io::Result<()> {
+    let mut own = capabilities(None)?;
+    let passed = wanted & own.permitted;
+    if passed.is_empty() {
+        return Ok(());
+    }
+    own.inheritable |= passed;
+    set_capabilities(None, own)?;
+    for capability in passed.iter() {
+        configure_capability_in_ambient_set(capability, true)?;
+    }
+    // The change of the user would clear them. The program's start still drops all others.
+    set_capabilities_secure_bits(CapabilitiesSecureBits::NO_SETUID_FIXUP)?;
+    // The program inherits that bit, with which a setuid program could not give up its rights.
+    Ok(set_no_new_privs(true)?)
 }
 
 /// Replaces this process with the program. Returns only if that fails.

@@ -1,4 +1,4 @@
-//! Finds the TCP addresses on which a process and its descendants listen.
+//! Finds the TCP addresses on which a process and its descendants listen, and the listeners of the whole machine.
 //!
 //! Hooks can't look for themselves: systemd's sandboxing hides a server's descriptors even from its own user.
 
@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use procfs::net::TcpNetEntries;
+use procfs::net::{TcpNetEntries, UdpNetEntries};
 use procfs::process::{FDTarget, Process};
 use procfs::{FromBufReadSI as _, current_system_info};
 
@@ -24,6 +24,9 @@ const ROW_BYTES: usize = 150;
 
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTEN: &str = "0A";
+
+/// The flags of a listening socket in `/proc/net/unix`.
+const ACCEPTS_CONNECTIONS: &str = "00010000";
 
 /// The listening addresses, with IPv4 before IPv6. Empty if the process is gone or hidden.
 #[must_use]
@@ -55,36 +58,82 @@ fn listeners_in(table: &str) -> Vec<(SocketAddr, u64)> {
     let Ok(TcpNetEntries(entries)) = TcpNetEntries::from_buf_read(text.as_bytes(), current_system_info()) else {
         return Vec::new();
     };
-    let canonical = |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
     entries.iter().map(|entry| (canonical(entry.local_address), entry.inode)).collect()
 }
 
-/// The machine's listening TCP addresses at one moment, without those in other network namespaces.
-#[derive(Debug)]
-pub struct ListeningPorts {
-    by_inode: BTreeMap<u64, SocketAddr>,
+/// Where a socket waits for clients.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Listener {
+    /// A listening TCP socket.
+    Tcp(SocketAddr),
+    /// A UDP socket that is not connected.
+    Udp(SocketAddr),
+    /// A listening Unix socket, with the absolute path to which it was bound.
+    Unix(String),
 }
 
-impl ListeningPorts {
+/// The machine's listeners at one moment, without those in other network namespaces.
+#[derive(Debug)]
+pub struct Listeners {
+    by_inode: BTreeMap<u64, Listener>,
+}
+
+impl Listeners {
     /// Reads the kernel's tables. It connects to nothing.
     #[must_use]
     pub fn read() -> Self {
-        let listeners = TABLES.into_iter().flat_map(|(table, _)| listeners_in(&format!("/proc/self/net/{table}")));
-        Self { by_inode: listeners.map(|(address, inode)| (inode, address)).collect() }
+        let tcp = TABLES.into_iter().flat_map(|(table, _)| listeners_in(&format!("/proc/self/net/{table}")));
+        let tcp = tcp.map(|(address, inode)| (inode, Listener::Tcp(address)));
+        let udp = ["udp", "udp6"].into_iter().flat_map(unconnected_sockets_in);
+        Self { by_inode: tcp.chain(udp).chain(unix_listeners()).collect() }
+    }
+
+    /// Those that are still open now. A resolver's socket for one query looks like a listener too.
+    #[must_use]
+    pub fn still_open(mut self) -> Self {
+        let present = Self::read();
+        self.by_inode.retain(|inode, _| present.by_inode.contains_key(inode));
+        self
     }
 
     /// Those of all processes.
     #[must_use]
-    pub fn all(&self) -> BTreeSet<SocketAddr> {
-        self.by_inode.values().copied().collect()
+    pub fn all(&self) -> BTreeSet<Listener> {
+        self.by_inode.values().cloned().collect()
     }
 
     /// Those of these processes.
     #[must_use]
-    pub fn of(&self, pids: &[u32]) -> BTreeSet<SocketAddr> {
+    pub fn of(&self, pids: &[u32]) -> BTreeSet<Listener> {
         let sockets = pids.iter().copied().flat_map(sockets_of);
-        sockets.filter_map(|(inode, _)| self.by_inode.get(&inode).copied()).collect()
+        sockets.filter_map(|(inode, _)| self.by_inode.get(&inode).cloned()).collect()
     }
+}
+
+fn unconnected_sockets_in(table: &str) -> Vec<(u64, Listener)> {
+    let Ok(table) = File::open(format!("/proc/self/net/{table}")) else { return Vec::new() };
+    let Ok(UdpNetEntries(entries)) = UdpNetEntries::from_buf_read(BufReader::new(table), current_system_info()) else {
+        return Vec::new();
+    };
+    let unconnected = entries.iter().filter(|entry| entry.remote_address.port() == 0);
+    unconnected.map(|entry| (entry.inode, Listener::Udp(canonical(entry.local_address)))).collect()
+}
+
+/// `procfs` drops the flag that tells a listener from a socket that is only bound.
+fn unix_listeners() -> Vec<(u64, Listener)> {
+    let table = fs::read("/proc/self/net/unix").unwrap_or_default();
+    let listener_in = |row: &str| {
+        let (numbers, path) = row.split_at(row.find(" /")? + 1);
+        let [_, _, _, ACCEPTS_CONNECTIONS, _, _, inode] = numbers.split_whitespace().collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        Some((inode.parse().ok()?, Listener::Unix(path.to_owned())))
+    };
+    String::from_utf8_lossy(&table).lines().filter_map(listener_in).collect()
+}
+
+fn canonical(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 /// Whether the socket's protocol ends like this, as that of `MPTCPv6` does, or is unknown.
@@ -100,7 +149,9 @@ pub fn children_of(pid: u32) -> Vec<u32> {
     Process::new(pid.cast_signed()).and_then(|process| process.task_main_thread()?.children()).unwrap_or_default()
 }
 
-fn process_tree(main: u32) -> Vec<u32> {
+/// The process and the first of its descendants.
+#[must_use]
+pub fn process_tree(main: u32) -> Vec<u32> {
     let mut tree = vec![main];
     let mut next = 0;
     while let Some(pid) = tree.get(next).copied().filter(|_| tree.len() < MAX_PROCESSES) {
@@ -122,8 +173,9 @@ fn sockets_of(pid: u32) -> impl Iterator<Item = (u64, PathBuf)> {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{TcpListener, TcpStream};
+    use std::net::{TcpListener, TcpStream, UdpSocket};
     use std::os::fd::{AsRawFd as _, OwnedFd};
+    use std::os::unix::net::{UnixDatagram, UnixListener};
     use std::process::Command;
 
     use super::*;
@@ -144,13 +196,27 @@ mod tests {
             std::thread::yield_now();
         }
         let found = listening_addresses(server.id());
-        let ports = ListeningPorts::read();
+        let ports = Listeners::read();
         let ports_of_server = ports.of(&[server.id()]);
         server.kill().unwrap();
         server.wait().unwrap();
         assert_eq!(found, [address].into());
-        assert_eq!(ports_of_server, [address].into());
-        assert!(ports.all().contains(&foreign.local_addr().unwrap()));
+        assert_eq!(ports_of_server, [Listener::Tcp(address)].into());
+        assert!(ports.all().contains(&Listener::Tcp(foreign.local_addr().unwrap())));
+    }
+
+    #[test]
+    fn unconnected_udp_sockets_and_listening_unix_sockets_are_listeners() {
+        let folder = tempfile::tempdir().unwrap();
+        let [server_path, client_path] =
+            ["a server", "client"].map(|name| folder.path().join(name).display().to_string());
+        let _unix_sockets = (UnixListener::bind(&server_path).unwrap(), UnixDatagram::bind(&client_path).unwrap());
+        let [server, client] = ["127.0.0.3:0"; 2].map(|address| UdpSocket::bind(address).unwrap());
+        client.connect(server.local_addr().unwrap()).unwrap();
+        let found = Listeners::read().all();
+        let [server, client] = [&server, &client].map(|socket| Listener::Udp(socket.local_addr().unwrap()));
+        let asked = [server, client, Listener::Unix(server_path), Listener::Unix(client_path)];
+        assert_eq!(asked.map(|listener| found.contains(&listener)), [true, false, true, false]);
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub use account::Account;
 pub use exit::Exit;
 pub use handle::{Process, SpawnError, group_gone};
 pub(crate) use launch::{execute, launch};
-pub use listeners::{ListeningPorts, children_of, listening_addresses, listens};
+pub use listeners::{Listener, Listeners, children_of, listening_addresses, listens, process_tree};
 pub use open_files::{raise_open_file_limit, withhold_inherited_files};
 pub use pipe::{open_pipe, pipe_id, reopen_pipe};
 pub use procfs::{ProcessStat, environment_value, find_by_environment, members_of_group, read_stat};

@@ -277,6 +277,12 @@ impl UnitState {
         matches!(self.load.as_str(), "not-found" | "masked")
     }
 
+    /// Whether somebody has forbidden its start.
+    #[must_use]
+    pub fn is_masked(&self) -> bool {
+        self.load == "masked"
+    }
+
     /// Why the unit can't be rolled, and how to fix that.
     #[must_use]
     pub fn problem(&self) -> Option<String> {

@@ -18,11 +18,20 @@ test_sshd() {
     "$first_word" -t ${file:+-f "$file"}
 }
 
+# Only root can enter the folder of a server with -t.
+test_named() {
+    arguments=$(tr '\0' ' ' <"/proc/$ROLLCALL_PID/cmdline")
+    case $arguments in *" -t"*) exit 127 ;; esac
+    file=$(print_line "$arguments" | sed -n 's/.* -c *\([^ ]*\).*/\1/p')
+    PATH=${first_word%/*}:$PATH named-checkconf ${file:+"$file"}
+}
+
 test_server() {
     read -r program <"/proc/$ROLLCALL_PID/comm" || exit 127
     case $program in
         sshd) test_sshd ;;
         apache2 | httpd) test_apache ;;
+        named) test_named ;;
         haproxy) validate ;;
         nginx) require_program nginx && validate ;;
         php-fpm*) require_program php-fpm && with_words "$(print_command) -t" env ;;

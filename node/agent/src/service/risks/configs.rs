@@ -13,14 +13,15 @@ use crate::service::built_in_script::run_as_server;
 
 const SCRIPT: &str = concat!(include_str!("../apache.sh"), include_str!("config-test.sh"));
 
-/// The beginning of the name of each server's main process, and the pack whose files its test needs.
-const SERVERS: [(&str, &str); 6] = [
+/// The name of each server's main process without a version, and the pack whose files its test needs.
+const SERVERS: [(&str, &str); 7] = [
     ("sshd", "nginx"),
     ("nginx", "nginx"),
     ("haproxy", "haproxy"),
     ("apache2", "nginx"),
     ("httpd", "nginx"),
     ("php-fpm", "nginx"),
+    ("named", "nginx"),
 ];
 
 /// The result of a configuration test.
@@ -36,7 +37,8 @@ pub(crate) enum ConfigTest {
 }
 
 pub(super) fn pack_for_test_of(program: &str) -> Option<&'static str> {
-    SERVERS.iter().find(|(name, _)| program.starts_with(name)).map(|(_, pack)| *pack)
+    let is_version = |rest: &str| rest.chars().all(|character| character.is_ascii_digit() || "-.".contains(character));
+    SERVERS.iter().find(|(name, _)| program.strip_prefix(name).is_some_and(is_version)).map(|(_, pack)| *pack)
 }
 
 /// Tests the configurations of these units side by side. Each unit comes with the name of its program.
@@ -78,5 +80,18 @@ pub(super) async fn test_config(node: &NodeContext, unit: &str, program: &str) -
             _ => ConfigTest::Absent,
         },
         Err(_) => ConfigTest::Absent,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn program_that_only_begins_like_a_server_has_no_test() {
+        let programs =
+            ["php-fpm", "php-fpm8.4", "php-fpm82", "apache2", "php-fpm_exporte", "php-fpm-exporte", "nginx-agent"];
+        let tested = programs.map(|program| pack_for_test_of(program).is_some());
+        assert_eq!(tested, [true, true, true, true, false, false, false]);
     }
 }

@@ -33,7 +33,7 @@ impl Search {
             return Ok(Vec::new());
         }
         let asked = async {
-            let user = user_of_hooks(pack, &state.command.user)?;
+            let user = user_of_hooks(pack, &state.command.user, state.main_pid)?;
             run_for_unit(&self.node, pack, Script::Text(script), &state, user).await
         };
         let finding = match asked.await {

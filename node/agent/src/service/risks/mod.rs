@@ -11,6 +11,7 @@ mod databases;
 mod guests;
 mod record;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,9 @@ pub(crate) use clusters::guards_of_further_units;
 pub(crate) use configs::{ConfigTest, test_configs};
 pub(crate) use record::PutOff;
 use rollcall_ident::Risk;
-use rollcall_packages::{Container, Containers, OtherContainer, RunningUnit, Runtime, Workload, program_of};
+use rollcall_packages::{
+    BootObstacle, Container, Containers, OtherContainer, RunningUnit, Runtime, Workload, program_of,
+};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
@@ -85,6 +88,7 @@ enum Topic {
     Database(RunningUnit),
     Autostart(RunningUnit),
     Containers,
+    NextBoot,
 }
 
 impl Topic {
@@ -95,6 +99,7 @@ impl Topic {
             Self::Config(_) => Risk::BrokenConfig,
             Self::Database(_) => Risk::UnguardedDatabase,
             Self::Autostart(_) | Self::Containers => Risk::NoAutostart,
+            Self::NextBoot => Risk::BlockedBoot,
         }
     }
 
@@ -106,6 +111,7 @@ impl Topic {
             Self::Database(unit) => format!("the database {}", unit.name),
             Self::Autostart(unit) => format!("the start of {} after a boot", unit.name),
             Self::Containers => "its containers".to_owned(),
+            Self::NextBoot => "its next boot".to_owned(),
         }
     }
 }
@@ -172,7 +178,7 @@ impl Search {
                 topics.push(Topic::Autostart(unit.clone()));
             }
         }
-        topics.push(Topic::Containers);
+        topics.extend([Topic::Containers, Topic::NextBoot]);
         topics
     }
 
@@ -184,16 +190,20 @@ impl Search {
             Topic::Database(unit) => self.unguarded_database(unit).await,
             Topic::Autostart(unit) => self.disabled_unit(unit).await,
             Topic::Containers => containers_left_off(&workload.units).await,
+            Topic::NextBoot => Ok(blocked_boot().await),
         }
     }
 
     /// The agent starts the units of its groups itself.
     async fn disabled_unit(&self, unit: &RunningUnit) -> Answer {
         let state = state_of(&unit.name).await?;
-        if !state.is_disabled() || self.node.group_of(&state).is_some() || is_left_to_pacemaker(unit).await? {
+        let is_disabled = state.is_disabled() || unit.is_enabled_until_boot;
+        if !is_disabled || self.node.group_of(&state).is_some() || is_left_to_pacemaker(unit).await? {
             return Ok(Vec::new());
         }
-        let cause = format!("{} runs but is not enabled, so a reboot leaves it off", unit.name);
+        let finding =
+            if unit.is_enabled_until_boot { "is enabled only with --runtime" } else { "runs but is not enabled" };
+        let cause = format!("{} {finding}, so a reboot leaves it off", unit.name);
         let remedy = format!("run `systemctl enable {}`", state.unit_to_enable());
         Ok(vec![FoundRisk::new(Risk::NoAutostart, &unit.name, cause, remedy)])
     }
@@ -221,6 +231,7 @@ impl Search {
                 risk.packages.extend(owner_of(&program).await);
             }
         }
+        risk.packages = Vec::from_iter(BTreeSet::from_iter(risk.packages));
         Ok(risk)
     }
 
@@ -253,6 +264,23 @@ async fn is_left_to_pacemaker(unit: &RunningUnit) -> Result<bool, String> {
 /// The unit stays spared if its package is unknown.
 async fn owner_of(file: &str) -> Option<String> {
     ask(Question::OwnerOf(file.to_owned()), LIMIT).await.unwrap_or_default()
+}
+
+/// Doubt is no risk, so neither is a question without an answer.
+async fn blocked_boot() -> Vec<FoundRisk> {
+    let obstacles: Vec<BootObstacle> = ask(Question::BootObstacles, LIMIT).await.unwrap_or_default();
+    let risk_of = |obstacle: BootObstacle| match obstacle {
+        BootObstacle::MissingSource { source, target } => {
+            let cause = format!("/etc/fstab needs {source} for {target}, which is missing, so a boot would stop");
+            FoundRisk::new(Risk::BlockedBoot, &target, cause, "correct that line, or add `nofail` to it".to_owned())
+        }
+        BootObstacle::Passphrase(volume) => {
+            let cause = format!("a boot would wait for the passphrase of {volume}, which holds the root");
+            let remedy = "reboot it yourself, or give the volume a key file, a key script or a token".to_owned();
+            FoundRisk::new(Risk::BlockedBoot, &volume, cause, remedy)
+        }
+    };
+    obstacles.into_iter().map(risk_of).collect()
 }
 
 /// A container whose unit is among `units` has the risk of that unit.

@@ -1,11 +1,12 @@
 //! Notes what the machine serves before a patch or a package upgrade, and checks that all of it is back: its units, its
-//! containers, its fixed ports and its sites. The sites of a group are judged by its health check, with the same rule.
+//! containers, its listeners and its sites. The sites of a group are judged by its health check, with the same rule.
 //!
 //! # Invariants
 //! - The note is on disk after the drains and before the installation, so what a drain has ended does not count.
 //! - What has not come back stays required in each retry of the rollout.
 //! - Nothing connects to a port, unless a proxy's configuration declares it as HTTP.
 
+mod listeners;
 mod ports;
 mod proxies;
 mod record;
@@ -23,12 +24,12 @@ use super::risks::{ConfigTest, test_configs};
 use super::sites::{later_answers, make_first_answers_strict, strict_first_answers};
 use crate::context::node::NodeContext;
 use crate::host::backoff::Backoff;
-use crate::host::process::ListeningPorts;
+use crate::host::process::Listeners;
 use crate::host::systemd::{Bus, is_running, until_booted};
 use crate::host::task::spawn_blocking;
 use crate::tools::package_worker::{Question, ask};
 use crate::tools::unit_check::{UnitsFailure, check_units};
-use ports::{FixedPorts, lost_ports};
+use listeners::NotedListeners;
 use record::{Proxy, Served, file_in};
 
 /// BOUND: one look at the units and the containers.
@@ -36,6 +37,9 @@ const LOOK_LIMIT: Duration = Duration::from_secs(120);
 
 /// BOUND: the wait for the containers of a finished machine, which may be restarting for another cause.
 const LATER_LIMIT: Duration = Duration::from_secs(60);
+
+/// BOUND: the wait for a container's first health checks.
+const LONGEST_HEALTH_WAIT: Duration = Duration::from_secs(3600);
 
 /// The kernel announces no new listener, and a site no recovery. So the agent looks again after these delays.
 const FIRST_DELAY: Duration = Duration::from_millis(250);
@@ -75,29 +79,25 @@ pub(crate) async fn note_served(
     Ok(unknown)
 }
 
-/// Adds the units' configurations, ports and sites to the note. Returns what stays unknown.
+/// Adds the units' configurations, listeners and sites to the note. Returns what stays unknown.
 async fn note_units(node: &Arc<NodeContext>, unchecked: &[String], served: &mut Served) -> Result<Vec<String>, String> {
+    let listeners = Listeners::read();
     let Workload { mut units, .. } = ask(Question::Workload, LOOK_LIMIT).await?;
     units.retain(|unit| !unchecked.contains(&unit.name));
+    served.listeners = NotedListeners::of(&units, &listeners.still_open());
     let mut programs: BTreeMap<_, _> = units.iter().map(|unit| (unit.name.clone(), unit.program.clone())).collect();
-    let (tests, unknown) =
-        tokio::join!(test_configs(node, programs.clone()), note_ports_and_sites(node, &units, served));
+    let (tests, unknown) = tokio::join!(test_configs(node, programs.clone()), note_sites(node, &units, served));
     programs.retain(|unit, _| tests.get(unit) == Some(&ConfigTest::Passed));
     served.valid_configs = programs;
     Ok(unknown)
 }
 
 /// Returns what stays unknown.
-async fn note_ports_and_sites(node: &NodeContext, units: &[RunningUnit], served: &mut Served) -> Vec<String> {
-    let fixed_ports = FixedPorts::read();
+async fn note_sites(node: &NodeContext, units: &[RunningUnit], served: &mut Served) -> Vec<String> {
     let mut bus = Bus::default();
     let mut unknown = Vec::new();
     for unit in units.iter().filter(|unit| unit.is_steady) {
         served.invocations.insert(unit.name.clone(), unit.invocation.clone());
-        let ports = fixed_ports.of(unit);
-        if !ports.is_empty() {
-            served.ports.insert(unit.name.clone(), ports);
-        }
         match proxies::sites_of(node, &mut bus, unit).await {
             Ok(sites) if sites.is_empty() => {}
             Ok(mut sites) => {
@@ -149,52 +149,97 @@ pub(crate) struct MachineCheck<'a> {
     pub folders: Folders,
     pub rollout: String,
     pub time: CheckTime,
-    /// The units that have health checks. Their ports and containers count all the same.
+    /// The units that have health checks. Their listeners and containers count all the same.
     pub units_of_groups: Vec<String>,
 }
 
+/// The part of the note that a wait is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    All,
+    Containers,
+    Listeners,
+}
+
 impl MachineCheck<'_> {
-    /// Waits up to `limit` until everything is back. A broken unit ends the wait at once.
+    /// Waits up to `limit` until everything is back. A failed unit ends the wait at once.
     ///
     /// # Errors
     /// Something is not back, or the check has no result.
     pub async fn run(&self, limit: Duration) -> Result<(), UnitsFailure> {
-        let limit = if self.time == CheckTime::Later { limit.min(LATER_LIMIT) } else { limit };
-        let units = || check_units(self.folders.clone(), self.time, self.units_of_groups.clone());
-        let ((), has_waited) = tokio::try_join!(units(), self.await_served(limit))?;
-        // A unit may have crashed meanwhile.
-        if has_waited { units().await } else { Ok(()) }
+        let deadline = Instant::now() + if self.time == CheckTime::Later { limit.min(LATER_LIMIT) } else { limit };
+        // By a later check, somebody may have changed a listener or a site on purpose.
+        let extent = if self.time == CheckTime::Later { Extent::Containers } else { Extent::All };
+        let ((), has_waited) = tokio::try_join!(self.check_units(deadline), self.await_served(extent, deadline))?;
+        if has_waited {
+            // A unit may have crashed meanwhile.
+            self.check_units(deadline).await?;
+        }
+        // A unit may have ended cleanly during its soak.
+        if self.time == CheckTime::InTurn
+            && let Err(lost) = self.await_served(Extent::Listeners, deadline).await
+        {
+            require_served_again(&self.folders).map_err(|why| failure(&why))?;
+            return Err(lost);
+        }
+        Ok(())
+    }
+
+    async fn check_units(&self, deadline: Instant) -> Result<(), UnitsFailure> {
+        check_units(self.folders.clone(), self.time, self.units_of_groups.clone(), deadline).await
     }
 
     /// What is broken now, without a wait for its return. What can't be checked is not in the answer.
     pub async fn breakage(&self) -> Breakage {
-        let units = check_units(self.folders.clone(), self.time, self.units_of_groups.clone());
-        let (units, served) = tokio::join!(units, self.await_served(Duration::ZERO));
+        let now = Instant::now();
+        let (units, served) = tokio::join!(self.check_units(now), self.await_served(Extent::All, now));
         let mut breakage = served.err().map(|failure| failure.breakage).unwrap_or_default();
         breakage.units.extend(units.err().into_iter().flat_map(|failure| failure.breakage.units));
         breakage.units.extend(broken_config(self.node, &self.folders, &self.rollout).await.map(|(unit, _)| unit));
         breakage
     }
 
-    /// Waits up to `limit` for the containers, ports and sites, and leaves the verdict to a later [`Self::run`].
+    /// Waits up to `limit` for the containers, listeners and sites, and leaves the verdict to a later [`Self::run`].
     pub async fn give_time(&self, limit: Duration) {
         if !limit.is_zero() {
-            let _ = self.await_served(limit).await;
+            let _ = self.await_served(Extent::All, Instant::now() + limit).await;
+        }
+    }
+
+    /// Waits while a runtime may take longer for its verdict on a container's health than a check with this `limit` waits.
+    pub async fn await_slow_health_checks(&self, limit: Duration) {
+        let served = Served::load(&file_in(&self.folders)).unwrap_or_default();
+        let mut containers = served.filter(|it| it.rollout == self.rollout).unwrap_or_default().containers;
+        containers.retain(|container| container.is_healthy);
+        if containers.is_empty() {
+            return;
+        }
+        until_booted().await;
+        let mut deadline = Instant::now() + LONGEST_HEALTH_WAIT;
+        while Instant::now() < deadline {
+            let question = Question::TimeUntilHealthIsKnown(containers.clone());
+            // The check names a runtime that does not answer.
+            let left: Duration = ask(question, LOOK_LIMIT).await.unwrap_or_default();
+            // The deadline never grows, although a container that keeps restarting has its full time again and again.
+            deadline = deadline.min(Instant::now() + left.min(LONGEST_HEALTH_WAIT).saturating_sub(limit));
+            tokio::time::sleep_until(deadline.min(Instant::now() + LONGEST_DELAY)).await;
         }
     }
 
     /// Returns whether anything was missing at first.
-    async fn await_served(&self, limit: Duration) -> Result<bool, UnitsFailure> {
-        let (file, deadline) = (file_in(&self.folders), Instant::now() + limit);
+    async fn await_served(&self, extent: Extent, deadline: Instant) -> Result<bool, UnitsFailure> {
+        let file = file_in(&self.folders);
         let unknown = |why: String| failure(&format!("can't compare the machine with {}: {why}", file.display()));
         let Some(mut served) = Served::load(&file).map_err(unknown)?.filter(|it| it.rollout == self.rollout) else {
             return Ok(false);
         };
         until_booted().await;
-        let (mut open, mut backoff) = (served.clone(), Backoff::new(FIRST_DELAY, LONGEST_DELAY));
-        if self.time == CheckTime::Later {
-            // By now, somebody may have changed a port or a site on purpose.
-            open = Served { containers: open.containers, ..Served::default() };
+        let mut backoff = Backoff::new(FIRST_DELAY, LONGEST_DELAY);
+        let mut open = served.clone();
+        match extent {
+            Extent::All => {}
+            Extent::Containers => open = Served { containers: open.containers, ..Served::default() },
+            Extent::Listeners => open = Served { containers: Vec::new(), proxies: BTreeMap::new(), ..open },
         }
         if served.boot != self.node.boot_id.to_string() {
             // A schedule reboots in spite of them only if it accepts that, and a person's plan has warned.
@@ -235,10 +280,8 @@ impl MachineCheck<'_> {
             }
         }
         let container_count = missing.len();
-        let listening = if open.ports.is_empty() { Default::default() } else { ListeningPorts::read().all() };
-        for (unit, ports) in &open.ports {
-            let lost = |port| format!("{unit} listened on {port} before the turn, and now nothing does");
-            missing.extend(lost_ports(ports, &listening).into_iter().map(|port| (Some(unit), lost(port))));
+        for (unit, listener) in open.listeners.lost(&open.invocations).await? {
+            missing.push((Some(unit), format!("{unit} listened on {listener} before the turn, and now nothing does")));
         }
         for (unit, Proxy { sites, first_answers }) in &mut open.proxies {
             let answers = later_answers(first_answers, sites).await;
@@ -252,7 +295,7 @@ impl MachineCheck<'_> {
         let mut breakage = Breakage::default();
         for (index, (unit, text)) in missing.into_iter().enumerate() {
             match unit {
-                Some(unit) if is_switched_off(&mut bus, unit, open.invocations.get(unit)).await => {}
+                Some(unit) if is_switched_off(&mut bus, unit, &open.listeners, open.invocations.get(unit)).await => {}
                 _ => {
                     required.push(text);
                     breakage.units.extend(unit.cloned());
@@ -280,9 +323,10 @@ impl MachineCheck<'_> {
 }
 
 /// Whether the unit is removed or stopped, has finished its noted run, or was left off by the boot. The check of the
-/// units decides if that may be.
-async fn is_switched_off(bus: &mut Bus, unit: &str, noted_run: Option<&String>) -> bool {
+/// units decides if that may be. For one that had a listener and that a boot starts, only a person's mask counts.
+async fn is_switched_off(bus: &mut Bus, unit: &str, listeners: &NotedListeners, noted_run: Option<&String>) -> bool {
     match bus.peek(unit).await {
+        Ok(state) if listeners.started_by_boot.contains(unit) => state.is_masked(),
         Ok(state) if state.is_removed() => true,
         Ok(state) if state.is_at_rest() && !state.has_failed() => {
             let (unit, run) = (unit.to_owned(), noted_run.cloned().unwrap_or_default());

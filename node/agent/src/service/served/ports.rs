@@ -4,39 +4,38 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 
-use rollcall_packages::{RunningUnit, is_unit_among};
-
-use crate::host::process::ListeningPorts;
 use crate::tools::site::is_local;
 
 /// The range from which the kernel chooses ports by default.
 const USUAL_RANGE: RangeInclusive<u16> = 32768..=60999;
 
-/// These choose low ports at random, or listen on some only while they lead their cluster.
-const WITH_CHANGING_PORTS: [&str; 6] =
-    ["ceph-*", "*zookeeper*", "nfs-*", "rpc*", "samba-ad-dc.service", "ypbind.service"];
+/// Clients and servers of DHCP hold these only while they have an interface to serve.
+const DHCP_PORTS: [u16; 4] = [67, 68, 546, 547];
 
-/// The machine's ports at one moment.
-pub(super) struct FixedPorts {
-    listening: ListeningPorts,
-    chosen_by_kernel: RangeInclusive<u16>,
-}
+/// The ports that the kernel chooses for a socket that asks for any.
+pub(super) struct KernelPorts(RangeInclusive<u16>);
 
-impl FixedPorts {
+impl KernelPorts {
     pub fn read() -> Self {
         let text = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
         let mut numbers = text.split_whitespace().filter_map(|word| word.parse().ok());
-        let chosen_by_kernel = numbers.next().zip(numbers.next()).map_or(USUAL_RANGE, |(low, high)| low..=high);
-        Self { listening: ListeningPorts::read(), chosen_by_kernel }
+        Self(numbers.next().zip(numbers.next()).map_or(USUAL_RANGE, |(low, high)| low..=high))
     }
 
-    pub fn of(&self, unit: &RunningUnit) -> BTreeSet<SocketAddr> {
-        if is_unit_among(&unit.name, &WITH_CHANGING_PORTS) {
-            return BTreeSet::new();
-        }
-        let mut ports = self.listening.of(&unit.lasting_pids);
-        ports.retain(|address| is_fixed(address.port(), &self.chosen_by_kernel));
-        ports
+    /// Busy servers often widen the range to include their own ports. For a TCP listener, the kernel then still chooses
+    /// ports whose parity differs from that of the range's start.
+    pub fn may_have_chosen(&self, tcp_port: u16) -> bool {
+        self.0.contains(&tcp_port) && (tcp_port >= *USUAL_RANGE.start() || tcp_port % 2 != self.0.start() % 2)
+    }
+
+    /// Programs also choose high ports by themselves.
+    pub fn may_move(&self, tcp_port: u16) -> bool {
+        tcp_port >= *USUAL_RANGE.start() || self.may_have_chosen(tcp_port)
+    }
+
+    /// A client's UDP socket differs from a server's only by its port.
+    pub fn is_of_udp_server(&self, port: u16) -> bool {
+        port < *USUAL_RANGE.start() && !self.0.contains(&port) && !DHCP_PORTS.contains(&port)
     }
 }
 
@@ -54,12 +53,6 @@ pub(super) fn lost_ports(noted: &BTreeSet<SocketAddr>, listening: &BTreeSet<Sock
     };
     let lost = noted.iter().filter(|address| !is_back(address) && is_possible(address));
     Vec::from_iter(BTreeSet::from_iter(lost.map(in_words)))
-}
-
-/// Busy servers often widen the range to include their own ports. For a listener, the kernel then still chooses ports
-/// whose parity differs from that of the range's start.
-fn is_fixed(port: u16, chosen_by_kernel: &RangeInclusive<u16>) -> bool {
-    !chosen_by_kernel.contains(&port) || (port < *USUAL_RANGE.start() && port % 2 == chosen_by_kernel.start() % 2)
 }
 
 #[cfg(test)]
@@ -81,9 +74,19 @@ mod tests {
     }
 
     #[test]
-    fn port_that_the_kernel_may_have_chosen_is_not_fixed() {
+    fn high_tcp_port_and_one_that_the_kernel_may_have_chosen_may_move() {
         let ports = [22, 8080, 9091, 40000, 61616];
-        assert_eq!(ports.map(|port| is_fixed(port, &USUAL_RANGE)), [true, true, true, false, true]);
-        assert_eq!(ports.map(|port| is_fixed(port, &(1024..=65535))), [true, true, false, false, false]);
+        assert_eq!(ports.map(|port| KernelPorts(USUAL_RANGE).may_move(port)), [false, false, false, true, true]);
+        assert_eq!(ports.map(|port| KernelPorts(1024..=65535).may_move(port)), [false, false, true, true, true]);
+    }
+
+    #[test]
+    fn only_a_low_udp_port_is_of_a_server() {
+        let ports = [514, 68, 8125, 40000, 61616];
+        assert_eq!(
+            ports.map(|port| KernelPorts(USUAL_RANGE).is_of_udp_server(port)),
+            [true, false, true, false, false]
+        );
+        assert!(!KernelPorts(1024..=65535).is_of_udp_server(8125));
     }
 }

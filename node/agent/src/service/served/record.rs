@@ -1,12 +1,12 @@
 //! The file `served.json` beside a rollout's package records: what must be back at the end of its turn.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::SocketAddr;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use rollcall_packages::{Container, Folders};
 use serde::{Deserialize, Serialize};
 
+use super::listeners::NotedListeners;
 use crate::host::disk::{read_optional, write_atomic};
 use crate::service::sites::FirstAnswer;
 use crate::tools::site::Site;
@@ -21,8 +21,8 @@ pub(super) struct Served {
     /// The units whose configuration has passed its test, each with the name of its program.
     pub valid_configs: BTreeMap<String, String>,
     pub containers: Vec<Container>,
-    /// By unit.
-    pub ports: BTreeMap<String, BTreeSet<SocketAddr>>,
+    #[serde(flatten)]
+    pub listeners: NotedListeners,
     /// By unit.
     pub proxies: BTreeMap<String, Proxy>,
     /// The id of each unit's run at the time of the note.
@@ -65,9 +65,7 @@ impl Served {
         let is_same = |left: &Container, right: &Container| (left.runtime, &left.name) == (right.runtime, &right.name);
         self.containers.retain(|own| !earlier.containers.iter().any(|other| is_same(own, other)));
         self.containers.extend(earlier.containers);
-        for (unit, ports) in earlier.ports {
-            self.ports.entry(unit).or_default().extend(ports);
-        }
+        self.listeners.extend(earlier.listeners);
         self.boot = earlier.boot;
         self.valid_configs.extend(earlier.valid_configs);
         self.proxies.extend(earlier.proxies);
@@ -77,19 +75,21 @@ impl Served {
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
+
     use super::*;
 
     #[test]
     fn only_a_retry_inherits_what_is_not_back() {
-        let with_port = |rollout: &str, port: u16| Served {
-            rollout: rollout.to_owned(),
-            ports: [("app.service".to_owned(), [SocketAddr::from(([0; 4], port))].into())].into(),
-            ..Served::default()
+        let with_port = |rollout: &str, port: u16| {
+            let mut served = Served { rollout: rollout.to_owned(), ..Served::default() };
+            served.listeners.ports.insert("app.service".to_owned(), [SocketAddr::from(([0; 4], port))].into());
+            served
         };
         let ports_after = |earlier: Served| {
             let mut served = with_port("r1", 80);
             served.inherit(earlier);
-            Vec::from_iter(served.ports["app.service"].iter().map(SocketAddr::port))
+            Vec::from_iter(served.listeners.ports["app.service"].iter().map(SocketAddr::port))
         };
         assert_eq!(ports_after(with_port("r1", 443)), [80, 443]);
         assert_eq!(ports_after(with_port("r0", 443)), [80]);

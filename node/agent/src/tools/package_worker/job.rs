@@ -59,8 +59,17 @@ pub enum Question {
     RestartAfterPatch(Folders, RestartRules),
     /// Gives a [`rollcall_packages::PatchCheck`].
     CheckPatch(Folders, RestartRules),
-    /// Gives a [`rollcall_packages::UnitVerdict`] on the units that ran before a patch, except these.
-    CheckUnits(Folders, CheckTime, Vec<String>),
+    /// Gives a [`rollcall_packages::UnitVerdict`] on the units that ran before a patch, except those of the groups.
+    CheckUnits {
+        /// Those with the journal of the units.
+        folders: Folders,
+        /// When the check happens.
+        time: CheckTime,
+        /// The units that have health checks.
+        of_groups: Vec<String>,
+        /// The deadline has not passed.
+        may_wait: bool,
+    },
     /// Gives the names of the packages that are not installed in these versions.
     MissingVersions(Folders, Vec<Pin>),
     /// Gives a [`rollcall_packages::Workload`].
@@ -71,6 +80,10 @@ pub enum Question {
     Jobs,
     /// Gives what is wrong with each of these containers, if anything.
     CheckContainers(Vec<Container>, CheckTime),
+    /// Gives the time that the runtimes may still take for their verdict on the health of these containers.
+    TimeUntilHealthIsKnown(Vec<Container>),
+    /// Gives the [`rollcall_packages::BootObstacle`]s.
+    BootObstacles,
     /// Removes the downloads, and gives `()`.
     DiscardPatch(Folders),
     /// Gives a [`rollcall_packages::Pending`], at the lowest priority. The folders are those of the machine's patches,

@@ -70,8 +70,8 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::CheckPatch(folders, rules)) => {
             print_json(&Transactions::open(folders)?.check_patch(&rules)?)
         }
-        Job::Answer(Question::CheckUnits(folders, time, of_groups)) => {
-            print_json(&folders.check_running_units(time, &of_groups)?)
+        Job::Answer(Question::CheckUnits { folders, time, of_groups, may_wait }) => {
+            print_json(&folders.check_running_units(time, &of_groups, may_wait)?)
         }
         Job::Answer(Question::MissingVersions(folders, pins)) => {
             print_json(&Transactions::open(folders)?.missing_among(&pins)?)
@@ -82,6 +82,10 @@ fn run(job: Job) -> Result<(), Error> {
         Job::Answer(Question::CheckContainers(noted, time)) => {
             print_json(&rollcall_packages::container_problems(&noted, time))
         }
+        Job::Answer(Question::TimeUntilHealthIsKnown(noted)) => {
+            print_json(&rollcall_packages::time_until_health_is_known(&noted))
+        }
+        Job::Answer(Question::BootObstacles) => print_json(&rollcall_packages::boot_obstacles()),
         Job::Answer(Question::DiscardPatch(folders)) => print_json(&Transactions::open(folders)?.discard_patch()?),
         Job::Patch { folders, occasion, units } => install_patch(folders, &occasion, &units),
         Job::Answer(Question::Pending(folders, spared)) => {

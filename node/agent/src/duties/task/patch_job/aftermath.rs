@@ -223,8 +223,11 @@ async fn stale_in(planner: &Planner, check: &PatchCheck) -> Result<Stale, TaskFa
     Ok(stale)
 }
 
-/// Fails if a unit, PID 1 or one of these restarted services uses a replaced file.
+/// Fails if a restarted unit has given up, or if a unit, PID 1 or one of these restarted services uses a replaced file.
 fn check_restarted<'a>(check: &PatchCheck, groups: impl Iterator<Item = &'a GroupName>) -> Result<(), TaskFailure> {
+    if let Some(problem) = &check.failed_restart {
+        return Err(TaskFailure::new(TaskFault::RestartFailed, problem.clone()));
+    }
     let init = (check.is_init_stale && systemd::is_running()).then(|| "systemd".to_owned());
     let stale: Vec<String> = groups.map(ToString::to_string).chain(check.stale_units.clone()).chain(init).collect();
     if stale.is_empty() {

@@ -86,6 +86,7 @@ impl TaskRunner {
         begin_soak(self.folder.packages(), order.noted_patch().to_string()).await.map_err(task_failure)?;
         let (check, deadline) =
             (self.machine_check(order.noted_patch(), CheckTime::InTurn), self.node.serving_deadline);
+        check.await_slow_health_checks(deadline).await;
         if !order.checks_units {
             return check.run(deadline).await.map_err(task_failure);
         }
