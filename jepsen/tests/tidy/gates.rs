@@ -8,10 +8,10 @@ use crate::{source_files, text_of};
 
 /// The gates of the product's code by folder. A file counts for the first row that has it, and no other file has any.
 const GATES: [(&str, usize); 7] = [
-    ("coordinator/rollout/src/apply", 115),
+    ("coordinator/rollout/src/apply", 116),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
-    ("coordinator/rollout/src/rules", 118),
+    ("coordinator/rollout/src/rules", 119),
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it.
