@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail};
 use rollcall_proto::v1;
 use rollcall_proto::v1::agent_message::Kind as Out;
 use rollcall_proto::v1::agent_service_client::AgentServiceClient;
@@ -66,13 +66,19 @@ async fn open(
         health: v1::Health::Healthy.into(),
         ..Default::default()
     };
-    let (outgoing, messages) = mpsc::unbounded_channel();
-    send(&outgoing, Out::Hello(v1::Hello { services: vec![service], ..hello_of(number) }))?;
-    let session = AgentServiceClient::new(connection).session(UnboundedReceiverStream::new(messages)).await;
-    let mut incoming = session?.into_inner();
-    let first = incoming.message().await?.and_then(|message| message.kind);
-    ensure!(matches!(first, Some(In::Welcome(_))), "no welcome: {first:?}");
-    Ok((number, outgoing, incoming))
+    let mut hello = v1::Hello { services: vec![service], ..hello_of(number) };
+    loop {
+        let (outgoing, messages) = mpsc::unbounded_channel();
+        send(&outgoing, Out::Hello(hello.clone()))?;
+        let session = AgentServiceClient::new(connection.clone()).session(UnboundedReceiverStream::new(messages)).await;
+        let mut incoming = session?.into_inner();
+        match incoming.message().await?.and_then(|message| message.kind) {
+            Some(In::Welcome(_)) => return Ok((number, outgoing, incoming)),
+            // A busy peer has logged the hello, and its answer was lost.
+            Some(In::Refused(refused)) if refused.revision > hello.last_epoch => hello.last_epoch = refused.revision,
+            other => bail!("no welcome: {other:?}"),
+        }
+    }
 }
 
 /// Returns only with an error.
