@@ -100,7 +100,7 @@ impl Submission {
             return Err(invalid("the form names no revision; reload the page"));
         }
         let (reason, actor) = (self.reason.trim().to_owned(), actor.to_owned());
-        let options = Some(v1::WriteOptions { reason, expected_revision, actor, request_id: String::new() });
+        let options = Some(v1::WriteOptions { reason, expected_revision, actor, ..v1::WriteOptions::default() });
         let (node, until) = (self.node.clone(), self.end()?);
         let verb = match self.action.as_str() {
             "hold" => return Ok(Write::Hold(v1::HoldNodeRequest { node, until, options })),

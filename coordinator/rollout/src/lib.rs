@@ -43,8 +43,8 @@ pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
 pub use derived::message::Message;
 pub use derived::orders::{
-    Go, GroupOrders, KeepGoingOrder, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder, TaskOrder, TaskTurn,
-    orders_changed, orders_for, sessions_opened,
+    Go, GroupOrders, GuardsOrder, KeepGoingOrder, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder,
+    TaskOrder, TaskTurn, orders_changed, orders_for, sessions_opened,
 };
 pub use derived::plan::{
     AlertsAhead, Move, PlanNote, PlannedRound, PlannedStep, Preview, RollbackPreview, Stop, WindowFit, alerts_ahead,
@@ -113,10 +113,10 @@ pub use model::store::{
     StoredRelease,
 };
 pub use model::task::{
-    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, MachineRepair, MachineStep,
-    Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback, PatchRules, PatchTerms, PatchWait,
-    PatchedVersion, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Suspects, TakenBack, Task, TaskChange,
-    TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
+    DrainJob, Installation, Job, JobKind, LastPatch, LeftByPatch, LeftOutPackage, LeftStep, Loss, MachineRepair,
+    MachineStep, Machines, OfMachines, PatchChange, PatchJob, PatchPlan, PatchRollback, PatchRules, PatchTerms,
+    PatchWait, PatchedVersion, PendingUpdates, RebootRule, RunJob, StartTask, StepChange, Suspects, TakenBack, Task,
+    TaskChange, TaskEvent, TaskFailure, TaskProgress, TaskRejection, TaskReport, TaskSupport, UnitReport, VersionSets,
 };
 #[cfg(debug_assertions)]
 pub use model::testing::next_release::{NewLevel, play_next_release};

@@ -436,7 +436,7 @@ fn steered(rollout: &v1::Rollout, revision: Option<u64>) -> Steered {
 
 pub(super) fn options(request_id: &str) -> v1::WriteOptions {
     let (reason, request_id) = (request_id.to_owned(), request_id.to_owned());
-    v1::WriteOptions { reason, request_id, expected_revision: 0, actor: OPERATOR.to_owned() }
+    v1::WriteOptions { reason, request_id, expected_revision: 0, actor: OPERATOR.to_owned(), accept: Vec::new() }
 }
 
 pub(super) async fn within_try<T>(call: impl Future<Output = Result<tonic::Response<T>, Status>>) -> Result<T, Status> {

@@ -141,8 +141,8 @@ bad_version_reaches_no_second_machine() {
     install_shipped m1 dependent
     package dependent 2 libbad && ship
     pending_library libgood m1
-    answers 0 "the plan has suspect versions, with which m2 broke" patch --dry-run --nodes m1
-    answers 0 "libbad: suspect*succeeded" patch --yes --keep-going --nodes m1
+    answers 0 "the plan has suspect versions, with which m2 broke" patch --dry-run --nodes m1 --accept suspect-versions
+    answers 1 "libbad: suspect*succeeded*--accept suspect-versions" patch --yes --keep-going --nodes m1
     expect_package m1 libgood 2
     expect_package m1 libbad 1
     expect_package m1 dependent 1

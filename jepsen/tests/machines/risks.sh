@@ -154,7 +154,7 @@ config_that_the_update_breaks_is_damage() {
     local before
     before=$(process_of ssh m2)
     library libsecure 3 'echo "RemovedOption yes" >/etc/ssh/sshd_config.d/new.conf'
-    patch_fails 'the configuration of ssh.service was valid before the installation*RemovedOption'
+    patch_fails 'the configuration of ssh.service was valid before the turn*RemovedOption'
     answers 0 libsecure quarantine list
     expect "$before" process_of ssh m2
     rm "$SITE/m2/etc/ssh/sshd_config.d/new.conf"
@@ -340,6 +340,7 @@ replicating_database_without_a_group_waits() {
     eventually preview "the database postgresql@17-main.service has no group, and replicates"
     pending_library libpair "$MEMBERS" "$ASKS_FOR_REBOOT"
     stays_up m2 night incomplete "*m1, m2: not rebooted, because $cause replicates*rollcall discover --adopt*"
+    stays_up m2 answers 1 "$cause replicates*--accept unguarded-database" patch --yes
     expect 1 on m1 redis-cli get kept
 }
 
@@ -360,7 +361,8 @@ container_that_no_boot_starts_puts_the_reboot_off() {
     pending_library libpod m2 "$ASKS_FOR_REBOOT"
     eventually preview "m2: no boot starts the podman container shop"
     stays_up m2 night incomplete '*no boot starts the podman container shop*systemctl enable podman-restart.service*'
-    answers 0 "no boot starts the podman container shop*succeeded" patch --nodes m2 --yes
+    stays_up m2 answers 1 "no boot starts the podman container shop*--accept no-autostart" patch --nodes m2 --yes
+    answers 0 succeeded patch --nodes m2 --accept no-autostart --yes
 }
 
 # m1 is a stock machine with containers. m2 also has a lone database, containers that come and go, a moving port, short jobs

@@ -60,9 +60,8 @@ lost_port_fails_the_patch_and_its_retry() {
     boot m2
     expect_nodes 2
     rollcall rollout retry "$patch"
-    answers 1 "$failure*rm $SERVED_FILE" rollout status "$patch" --watch --fail-on-pause
-    on m2 rm $SERVED_FILE
-    rollcall rollout retry "$patch"
+    answers 1 "$failure*retry $patch --accept loss:deaf.service,loss:quitter.service" rollout status "$patch" --watch --fail-on-pause
+    rollcall rollout retry "$patch" --accept loss:deaf.service,loss:quitter.service
     answers 0 succeeded rollout status "$patch" --watch --fail-on-pause
     remove_unit m2 deaf quitter
 }
@@ -94,7 +93,7 @@ moving_ports_and_drained_units_are_no_failure() {
         --drain 'touch /mnt/drained; systemctl restart guest' --undrain 'rm /mnt/drained; systemctl restart guest'
     hurry front
     eventually listens m2 8005
-    answers 0 succeeded patch --yes
+    answers 0 succeeded patch --yes --accept no-autostart
     eventually listens m2 8005
     is_false listens m2 8006
     remove_unit m2 moving guest
@@ -232,8 +231,10 @@ CONFIG
         printf '%s\n' '[group]' 'name = "nginx.default"' '[policy]' 'min_healthy_time = "1s"' 'healthy_deadline = "20s"' | rollcall group apply -f -
     done
     eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list
-    answers 0 succeeded run --group nginx --yes -- touch /run/gone
+    answers 1 'answered 200 before the turn, and now answers 404' run --group nginx --yes -- touch /run/gone
+    rollcall rollout stop "$(rollcall rollout list -o json | jq -er '.items[0].rollout_id')"
     on m2 rm /run/gone
+    eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list
 }
 
 plan_claims_no_check_of_a_site_that_wants_a_password() {

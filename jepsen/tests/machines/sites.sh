@@ -89,7 +89,7 @@ first_answers_outlast_a_power_cut_and_a_retry() {
 
 application_must_return_after_a_reboot() {
     on m2 systemctl disable php8.4-fpm
-    fails_at_deadline nginx "$SHOP_FAILS 502" patch --nodes m2 --reboot always --yes
+    fails_at_deadline nginx "$SHOP_FAILS 502" patch --nodes m2 --reboot always --accept no-autostart --yes
     stop_last_rollout
     on m2 systemctl enable --now php8.4-fpm
     await_health
@@ -111,7 +111,7 @@ patch_of_the_application_alone_fails_until_a_person_accepts_it() {
     fails_at_deadline nginx "neighbour unhealthy*$SHOP_FAILS 500" patch --yes
     stop_last_rollout
     answers 0 "$SHOP_FAILS 500" node get m2
-    rollcall run --now --nodes m2 --yes -- rm /var/lib/rollcall-node/svc/nginx.default/site-answers
+    answers 0 succeeded run --nodes m2 --accept loss:nginx --yes -- true
     await_health
     publish_extension 2 :
     answers 0 succeeded patch --yes
@@ -132,6 +132,7 @@ run_may_remove_a_site_but_not_break_it() {
     fails_at_deadline nginx "http://10.0.0.2:8080/ answered 204*gives no answer" "${run[@]}" sed -i s/204/444/ $file
     stop_last_rollout
     answers 0 succeeded "${run[@]}" rm $file
+    fails_at_deadline nginx "$SHOP_FAILS 403" run --group nginx --restart --yes -- sh -c 'echo "deny all;" >/etc/nginx/conf.d/deny.conf'
 }
 
 nginx_is_judged_in_the_turns_of_others() {
@@ -163,7 +164,7 @@ haproxy_is_judged_unless_the_setting_is_off() {
     answers 0 healthy discover --adopt --yes
     hurry nginx
     set_policy haproxy 'healthy_deadline = "25s"'
-    fails healthy_deadline on m2 rollcall-node lock --fail-unhealthy -- touch /mnt/broken
+    fails healthy_deadline on m2 rollcall-node lock -- touch /mnt/broken
     eventually answers 0 "$failure" node get m2
     is_false test -e "$SITE/m2/var/lib/rollcall-node/svc/nginx.default/site-answers"
     answers 0 'needed_units*admin-app.service*nginx.service' group get haproxy

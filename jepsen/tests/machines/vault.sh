@@ -4,7 +4,8 @@
 # servers: vault=2.0.1
 # shellcheck source=/dev/null
 . risks.sh
-VAULT_CASES="begin_listening lone_vault_is_no_cluster night_leaves_three_vault_servers_unsealed"
+VAULT_CASES="begin_listening lone_vault_is_no_cluster night_leaves_three_vault_servers_unsealed
+    restart_and_reboot_leave_them_unsealed"
 
 # vault MACHINE ARGUMENT…
 vault() { on "$1" env VAULT_ADDR=http://127.0.0.1:8200 /mnt/vault "${@:2}"; }
@@ -59,4 +60,16 @@ night_leaves_three_vault_servers_unsealed() {
     expect incomplete occurrences status
     eventually expect "*m1, m2, m3: not rebooted, because $cause*--unit vault.service --check*" results_told
     for machine in $MEMBERS; do expect_package $machine libsealing 2; done
+}
+
+restart_and_reboot_leave_them_unsealed() {
+    local work
+    answers 0 healthy adopt vault --nodes m1,m2,m3 --unit vault.service --check 8200 --yes
+    for work in restart reboot; do
+        answers 1 'may be part of a Vault cluster*--accept unguarded-cluster' rollout $work vault --watch --fail-on-pause
+        rollcall rollout stop vault
+    done
+    answers 1 'may be part of a Vault cluster*--accept unguarded-cluster' run --group vault --restart --yes -- touch /mnt/has-run
+    is_false test -e "$SITE/shared/has-run"
+    expect 'false false false' seals
 }

@@ -108,7 +108,7 @@ reboot_is_checked_before_and_afterwards() {
 
     on m2 systemd-run --quiet --unit backup systemd-inhibit --what=shutdown --who=backup sleep infinity
     eventually expect '*backup*' on m2 systemd-inhibit --list
-    start_patch --nodes m2 --reboot always
+    start_patch --nodes m2 --reboot always --accept no-autostart
     eventually expect "*waits for the inhibitor lock of backup*" rollcall logs "$patch"
     eventually answers 0 "waits for the inhibitor lock of backup" explain "$patch"
     answers 4 "waits for the inhibitor lock of backup" rollout status "$patch" --watch --timeout 5s

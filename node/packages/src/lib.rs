@@ -56,9 +56,7 @@ pub use platform::platform;
 pub use processes::{StaleUnit, has_pidfds, watch_exit};
 pub use running_services::{RunningService, is_unit_among, owner_of_unit_file, running_services};
 pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, find_stale, survey};
-pub use systemd::{
-    STOPPED_WITH_IT, has_quit_after_new_start, is_running as is_systemd_running, was_killed_at_end_of_boot,
-};
+pub use systemd::{STOPPED_WITH_IT, has_quit_by_itself, is_running as is_systemd_running, was_killed_at_end_of_boot};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
 pub use workload::{

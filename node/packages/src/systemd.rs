@@ -191,12 +191,12 @@ pub fn was_killed_at_end_of_boot(boot_id: &str, unit: &str) -> Option<bool> {
     is_kill(&last_end(unit, &format!("_BOOT_ID={}", boot_id.replace('-', ""))).ok()?)
 }
 
-/// For a unit that is down: whether it has started anew after the run `invocation`, and nobody has stopped it since.
-/// False if the journal can't tell.
+/// For a unit that is down: whether its last run has ended although nobody has stopped it, unless that is the run
+/// `excused_run`. False if the journal can't tell.
 #[must_use]
-pub fn has_quit_after_new_start(unit: &str, invocation: &str) -> bool {
+pub fn has_quit_by_itself(unit: &str, excused_run: Option<&str>) -> bool {
     let entry = last_entry(unit, "--boot", [STARTED, STOPPED]);
-    entry.is_ok_and(|entry| entry.contains(STARTED) && !entry.contains(invocation))
+    entry.is_ok_and(|entry| entry.contains(STARTED) && !excused_run.is_some_and(|run| entry.contains(run)))
 }
 
 fn is_kill(entry: &str) -> Option<bool> {

@@ -270,6 +270,8 @@ pub enum FailureReason {
     UnitFailed,
     /// The health check says that the new process or its package is not what the release asks for.
     WrongVersion,
+    /// Something might not come back from the restart or the reboot, and nobody has accepted that.
+    Risk,
 }
 
 impl FailureReason {
@@ -291,6 +293,7 @@ impl FailureReason {
             Self::RebootRefused => "reboot_refused",
             Self::UnitFailed => "unit_failed",
             Self::WrongVersion => "wrong_version",
+            Self::Risk => "risk",
         }
     }
 }

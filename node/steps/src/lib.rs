@@ -55,8 +55,8 @@ pub use phase::{Ending, Go, Hook, Phase, Reason};
 pub use policy::{Rerun, Settled, rerun_policy, settle};
 pub use recovery::{Cause, CrashPoint, Recovery, ServicePlan, ordered_recovery_table, recover, recovery_table};
 pub use report::{
-    DownloadReport, MachineReport, PackageChange, PackagePlan, PrefetchOutcome, Report, ReportReply, ServiceFacts,
-    ServiceProgress, ServiceStatus, Setback, StepMilestone,
+    DownloadReport, Loss, MachineReport, PackageChange, PackagePlan, PrefetchOutcome, Report, ReportReply,
+    ServiceFacts, ServiceProgress, ServiceStatus, Setback, StepMilestone,
 };
 pub use report_queue::ReportQueue;
 pub use sequence::{

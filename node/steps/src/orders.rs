@@ -1,6 +1,6 @@
 //! The coordinator's orders for one service, and what they mean for the open step.
 
-use rollcall_ident::{Digest, Fence, Millis, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{Accepted, Digest, Fence, Millis, ReleaseIdent, Revision, RolloutId};
 
 use crate::{
     Ending, Go, HealthRules, Hook, Instance, LostDrain, Phase, ServiceOrder, Stage, StepOpened, StepState, Wanted,
@@ -118,6 +118,8 @@ pub struct OrderedStep {
     pub skip_hooks: bool,
     /// Whether the machine may be rebooted.
     pub reboot: RebootPermission,
+    /// What a person has accepted. `None` if the rollout has begun below feature level 11.
+    pub guards: Option<Accepted>,
 }
 
 /// Whether a step proceeds or turns back.
@@ -248,6 +250,7 @@ mod tests {
             kill: false,
             skip_hooks: false,
             reboot,
+            guards: None,
         };
         GroupOrders { step: Some(step), ..GroupOrders::default() }
     }

@@ -28,6 +28,21 @@ pub enum Report {
     Pending(Box<PendingUpdates>),
     /// What a step has installed.
     Installed(Box<InstallationReport>),
+    /// All that the machine has lost through work that has ended.
+    Losses(Vec<Loss>),
+}
+
+/// What a machine has served before a lock or a patch, and does not serve now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Loss {
+    /// The units and the containers.
+    pub names: Vec<String>,
+    /// What is the matter with them.
+    pub detail: String,
+    /// The patch that has restarted the unit. `None` after a lock.
+    pub patch: Option<RolloutId>,
+    /// It has lasted long enough to need a person.
+    pub is_lasting: bool,
 }
 
 /// The node's side of its lock and its disruption.

@@ -55,7 +55,7 @@ impl<T> ReportQueue<T> {
                 self.entries.retain(|entry| !matches!(&entry.report, Report::Task(old) if new.replaces(old)));
             }
             Report::Pending(_) => self.entries.retain(|entry| !matches!(entry.report, Report::Pending(_))),
-            Report::Step(_) | Report::Installed(_) => {}
+            Report::Step(_) | Report::Installed(_) | Report::Losses(_) => {}
         }
         self.last_number += 1;
         let request = self.open_request_for_b().filter(|_| matches!(report, Report::Status(_)));
@@ -127,6 +127,7 @@ fn asks_for_b(report: &Report) -> bool {
         | Report::TaskSupport(_)
         | Report::Task(_)
         | Report::Installed(_)
+        | Report::Losses(_)
         | Report::Pending(_) => false,
     }
 }
@@ -142,6 +143,7 @@ fn fetches_for(report: &Report) -> Option<&GroupName> {
         | Report::TaskSupport(_)
         | Report::Task(_)
         | Report::Installed(_)
+        | Report::Losses(_)
         | Report::Pending(_) => None,
     }
 }

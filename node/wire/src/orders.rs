@@ -96,6 +96,7 @@ fn ordered_step(wire: &v1::StepOrder) -> Result<OrderedStep, OrderError> {
         soak_request: wire.confirm,
         kill: wire.kill,
         skip_hooks: wire.skip_hooks,
+        guards: wire.guards.as_ref().map(accepted),
         reboot: match wire.reboot() {
             v1::RebootLeave::Unspecified => RebootPermission::NotNeeded,
             v1::RebootLeave::Awaited => RebootPermission::Awaited,
@@ -103,6 +104,10 @@ fn ordered_step(wire: &v1::StepOrder) -> Result<OrderedStep, OrderError> {
             v1::RebootLeave::Refused => RebootPermission::Refused,
         },
     })
+}
+
+pub(crate) fn accepted(guards: &v1::TurnGuards) -> rollcall_ident::Accepted {
+    guards.accept.iter().collect()
 }
 
 /// An empty string on the wire means that the field is not set.

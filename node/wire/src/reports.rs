@@ -4,7 +4,7 @@ use rollcall_ident::{GroupName, SetNames, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_proto::v1::step_report::Event;
 use rollcall_steps::{
-    DownloadReport, Health, InstallationReport, Instance, Milestone, PackagePlan, PendingUpdates, Phase,
+    DownloadReport, Health, InstallationReport, Instance, Loss, Milestone, PackagePlan, PendingUpdates, Phase,
     PrefetchOutcome, Report, ServiceFacts, ServiceStatus, StepMilestone,
 };
 
@@ -25,10 +25,18 @@ pub fn report(number: u64, report: Report) -> v1::AgentMessage {
         }
         Report::Task(task) => v1::report::Kind::Task(crate::task::task_report(*task)),
         Report::Pending(pending) => v1::report::Kind::Pending(pending_updates(*pending)),
+        Report::Losses(losses) => {
+            v1::report::Kind::Losses(v1::MachineLosses { values: losses.into_iter().map(loss).collect() })
+        }
         Report::Installed(installed) => v1::report::Kind::Installed(installation(*installed)),
     };
     let report = v1::Report { number, kind: Some(kind) };
     v1::AgentMessage { kind: Some(v1::agent_message::Kind::Report(report)) }
+}
+
+fn loss(Loss { names, detail, patch, is_lasting }: Loss) -> v1::MachineLoss {
+    let patch_id = patch.map(|id| id.to_string()).unwrap_or_default();
+    v1::MachineLoss { names, detail: mask_secrets(&detail), patch_id, lasting: is_lasting }
 }
 
 /// Converts a status, for a report or a hello.

@@ -10,7 +10,7 @@ use rollcall_steps::{
 
 use crate::OrderError;
 use crate::machine::stage;
-use crate::orders::optional;
+use crate::orders::{accepted, optional};
 
 /// The limits of a job that names none.
 const PATCH_TIMEOUT: Millis = Millis(2 * 3_600_000);
@@ -25,6 +25,7 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
         leaves_out_phased: wire.leaves_out_phased,
         keep_going: wire.keep_going.clone(),
         repair: wire.repair.clone(),
+        guards: wire.guards.clone(),
         ..v1::PatchQuery::default()
     };
     let job = match wire.job.as_ref().and_then(|job| job.kind.as_ref()).ok_or(OrderError::Job)? {
@@ -45,6 +46,7 @@ pub fn task_order(wire: &v1::TaskOrder) -> Result<TaskOrder, OrderError> {
             group: optional(&run.group)?,
             restarts: run.restart,
             reloads: run.reload,
+            guards: wire.guards.as_ref().map(accepted),
             ..command(run)
         }),
         v1::job::Kind::Drain(_) => Job::Drain,
@@ -70,6 +72,7 @@ fn command(wire: &v1::RunJob) -> RunJob {
         group: None,
         restarts: false,
         reloads: false,
+        guards: None,
         timeout: timeout_or(wire.timeout_ms, RUN_TIMEOUT),
     }
 }
@@ -100,10 +103,10 @@ fn names_and_versions(wire: &[v1::SuspectVersion]) -> Vec<(String, String)> {
 pub fn patch_rules(query: &v1::PatchQuery) -> Result<PatchRules, OrderError> {
     let wire = query.rules.clone().unwrap_or_default();
     let keep_going = query.keep_going.as_ref().map(|given| KeepGoing {
-        suspects: names_and_versions(&given.suspects),
         takes_unlisted: given.takes_unlisted,
         accepted_risks: given.puts_off_risks.then_some(wire.accept),
     });
+    let suspects = query.keep_going.as_ref().map(|it| &it.suspects).or(query.guards.as_ref().map(|it| &it.suspects));
     let reboot = match wire.reboot.as_str() {
         "" | "if-needed" if query.repair.as_ref().is_some_and(|repair| repair.reboots) => RebootRule::Again,
         "" | "if-needed" => RebootRule::IfNeeded,
@@ -119,6 +122,8 @@ pub fn patch_rules(query: &v1::PatchQuery) -> Result<PatchRules, OrderError> {
         removes_old_kernels: wire.remove_old_kernels,
         leaves_out_phased: query.leaves_out_phased,
         keep_going,
+        suspects: suspects.map(|suspects| names_and_versions(suspects)).unwrap_or_default(),
+        guards: query.guards.as_ref().map(accepted),
         rollback: query.rollback.as_ref().map(patch_rollback).transpose()?,
         repairs: query.repair.as_ref().map(|repair| repair.rollout_id.parse()).transpose()?,
     })
@@ -160,6 +165,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         removed,
         warnings: plan.warnings.0,
         failed_scripts: plan.failed_scripts.0,
+        put_off: plan.put_off.0.iter().map(|text| mask_secrets(text)).collect(),
         new_config_files: plan.new_config_files.0,
         dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),
         more_changes: plan.more_changes,

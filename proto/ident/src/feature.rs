@@ -277,8 +277,10 @@ features! {
         BrokenReleases,
         /// A channel needs only its highest releases, and the others expire.
         ChannelExpiry,
-        /// Any update that waits because of a risk makes its night incomplete.
+        /// Any update that waits because of a risk makes its night incomplete, and a refusal to drain needs a person at once.
         WithheldUpdates,
+        /// All new work checks the risks before each turn, and compares the machine afterwards. A person can accept either.
+        TurnGuards,
     }
 }
 

@@ -8,6 +8,7 @@
 
 #![forbid(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod accepted;
 mod access;
 mod calendar;
 mod databases;
@@ -41,6 +42,7 @@ mod unit_name;
 mod version;
 mod written;
 
+pub use accepted::{Acceptance, Accepted};
 pub use access::{KeyId, Pattern, SecretHash, UserName};
 pub use calendar::{Day, Days, Length, StartTime, Week};
 pub use databases::is_database;

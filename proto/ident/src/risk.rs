@@ -1,9 +1,9 @@
-//! The risks for which a schedule puts a restart or a reboot off.
+//! The risks for which a restart or a reboot is put off or refused.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// Why a night does not restart a service or reboot a machine. `rollcall schedule set --accept` takes these names.
+/// Why a turn does not restart a service or reboot a machine. `--accept` takes these names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Risk {
@@ -13,7 +13,7 @@ pub enum Risk {
     /// The configuration of a running sshd, nginx, HAProxy, Apache, PHP-FPM or BIND fails the program's own test, or that test
     /// takes over 20 seconds. Its updates, its restart and the reboot wait.
     BrokenConfig,
-    /// A job of a timer or of cron is at work. The reboot waits for two nights. Jobs that are over a day old, that call
+    /// A job of a timer or of cron is at work. The reboot waits, with a schedule for two nights. Jobs that are over a day old, that call
     /// Rollcall, or that are the distribution's housekeeping don't count.
     RunningJob,
     /// Nothing guards a member of Kubernetes, Nomad, Swarm, Ceph, Pacemaker, Proxmox or Vault that may have partners. Its

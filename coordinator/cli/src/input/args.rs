@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use rollcall_ident::{Digest, GroupName, Millis, ParseError, RequestId, RolloutId};
+use rollcall_ident::{Acceptance, Digest, GroupName, Millis, ParseError, RequestId, RolloutId};
 
 use crate::input::contexts::ContextName;
 
@@ -117,6 +117,18 @@ pub struct WriteArgs {
     /// Refuse if the object has changed after this revision
     #[arg(long, value_name = "REVISION")]
     pub expected_revision: Option<u64>,
+
+    /// From [`AcceptArgs`], in the commands that have it.
+    #[arg(skip)]
+    pub accepted: Vec<Acceptance>,
+}
+
+/// The option of the commands that start work, or let it go on.
+#[derive(Debug, Clone, Default, Args)]
+pub struct AcceptArgs {
+    /// Go ahead in spite of a risk such as no-autostart, of suspect-versions, or of loss:UNIT; the refusal names the value
+    #[arg(long, value_name = "KIND", value_delimiter = ',')]
+    pub accept: Vec<Acceptance>,
 }
 
 /// The options of every read.

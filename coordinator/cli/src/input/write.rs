@@ -7,7 +7,7 @@ use rollcall_ident::{RequestId, WallTime};
 use rollcall_proto::v1::WriteOptions;
 use uuid::Uuid;
 
-use crate::input::args::WriteArgs;
+use crate::input::args::{AcceptArgs, WriteArgs};
 use crate::input::config::is_hook_variable;
 
 /// The variable for `--reason`. The agent sets it for hooks with another meaning.
@@ -17,6 +17,11 @@ impl WriteArgs {
     /// The options for a further write of the same command.
     pub fn for_follow_up(&self) -> Self {
         Self { request_id: None, expected_revision: None, ..self.clone() }
+    }
+
+    /// The options with what the caller accepts.
+    pub fn accepting(self, AcceptArgs { accept }: AcceptArgs) -> Self {
+        Self { accepted: accept, ..self }
     }
 
     /// Converts the options. Call it once per command, so all attempts share one request id.
@@ -31,6 +36,7 @@ impl WriteArgs {
                 .request_id
                 .map_or_else(|| new_request_id(now), |request_id| request_id.as_str().to_owned()),
             expected_revision: self.expected_revision.unwrap_or(0),
+            accept: self.accepted.iter().map(ToString::to_string).collect(),
             actor: self.actor.filter(|actor| !actor.is_empty()).unwrap_or_else(operator),
         }
     }

@@ -23,6 +23,7 @@ mod cluster;
 mod concerns;
 mod deadline;
 mod groups;
+mod guards;
 mod nodes;
 mod offers;
 mod releases;
@@ -37,7 +38,7 @@ pub use cluster::recovery::{Recovered, Recovery, recovered_revision};
 use std::collections::BTreeSet;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{ClusterTime, Feature, GroupName, NodeId, Revision};
+use rollcall_ident::{Accepted, ClusterTime, Feature, GroupName, NodeId, Revision};
 
 use crate::model::access::{AccessCommand, Patterns, Proof};
 use crate::model::answer::{MaintenanceRejection, Reason, Rejection, Reply};
@@ -72,6 +73,8 @@ pub(crate) struct Transition<'a> {
     /// The groups that the actor is limited to.
     limit: Patterns,
     reason: Option<&'a str>,
+    /// What the caller accepts for the work that the command starts or lets go on.
+    accepted: Option<&'a Accepted>,
     expected_revision: Option<Revision>,
     events: Vec<Event>,
     /// Groups to reconcile at the end of the entry.
@@ -127,6 +130,7 @@ impl State {
         let (watched, surroundings) = (concerns::announce::Watched::of(self), task::Surroundings::of(self));
         let mut transition = Transition::begin(self, revision, now, actor, reason, proposal.expected_revision);
         (transition.proof, transition.limit) = (proof, limit.unwrap_or_default());
+        transition.accepted = proposal.command.accepting_part().map(|part| &part.accepted);
         transition.fire_deadlines();
         transition.follow_clock_set_back();
         let (decided_at, outcome) = match &proved_actor {
@@ -171,6 +175,7 @@ impl<'a> Transition<'a> {
             proof,
             limit,
             reason,
+            accepted: None,
             expected_revision,
             events,
             touched,
@@ -199,6 +204,9 @@ impl Transition<'_> {
         let (touched, touched_members) = (self.touched.clone(), self.touched_members.clone());
         let unsorted = self.unsorted.clone();
         let outcome = self.run(command).map_err(|rejection| legacy::stored_rejection(self.state, rejection));
+        if let Ok(reply) = &outcome {
+            self.note_acceptance_of(command, reply);
+        }
         if let Err(rejection) = &outcome {
             *self.state = before;
             self.events.truncate(event_count);
@@ -288,7 +296,7 @@ impl Transition<'_> {
             #[cfg(debug_assertions)]
             Command::TryLevel(level) => self.try_level(*level),
             Command::NotePeers { leader, standings } => self.note_peers(*leader, standings),
-            Command::Proved(_) => self.run(command.without_proof()),
+            Command::Proved(_) | Command::Accepting(_) => self.run(command.without_proof()),
             Command::Access(command) => self.change_access(command),
             Command::Store(command) => self.change_store(command),
             Command::Notify(command) => self.change_receivers(command),

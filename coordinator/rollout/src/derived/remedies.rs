@@ -35,7 +35,8 @@ pub(crate) fn remedy(state: &State, name: &UserName, node: &Node, reason: &LeftR
             Advice::shown_by(format!("rollcall patch --nodes {own}{options} --dry-run"), "what blocks them").into()
         }
         LeftReason::PutOff(put_off) => AdviceList::from(format!("for {own}, {}", put_off.remedy))
-            .or(Advice::run_line(format!("rollcall patch --nodes {own}")).when("to go on while you watch,"))
+            .or(Advice::run_line(format!("rollcall patch --nodes {own} --accept {}", put_off.risk))
+                .when("to go on while you watch,"))
             .or(Advice::manual(format!("add `--accept {}` to the schedule", put_off.risk))),
         LeftReason::Suspect => Advice::shown_by("rollcall quarantine list", "the suspect versions").into(),
         LeftReason::Adopted { group, .. } => Advice::run_line(format!("rollcall upgrade {group}")).into(),

@@ -78,6 +78,7 @@ impl ProblemKey {
             "updates_held" => "held updates are overdue",
             "schedule_needs_person" => "it can't do its work",
             DEMOTED_CHECK => "members run a demoted release",
+            "service_lost" => "a service has not come back, or has failed since a patch",
             "not_recovered" => "it has not recovered",
             "state_unsound" => "it breaks an invariant",
             _ => return self.to_string(),

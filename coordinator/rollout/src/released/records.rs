@@ -211,7 +211,7 @@ released! {
         former_boots, is_soak_unconfirmed, capable_session, left_behind, runs_sequences, last_sequence_report,
         is_claim_unconfirmed, out, is_let_go, task_support, drained_under, pending, agent_level, drain,
         has_unrecorded_drain, installations, lost_peer, forgotten_revision, left_by_patch, dormant_versions,
-        security_pending_since
+        security_pending_since, losses
     ]
 }
 
@@ -269,7 +269,7 @@ released! {
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
         watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts, has_only_swaps,
-        is_routine_upgrade, upgrade_terms, queued_since,
+        is_routine_upgrade, upgrade_terms, queued_since, guards,
         pause_origins
     ]
 }

@@ -303,8 +303,10 @@ impl Api {
 }
 
 fn proposal(caller: &Caller, state: &State, options: v1::WriteOptions, command: Command) -> Result<Proposal, Status> {
-    let v1::WriteOptions { reason: why, request_id, expected_revision, actor: who } = options;
+    let v1::WriteOptions { reason: why, request_id, expected_revision, actor: who, accept } = options;
     let proof = if matches!(command, Command::Access(_)) { caller.proof() } else { caller.proof_in(state) };
+    let misplaced = || convert::FieldError::new("accept", "is only for a call that starts, retries or resumes work");
+    let command = command.accepting(convert::parse_accepted(&accept)?).ok_or_else(misplaced)?;
     Ok(Proposal {
         actor: actor(caller, who)?,
         reason: reason(why)?,

@@ -274,7 +274,7 @@ fn check_units(system: &System, order: &TaskOrder) -> Option<Vec<String>> {
 }
 
 fn versions_of(job: &PatchJob) -> PackageVersions {
-    let suspects = || job.rules.keep_going.iter().flat_map(|order| &order.suspects);
+    let suspects = || job.rules.suspects.iter();
     let listed = job.sets.iter().filter(|set| set.platform == PLATFORM).flat_map(|set| &set.versions);
     PackageVersions::parse(listed.filter(|entry| suspects().all(|(name, version)| (name, version) != *entry)))
 }

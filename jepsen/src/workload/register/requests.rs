@@ -65,6 +65,7 @@ fn group_name(key: &str) -> String {
 
 fn options(access: &Access) -> v1::WriteOptions {
     v1::WriteOptions {
+        accept: Vec::new(),
         reason: format!("v{}", access.value.unwrap_or_default()),
         request_id: access.request_id.clone().unwrap_or_default(),
         expected_revision: access.expected.unwrap_or(0),

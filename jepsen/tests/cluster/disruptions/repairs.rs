@@ -50,7 +50,7 @@ fn good_release_takes_over_a_stuck_turn_before_the_members_that_fail_with_it() {
 fn command_that_breaks_the_service_gets_a_warning_or_its_own_exit_code() {
     let cluster = nodes(2, &["web"]);
     cluster.group("web", "healthy_deadline = '1s'");
-    for (options, code) in [(&[][..], 0), (&["--fail-unhealthy"], 5)] {
+    for (options, code) in [(&["--fail-unhealthy=false"][..], 0), (&[], 5)] {
         let mut caller = Caller::start(&cluster, 2, options, BREAK_NODE_2);
         assert_eq!(caller.exit_code(), Some(code));
         assert_mentions(&caller.messages(), &["warning", "web.default"]);

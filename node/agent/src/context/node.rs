@@ -41,6 +41,12 @@ pub struct NodeContext {
     pub spared_units: Vec<String>,
     /// The config's `serving_deadline`.
     pub serving_deadline: Duration,
+    /// The config's `data_dir`.
+    pub data_dir: PathBuf,
+    /// The cluster's feature level by the latest orders, or 0.
+    pub feature_level: watch::Sender<u32>,
+    /// Wakes the watch of the machine's losses after a change to its record.
+    pub losses_changed: tokio::sync::Notify,
     /// Where a built-in script can run. The services' users can enter it.
     pub script_folder: PathBuf,
     /// Reboots the machine.
@@ -83,6 +89,12 @@ impl NodeContext {
     pub fn group_of(&self, unit: &UnitState) -> Option<GroupName> {
         let units = self.units.lock().unwrap_or_else(PoisonError::into_inner);
         units.iter().find(|(name, _)| unit.is_called(name)).map(|(_, group)| group.clone())
+    }
+
+    /// The units of the services that have one.
+    #[must_use]
+    pub fn units_of_groups(&self) -> Vec<String> {
+        self.units.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|(unit, _)| unit.to_string()).collect()
     }
 
     /// Records a service's current and previous release.

@@ -32,6 +32,7 @@ use crate::program::other_updaters::block_updaters_on_order;
 use crate::program::pending::PendingReporter;
 use crate::program::session::{Router, Security, run_session};
 use crate::program::shortcomings::log_shortcomings;
+use crate::service::served::report_losses;
 use crate::tools::metrics::Metrics;
 use crate::tools::releases::Downloader;
 
@@ -101,6 +102,7 @@ pub async fn run(config: Config, shutdown: CancellationToken) -> Result<(), AppE
     tasks.spawn(pending.run(router.wants_pending()));
     tasks.spawn(block_updaters_on_order(router.wants_updaters_blocked()));
     tasks.spawn(report_installations(Arc::clone(&node), packages));
+    tasks.spawn(report_losses(Arc::clone(&node)));
     let http_shutdown = shutdown.child_token();
     let http = config.http.map(|address| {
         spawn(http::serve(
@@ -202,6 +204,9 @@ pub(super) fn unconnected_context(
         units: Mutex::new(config.services.iter().filter_map(|it| Some((it.unit.clone()?, it.group.clone()))).collect()),
         spared_units: config.no_restart.clone(),
         serving_deadline: Duration::from_millis(config.serving_deadline.0),
+        data_dir: config.data_dir.clone(),
+        feature_level: watch::Sender::new(0),
+        losses_changed: tokio::sync::Notify::new(),
         script_folder,
         rebooter: config.rebooter(),
         outbox: Outbox::default(),

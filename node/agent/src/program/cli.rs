@@ -112,12 +112,12 @@ that is null. The risks are those of a schedule without --accept. The exit code 
     /// Wait for this node's turn, drain its services, run a command, and wait until they are healthy
     #[command(after_help = "\
 Examples:
-  sudo rollcall-node lock --timeout 2h --fail-unhealthy -- unattended-upgrade
+  sudo rollcall-node lock --timeout 2h -- unattended-upgrade
   sudo rollcall-node lock --reboot --reason 'new kernel' -- systemctl reboot
 
 The exit code is the command's. If the command has not run: 1 refused, 3 no agent, 4 timed out, 127
-can't be executed. With --fail-unhealthy: 5 if the command has succeeded but the services are not
-healthy.
+can't be executed. It is 5 if the command has succeeded, but a group's service is not healthy, or
+another unit, container, listener or site has not come back.
 
 Run it as root or as the agent's user. --timeout limits only the wait before the command; with 0s,
 the turn must be free now. If systemd has begun a shutdown, the node keeps the lock through the

@@ -20,6 +20,9 @@ pub(super) fn log_shortcomings() {
     if !has_pidfds() {
         tracing::info!("this machine has no pidfd_open, so the agent watches processes with threads");
     }
+    if !systemd::is_running() {
+        tracing::warn!("{}", crate::service::risks::WITHOUT_SYSTEMD);
+    }
     for (missing, consequence) in shortcomings() {
         tracing::warn!("this machine lacks {missing}, so {consequence}");
     }

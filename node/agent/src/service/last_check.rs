@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use rollcall_steps::Job;
+
 use crate::context::service::ServiceContext;
-use crate::service::sites::store_first_answers;
+use crate::service::sites::{make_first_answers_strict, store_first_answers};
 
 /// Takes the check that [`rollcall_steps::Sequence::check_due`] asks for.
 pub(crate) async fn check_before_commit_point_b(context: Arc<ServiceContext>) {
@@ -13,6 +15,10 @@ pub(crate) async fn check_before_commit_point_b(context: Arc<ServiceContext>) {
         let drains = sequencer.until(|sequence| sequence.check_due(group)).await;
         if let Some(fence) = drains.fence_if_complete() {
             store_first_answers(&context.node, fence).await;
+            // A drain has no work at whose start it could do this.
+            if sequencer.read(|it| it.tasks.turn().is_some_and(|(order, _)| order.job == Job::Drain)) {
+                make_first_answers_strict(&context.node).await;
+            }
         }
         context.fresh_checks.take().await;
         sequencer.change_member(group, |member| member.checked_after = Some(drains));

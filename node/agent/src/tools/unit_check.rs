@@ -1,5 +1,6 @@
-//! Checks that the units which ran before an installation still run.
+//! Checks that the units which ran before a turn still run.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rollcall_packages::{Breakage, CheckTime, Folders, UnitVerdict};
@@ -18,6 +19,7 @@ const MAX_NAMED: usize = 5;
 const LOG_LINES: u32 = 20;
 
 /// Why the units do not pass.
+#[derive(Default)]
 pub struct UnitsFailure {
     /// Names the units, or the reason why they can't be checked.
     pub detail: String,
@@ -25,11 +27,13 @@ pub struct UnitsFailure {
     pub output: String,
     /// What is broken, as far as that is known.
     pub breakage: Breakage,
+    /// The units and the containers whose loss a person could accept.
+    pub lost: BTreeSet<String>,
 }
 
 impl UnitsFailure {
     fn unknown(why: impl std::fmt::Display) -> Self {
-        Self { detail: format!("can't check the units: {why}"), output: String::new(), breakage: Breakage::default() }
+        Self { detail: format!("can't check the units: {why}"), ..Self::default() }
     }
 }
 
@@ -70,5 +74,10 @@ pub async fn check_units(
     let first = broken.keys().next().map_or("", String::as_str);
     let detail = format!("{}; see `journalctl -u {first}`", problems.join(", "));
     let breakage = Breakage { units: broken.keys().cloned().collect(), has_container: false };
-    Err(UnitsFailure { detail, output: last_output(first, LOG_LINES, None).await, breakage })
+    Err(UnitsFailure {
+        detail,
+        output: last_output(first, LOG_LINES, None).await,
+        breakage,
+        lost: broken.keys().cloned().collect(),
+    })
 }

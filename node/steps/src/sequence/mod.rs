@@ -155,6 +155,7 @@ impl Member {
             kill: false,
             skip_hooks: false,
             reboot: RebootPermission::Refused,
+            guards: None,
         })
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::{Fence, GroupName, Millis, Revision, RolloutId};
+use rollcall_ident::{Accepted, Fence, GroupName, Millis, Revision, RolloutId};
 
 use super::PatchPlan;
 use crate::{Reason, Stage};
@@ -118,6 +118,10 @@ pub struct PatchRules {
     pub rollback: Option<PatchRollback>,
     /// The earlier patch that has broken the machine. What it served before that must be back.
     pub repairs: Option<RolloutId>,
+    /// The names and versions that it must not install.
+    pub suspects: Vec<(String, String)>,
+    /// What a person has accepted. `None` if the patch has begun below feature level 11.
+    pub guards: Option<Accepted>,
 }
 
 /// What a rollback of a patch takes back.
@@ -136,8 +140,6 @@ pub struct PatchRollback {
 /// The patch goes on without a source that it can't refresh, and without a reboot that is blocked.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct KeepGoing {
-    /// The names and versions that it must not install.
-    pub suspects: Vec<(String, String)>,
     /// A package that the patch's versions lack takes its newest version.
     pub takes_unlisted: bool,
     /// It puts off what a risk of the machine forbids, unless the risk is among these names. Present for a schedule.
@@ -184,6 +186,8 @@ pub struct RunJob {
     pub reloads: bool,
     /// The limit for the command.
     pub timeout: Millis,
+    /// As in [`PatchRules`]. A command without a turn has none.
+    pub guards: Option<Accepted>,
 }
 
 impl TaskOrder {

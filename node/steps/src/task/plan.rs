@@ -42,6 +42,8 @@ pub struct PatchPlan {
     pub dead_sources: Warnings,
     /// After its turn: the packages' scripts that have failed without failing the installation.
     pub failed_scripts: Warnings,
+    /// What a person's patch does not do because of a risk or a suspect version, one sentence for each.
+    pub put_off: Warnings,
 }
 
 /// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.

@@ -108,9 +108,12 @@ pub enum TaskFault {
     /// Rollcall can't tell whether the command has finished. The machine went down during it, or the cluster was restored from
     /// an earlier state. Remedy: Check whether the command has done its work. Skip the machine if it has.
     UnknownOutcome,
-    /// A unit, a container, a port or a site from before the patch is not back. Remedy: Read its log, and repair it. If you
-    /// don't need a unit, disable it and run `systemctl reset-failed`.
+    /// A unit, a container, a listener or a site from before the turn is not back. Remedy: Read its log, and repair it. If the
+    /// loss is meant, retry with the `--accept` that the failure names.
     UnitFailed,
+    /// The service might not come back from its restart, so nothing has stopped. Remedy: Remove the named cause, or retry with
+    /// the `--accept` that the failure names.
+    Risk,
 }
 
 impl TaskFailure {
@@ -149,6 +152,7 @@ impl TaskFault {
             Self::CommandTimeout => "command_timeout",
             Self::UnknownOutcome => "unknown_outcome",
             Self::UnitFailed => "unit_failed",
+            Self::Risk => "risk",
         }
     }
 }

@@ -14,6 +14,7 @@ fn run() -> Job {
     let arguments = vec!["true".to_owned()];
     let (script, script_name) = Default::default();
     Job::Run(RunJob {
+        guards: None,
         arguments,
         script,
         script_name,

@@ -15,6 +15,7 @@ use crate::commands::task::rollback::PatchRollbackArgs;
 use crate::display::output::View as _;
 use crate::display::view::{At, RolloutView};
 use crate::flows::guided::{ConsentArgs, Roll, confirm};
+use crate::input::args::AcceptArgs;
 use crate::input::args::Format;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
@@ -34,10 +35,13 @@ pub struct RollbackArgs {
     yes: bool,
     #[command(flatten)]
     of_patch: PatchRollbackArgs,
+    #[command(flatten)]
+    accept: AcceptArgs,
 }
 
 /// Runs the command.
-pub async fn run(args: RollbackArgs, app: &App) -> Outcome {
+pub async fn run(mut args: RollbackArgs, app: &App) -> Outcome {
+    args.undo.write.accepted = std::mem::take(&mut args.accept.accept);
     if let Some(patch) = named_patch(&args.undo, app).await? {
         if args.undo.to_revision.is_some() {
             return Err(Failure::Usage(format!("--to-revision is for a group, and {patch} is none")));

@@ -13,7 +13,7 @@ use self::status::{StatusArgs, WatchArgs};
 use self::verb::{Verb, VerbArgs};
 use crate::commands::group::settings;
 use crate::display::view::History;
-use crate::input::args::{DigestArgs, ListArgs, ReadArgs, WriteArgs};
+use crate::input::args::{AcceptArgs, DigestArgs, ListArgs, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Outcome};
 use crate::input::when::When;
 use crate::remote::app::App;
@@ -58,6 +58,8 @@ each.")]
         digest: DigestArgs,
         #[command(flatten)]
         watch: WatchArgs,
+        #[command(flatten)]
+        accept: AcceptArgs,
         #[command(flatten)]
         write: WriteArgs,
     },
@@ -119,6 +121,8 @@ Examples:
         /// Pause again at this time: 2026-12-01T02:00:00Z, or a duration from now like 2h [default: never]
         #[arg(long, value_name = "T")]
         until: Option<When>,
+        #[command(flatten)]
+        accept: AcceptArgs,
         #[command(flatten)]
         verb: VerbArgs,
     },
@@ -183,6 +187,8 @@ that node, also in a later rollback. Budgets, windows, freezes and `preflight` s
         #[arg(long)]
         kill: bool,
         #[command(flatten)]
+        accept: AcceptArgs,
+        #[command(flatten)]
         verb: VerbArgs,
         #[command(flatten)]
         watch: WatchArgs,
@@ -213,7 +219,9 @@ that node, also in a later rollback. Budgets, windows, freezes and `preflight` s
 pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
     match command {
         RolloutCommand::Plan { target, read } => plan(&target, &read, app).await,
-        RolloutCommand::Start { target, digest, watch, write } => start(&target, digest, &watch, write, app).await,
+        RolloutCommand::Start { target, digest, watch, accept, write } => {
+            start(&target, digest, &watch, write.accepting(accept), app).await
+        }
         RolloutCommand::Restart(args) => restart_or_reload(args, app).await,
         RolloutCommand::Reboot(args) => restart(args, true, app).await,
         RolloutCommand::Status(args) => status::run(args, app).await,
@@ -229,15 +237,15 @@ pub async fn run(command: RolloutCommand, app: &App) -> Outcome {
         }
         RolloutCommand::Undo(args) => undo(args, app).await,
         RolloutCommand::Pause { until, verb } => Verb::Pause { until }.run(verb, app).await,
-        RolloutCommand::Resume { until, verb } => Verb::Resume { until }.run(verb, app).await,
+        RolloutCommand::Resume { until, accept, verb } => Verb::Resume { until }.run(verb.accepting(accept), app).await,
         RolloutCommand::Stop(verb) => Verb::Stop.run(verb, app).await,
         RolloutCommand::Abort { verb, watch } => Verb::Abort.run_and_watch(verb, Some(&watch), app).await,
         RolloutCommand::Promote { full, verb } => Verb::Promote { full }.run(verb, app).await,
         RolloutCommand::Next(verb) => Verb::Next.run(verb, app).await,
         RolloutCommand::Approve(verb) => Verb::Approve.run(verb, app).await,
         RolloutCommand::Deny(verb) => Verb::Deny.run(verb, app).await,
-        RolloutCommand::Retry { node, skip_drain, kill, verb, watch } => {
-            Verb::Retry { node, skip_drain, kill }.run_and_watch(verb, Some(&watch), app).await
+        RolloutCommand::Retry { node, skip_drain, kill, accept, verb, watch } => {
+            Verb::Retry { node, skip_drain, kill }.run_and_watch(verb.accepting(accept), Some(&watch), app).await
         }
         RolloutCommand::Skip { node, verb } => Verb::Skip { node }.run(verb, app).await,
         RolloutCommand::PassAlert { verb, alert } => pass_alert::run(verb, alert, app).await,

@@ -10,7 +10,7 @@ use crate::commands::rollout::status::WatchArgs;
 use crate::display::view::{At, StartedView};
 use crate::flows::effects::{note_effects, show_with_effects};
 use crate::flows::live;
-use crate::input::args::{DigestArgs, Format, WriteArgs};
+use crate::input::args::{AcceptArgs, DigestArgs, Format, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::rollouts;
@@ -70,6 +70,8 @@ pub struct RestartArgs {
     #[command(flatten)]
     watch: WatchArgs,
     #[command(flatten)]
+    accept: AcceptArgs,
+    #[command(flatten)]
     write: WriteArgs,
 }
 
@@ -89,15 +91,16 @@ pub async fn restart_or_reload(args: ReloadableRestartArgs, app: &App) -> Outcom
     if !reload {
         return restart(args, false, app).await;
     }
-    let request = v1::GroupWorkRequest { group: args.group.to_string(), options: Some(args.write.into_wire()) };
+    let options = Some(args.write.accepting(args.accept).into_wire());
+    let request = v1::GroupWorkRequest { group: args.group.to_string(), options };
     let response = app.client.call(request, async |channel, request| rollouts(channel).reload(request).await).await?;
     show_or_watch(response, &args.watch, app).await
 }
 
 /// Starts a restart or a reboot.
 pub async fn restart(args: RestartArgs, reboot: bool, app: &App) -> Outcome {
-    let request =
-        v1::RestartRolloutRequest { group: args.group.to_string(), reboot, options: Some(args.write.into_wire()) };
+    let options = Some(args.write.accepting(args.accept).into_wire());
+    let request = v1::RestartRolloutRequest { group: args.group.to_string(), reboot, options };
     let response = app.client.call(request, async |channel, request| rollouts(channel).restart(request).await).await?;
     show_or_watch(response, &args.watch, app).await
 }

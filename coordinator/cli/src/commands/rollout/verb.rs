@@ -9,7 +9,7 @@ use crate::commands::rollout::status::WatchArgs;
 use crate::display::view::{At, EffectsView, RolloutView, StepView};
 use crate::flows::effects::{note_effects, show_with_effects};
 use crate::flows::live;
-use crate::input::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
+use crate::input::args::{AcceptArgs, Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
 use crate::remote::app::App;
@@ -24,6 +24,13 @@ pub struct VerbArgs {
     pub subject: RolloutSubject,
     #[command(flatten)]
     pub write: WriteArgs,
+}
+
+impl VerbArgs {
+    /// The arguments with what the caller accepts.
+    pub fn accepting(self, accept: AcceptArgs) -> Self {
+        Self { write: self.write.accepting(accept), ..self }
+    }
 }
 
 /// A command for an existing rollout. `RollBack` is an abort that `rollcall rollback` has ordered.

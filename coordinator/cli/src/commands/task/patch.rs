@@ -10,10 +10,11 @@ use rollcall_upgrades::Refusal;
 
 use super::{MachineArgs, RuleArgs, Task, job_timeout_arg};
 use crate::display::output::{Page, wrap};
-use crate::display::table::patch::plan_blocks;
+use crate::display::table::patch::{plan_blocks, withheld_lines};
 use crate::display::table::task::{approval_line, machine_lines, pace_text, skipped_lines};
 use crate::display::view::{MachinePlanView, PatchPlanView};
 use crate::flows::guided::{Roll, say};
+use crate::input::args::AcceptArgs;
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
 use crate::remote::app::App;
@@ -31,6 +32,9 @@ Examples:
 It refreshes the package lists, also in a dry run. It leaves adopted packages to `rollcall upgrade`.
 `rollcall rollback ID` takes it back. The exit code is 0 if it succeeds or nothing is pending, and 1
 if it pauses, or if a machine is not updated or is offline. Ctrl-C ends only the watching.
+
+It puts off a restart or a reboot from which something would not come back, and leaves suspect
+versions out. It then exits with 1, and names the value for --accept. --yes accepts nothing.
 
 A machine is in one patch at a time, so a plain patch does not start beside a paused one. A patch
 refuses to start if apt's sources point to another release of the distribution. A machine that is
@@ -51,7 +55,7 @@ pub struct PatchArgs {
     /// Also remove the kernels that the distribution's own tools would, but never the running one or the one before it
     #[arg(long)]
     remove_old_kernels: bool,
-    /// Go on with the other machines if one can't take its turn, and install no suspect version
+    /// Go on with the other machines if one can't take its turn
     #[arg(long)]
     keep_going: bool,
     /// Begin no installation after a duration like 3h, or after a time like 2026-12-01T06:00:00Z
@@ -66,11 +70,14 @@ pub struct PatchArgs {
     #[command(flatten)]
     machines: MachineArgs,
     #[command(flatten)]
+    accept: AcceptArgs,
+    #[command(flatten)]
     roll: Roll,
 }
 
 /// Runs the command.
 pub async fn run(mut args: PatchArgs, app: &App) -> Outcome {
+    args.roll.write.accepted = std::mem::take(&mut args.accept.accept);
     args.machines.parallel = args.machines.parallel.or(args.rules.ungrouped_parallel);
     let mut task = plan(&args, app).await?;
     let page = app.output.page();
@@ -167,6 +174,7 @@ fn plan_text(task: &Task, has_work: bool, page: &Page) -> String {
         Some((machine.node_name.as_str(), (machine.patch.as_ref()?, machine.service_effects.as_slice())))
     });
     let mut blocks = plan_blocks(page, plans);
+    blocks.push(withheld_lines(page, plans_of(task)).join("\n"));
     let awaited: BTreeSet<&String> = postponed(task).map(|(machine, _)| &machine.node_id).collect();
     let skipped =
         task.machines.iter().filter(|machine| machine.skipped.is_some() && !awaited.contains(&machine.node_id));
@@ -222,6 +230,7 @@ fn without_work(task: &Task, app: &App) -> Outcome {
     if missed.is_empty() || task.dry_run {
         let asked_count = task.participants().count();
         let text = match (asked_count, task.machines.len() - asked_count) {
+            _ if plans_of(task).any(|(_, plan)| !plan.put_off.is_empty()) => "all that is due is put off".to_owned(),
             // Without work, the only warnings are about updates that the machine's sources hide.
             (_, 0) if plans_of(task).any(|(_, plan)| !plan.warnings.is_empty()) => {
                 "no update can be installed; see the warnings above".to_owned()
@@ -236,7 +245,9 @@ fn without_work(task: &Task, app: &App) -> Outcome {
                 crate::display::table::counted(asked_count, "machine")
             ),
         };
-        return say(&format!("{text}{}", still_pending(task, app.output.page())), app);
+        let exit = say(&format!("{text}{}", still_pending(task, app.output.page())), app)?;
+        let is_withheld = !task.dry_run && !withheld_lines(app.output.page(), plans_of(task)).is_empty();
+        return Ok(if is_withheld { Exit::ProblemFound } else { exit });
     }
     app.output.note(&format!(
         "failed: the patch has missed {}",

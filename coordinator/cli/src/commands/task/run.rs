@@ -13,7 +13,7 @@ use crate::display::table::counted;
 use crate::display::table::task::{approval_line, command_text, machine_lines, pace_text, skipped_lines};
 use crate::display::view::{LogEntryView, MachinePlanView, RolloutView, RunJobView};
 use crate::flows::guided::Roll;
-use crate::input::args::Format;
+use crate::input::args::{AcceptArgs, Format};
 use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::log_stream;
@@ -67,6 +67,8 @@ pub struct RunArgs {
     #[command(flatten)]
     machines: MachineArgs,
     #[command(flatten)]
+    accept: AcceptArgs,
+    #[command(flatten)]
     roll: Roll,
 }
 
@@ -80,7 +82,8 @@ struct RunView<'a> {
 }
 
 /// Runs the command.
-pub async fn run(args: RunArgs, app: &App) -> Outcome {
+pub async fn run(mut args: RunArgs, app: &App) -> Outcome {
+    args.roll.write.accepted = std::mem::take(&mut args.accept.accept);
     refuse_contradictions(&args)?;
     let job = job(&args, app)?;
     let kind = if args.now { v1::job::Kind::RunNow(job.clone()) } else { v1::job::Kind::Run(job.clone()) };

@@ -17,7 +17,7 @@ use self::prepared::Prepared;
 use self::view::{Ending, NothingToTake, Summary, SummaryRow};
 use crate::flows::guided::{Roll, SettingArgs};
 use crate::flows::live::Patience;
-use crate::input::args::Format;
+use crate::input::args::{AcceptArgs, Format};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 
@@ -81,6 +81,8 @@ pub struct UpgradeArgs {
     #[command(flatten)]
     settings: SettingArgs,
     #[command(flatten)]
+    accept: AcceptArgs,
+    #[command(flatten)]
     roll: Roll,
 }
 
@@ -130,8 +132,9 @@ async fn upgrade_together(upgrades: &mut [Prepared], args: &UpgradeArgs, patienc
         for upgrade in upgrades.iter_mut() {
             upgrade.upload(&args.roll, app).await?;
         }
+        let roll = args.roll.accepting(&args.accept);
         for upgrade in upgrades.iter_mut() {
-            upgrade.start(&args.roll, app).await?;
+            upgrade.start(&roll, app).await?;
         }
     }
     for upgrade in upgrades {

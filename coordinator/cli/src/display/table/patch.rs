@@ -166,6 +166,12 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
+/// What the machines' plans leave out because of a risk or a suspect version, with the option that accepts it.
+pub fn withheld_lines<'a>(page: &Page, plans: impl Iterator<Item = (&'a str, &'a PatchPlanView)>) -> Vec<String> {
+    let sentences = plans.flat_map(|(node, plan)| plan.put_off.iter().map(move |sentence| (node, sentence.clone())));
+    super::task::machine_lines(page, sentences)
+}
+
 /// `12 updates (3 security, 2 unclassified)`
 fn updates_text(updates: usize, security: usize, unclassified: usize) -> String {
     let narrow = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);

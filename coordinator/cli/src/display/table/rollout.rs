@@ -90,6 +90,7 @@ impl View for At<RolloutView> {
             ("to go on", rollout.next_command().unwrap_or_default()),
             ("started", format!("{} UTC by {}", short_time(rollout.started_at.as_deref()), by.join(", "))),
             ("reason", rollout.reason.clone().unwrap_or_default()),
+            ("accepted", rollout.accepted.join(", ")),
             ("approved", rollout.approved_by.as_ref().map(|by| format!("by {by}")).unwrap_or_default()),
             ("scheduled", scheduled_line(rollout)),
             ("one way", one_way_line(rollout)),

@@ -33,6 +33,8 @@ pub struct PatchPlanView {
     pub dead_sources: Vec<String>,
     /// After its turn: the packages' scripts that have failed without failing the installation.
     pub failed_scripts: Vec<String>,
+    /// What it does not do because of a risk or a suspect version, one sentence for each.
+    pub put_off: Vec<String>,
     #[serde(skip)]
     pub has_work: bool,
 }
@@ -120,6 +122,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             new_config_files: plan.new_config_files,
             dead_sources: plan.dead_sources,
             failed_scripts: plan.failed_scripts,
+            put_off: plan.put_off,
             has_work,
         }
     }

@@ -24,6 +24,8 @@ pub struct RolloutView {
     pub source: Option<String>,
     pub started_by: Option<String>,
     pub reason: Option<String>,
+    /// The values of `--accept`.
+    pub accepted: Vec<String>,
     pub started_at: Option<String>,
     pub started_at_cluster_ms: Option<u64>,
     pub ended_at: Option<String>,
@@ -99,6 +101,7 @@ impl From<v1::Rollout> for RolloutView {
             source: empty_as_none(rollout.source),
             started_by: empty_as_none(rollout.started_by),
             reason: empty_as_none(rollout.reason),
+            accepted: rollout.accepted,
             waiting_on: WaitingOnView::from_wire(rollout.waiting_on),
             modified_revision: rollout.modified_revision,
             unchanged_nodes,

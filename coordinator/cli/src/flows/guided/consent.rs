@@ -7,7 +7,7 @@ use crate::input::failure::Failure;
 use crate::remote::app::App;
 
 /// The options of a command that asks before it changes something.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct ConsentArgs {
     /// Show what would happen, and change nothing
     #[arg(long)]

@@ -8,14 +8,14 @@ use super::ConsentArgs;
 use crate::display::view::{At, PlanView, RolloutView, StartView};
 use crate::flows::effects::note_effects;
 use crate::flows::live::{self, Patience};
-use crate::input::args::{Format, ReadArgs, RolloutSubject, WriteArgs};
+use crate::input::args::{AcceptArgs, Format, ReadArgs, RolloutSubject, WriteArgs};
 use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::{groups, rollouts};
 use crate::remote::rollouts;
 
 /// The options of a command that ends in a rollout.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Clone, clap::Args)]
 pub struct Roll {
     #[command(flatten)]
     pub consent: ConsentArgs,
@@ -58,6 +58,11 @@ impl Roll {
         let spec = v1::GroupSpec { name: group.to_string(), package: Some(package.to_string()), ..Default::default() };
         let request = v1::PreviewGroupRequest { spec: Some(spec), ..Default::default() };
         app.client.call(request, async |channel, request| groups(channel).preview(request).await).await.map(drop)
+    }
+
+    /// The options for the write that starts the rollout. Other writes take no `--accept`.
+    pub fn accepting(&self, accept: &AcceptArgs) -> Self {
+        Self { write: self.write.clone().accepting(accept.clone()), ..self.clone() }
     }
 
     /// Fetches the plan, and shows it if it has steps.

@@ -3,6 +3,7 @@
 use rollcall_ident::StableSort as _;
 
 use crate::display::output::Page;
+use crate::display::table::patch::withheld_lines;
 use crate::display::table::some_of;
 use crate::display::table::task::task_summary;
 use crate::display::view::{RolloutView, StepView, is_missed};
@@ -42,7 +43,11 @@ pub fn outcome_of_success(rollout: &RolloutView, page: &Page) -> Outcome {
         return Err(Failure::Failed(format!("{name} is not drained")));
     }
     if missed.is_empty() {
-        return Ok(Exit::Done);
+        let plans =
+            rollout.steps.iter().filter_map(|it| Some((it.node_name.as_str(), it.machine.as_ref()?.plan.as_ref()?)));
+        let lines = withheld_lines(page, plans).join("\n  ");
+        let failure = Failure::Failed(format!("{} has not done all that is due\n  {lines}", rollout.rollout_id));
+        return if lines.is_empty() { Ok(Exit::Done) } else { Err(failure) };
     }
     if let [name] = &missed[..]
         && rollout.kind == "drain"

@@ -91,6 +91,7 @@ impl Transition<'_> {
             installations: before.as_ref().and_then(|before| before.installations.clone()),
             left_by_patch: before.as_ref().and_then(|before| before.left_by_patch.clone()),
             security_pending_since: before.as_ref().and_then(|before| before.security_pending_since),
+            losses: before.as_ref().and_then(|before| before.losses.clone()),
             dormant_versions: before.as_ref().and_then(|before| before.dormant_versions.clone()),
             lost_peer: before.as_ref().and_then(|before| before.lost_peer),
             forgotten_revision: before.as_ref().and_then(|before| before.forgotten_revision),

@@ -234,6 +234,7 @@ impl Transition<'_> {
             status,
             step_index: self.state.has(Feature::StepIndexes).then(StepIndex::default),
             batch,
+            guards: self.new_guards(),
             ..Rollout::new(self.free_id(), subject, self.actor.clone(), (self.now, self.revision))
         }
     }

@@ -60,6 +60,10 @@ impl Transition<'_> {
                 Ok(())
             }
             Report::Pending(pending) => self.note_pending(report.node, pending),
+            Report::Losses(losses) => {
+                self.node_mut(report.node)?.losses = (!losses.is_empty()).then(|| losses.clone().into());
+                Ok(())
+            }
             Report::Installed(installation) => self.note_installation(report.node, installation),
             Report::HeardAfter(revision) => {
                 self.note_copies(report.node, |claimant| claimant.first_refusal <= *revision);

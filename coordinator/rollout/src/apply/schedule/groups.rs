@@ -119,6 +119,9 @@ impl Transition<'_> {
             .set(DeadlineKey::Downloads(id), self.clock() + patience_after(policy.progress_deadline, 0));
         let revision = self.revision;
         let rollout = self.rollout_mut(id);
+        if let Some(guards) = &mut rollout.guards {
+            guards.add(&terms.spec.patch.rules.accepted_risks.iter().collect());
+        }
         rollout.upgrade_terms = Some(Box::new(terms));
         rollout.queued_since = Some(revision);
         // An earlier occurrence has had the first batch. Otherwise each night would take one more without a promotion.

@@ -112,7 +112,7 @@ impl Transition<'_> {
         let machines = Machines { parallel, like, terms, is_proven: !kind.takes_turns(), ..Machines::default() };
         let subject = ((), request.job.clone(), kind);
         let mut task = Task::new(self.free_id(), subject, self.actor.clone(), (self.now, self.revision));
-        (task.machines, task.has_own_consent) = (machines, true);
+        (task.machines, task.has_own_consent, task.guards) = (machines, true, self.new_guards());
         request.nodes.iter().for_each(|node| task.put_step(Step::queued(*node, None, self.now)));
         for node in request.unplanned_nodes.intersection(&request.nodes).filter(|_| terms.keeps_going && like.is_none())
         {

@@ -67,7 +67,7 @@ impl Transition<'_> {
             (TaskProgress::Done(plan), Some(Stage::Act)) => {
                 let machine = self.step_mut(id, node).machine_mut();
                 let earlier = machine.plan.take();
-                let done = plan.as_ref().map(|done| with_dead_sources_of(earlier.as_deref(), done));
+                let done = plan.as_ref().map(|done| with_remarks_of(earlier.as_deref(), done));
                 machine.plan = done.or(earlier).filter(|_| kind == JobKind::Patch);
                 machine.exit_code = (kind == JobKind::Run).then_some(0);
                 self.note_planned_versions(id, node);
@@ -180,10 +180,14 @@ impl Transition<'_> {
     }
 }
 
-/// An agent's journal does not keep the dead sources through a reboot.
-fn with_dead_sources_of(earlier: Option<&PatchPlan>, done: &Arc<PatchPlan>) -> Arc<PatchPlan> {
-    match earlier.filter(|earlier| done.dead_sources.is_empty() && !earlier.dead_sources.is_empty()) {
-        Some(earlier) => Arc::new(PatchPlan { dead_sources: earlier.dead_sources.clone(), ..PatchPlan::clone(done) }),
-        None => done.clone(),
+/// An agent's journal keeps neither the dead sources nor what is put off through a reboot.
+fn with_remarks_of(earlier: Option<&PatchPlan>, done: &Arc<PatchPlan>) -> Arc<PatchPlan> {
+    let mut done = done.clone();
+    if let Some(earlier) = earlier.filter(|earlier| done.dead_sources.is_empty() && !earlier.dead_sources.is_empty()) {
+        Arc::make_mut(&mut done).dead_sources.clone_from(&earlier.dead_sources);
     }
+    if let Some(earlier) = earlier.filter(|earlier| done.put_off.is_empty() && !earlier.put_off.is_empty()) {
+        Arc::make_mut(&mut done).put_off.clone_from(&earlier.put_off);
+    }
+    done
 }

@@ -78,6 +78,8 @@ impl Transition<'_> {
     ///   its turn.
     /// - `too_many_turns`: The machine has had four turns in this patch, and still has something to install or restart. Remedy:
     ///   Find what keeps changing its packages or processes.
+    /// - `versions_changed`: Somebody has replaced a version during the turn, so it is unknown whether that works. Remedy: Retry
+    ///   to install it again, or skip the machine to go on without that version.
     /// - `until_passed`: The `--until` time of a drain passed while the drain still waited for its turn. Remedy: Stop it, and
     ///   drain the node again.
     pub(in crate::apply) fn fail_task_step(

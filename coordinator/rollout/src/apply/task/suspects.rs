@@ -156,7 +156,7 @@ impl Transition<'_> {
     /// A turn before commit point B has planned without the new record, so it plans again under a new grant.
     fn note_more_suspects(&mut self, id: RolloutId) {
         self.mark_suspects_modified(id);
-        let heeding = self.state.open_tasks().filter(|task| task.machines.terms.keeps_going).map(|task| task.id);
+        let heeding = self.state.open_tasks().filter(|task| task.leaves_suspects_out()).map(|task| task.id);
         heeding.collect::<Vec<RolloutId>>().into_iter().for_each(|other| self.give_back_uncommitted_turns(other));
     }
 

@@ -11,12 +11,15 @@ use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, last_line_of};
 use crate::model::task::{Harm, StepChange, UnitCheck, UnitReport};
 use crate::model::testing::planted::{Planted, is_planted};
-use crate::rules::work::suspects::versions_to_confirm;
+use crate::rules::work::suspects::{lost_versions, versions_to_confirm};
 use crate::rules::work::turn_rules::TurnRule;
 use crate::rules::work::units::{can_check_units, machines_to_check};
 
 /// The failure reason of a step whose machine has a broken unit.
 const UNIT_FAILED: &str = "unit_failed";
+
+/// BOUND: the versions that a failure names.
+const MAX_NAMED_VERSIONS: usize = 5;
 
 /// BOUND: the wait for an answer. An agent waits two minutes for a unit that is still starting.
 const ANSWER_LIMIT: Millis = Millis::from_secs(300);
@@ -135,7 +138,14 @@ impl Transition<'_> {
         if is_asked && self.step(id, node).machine().missing != missing {
             self.step_mut(id, node).machine_mut().missing = missing.to_vec();
         }
+        let mut lost = lost_versions(self.state, &self.state.tasks[&id], &self.state.nodes[&node], missing);
         match (is_in_turn, report.problem.is_empty()) {
+            // INVARIANT I-91: the check has proved nothing about a version that the machine no longer has.
+            (true, true) if !lost.is_empty() => {
+                lost.truncate(MAX_NAMED_VERSIONS);
+                let cause = Cause::VersionsGone { versions: lost.join(" ") };
+                self.end_turn(Owner::Task(id), node, Outcome::failed("versions_changed", cause));
+            }
             (true, true) => {
                 self.put_unit_check(id, node, Some(UnitCheck { has_passed: true, ..check }));
                 self.verify(node);

@@ -79,7 +79,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 90] = [
+const CHECKS: [(&str, Check); 91] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -131,6 +131,7 @@ const CHECKS: [(&str, Check); 90] = [
     ("health_overridden", nodes::health_overridden),
     ("agent_versions", nodes::agent_versions),
     ("service_left_behind", nodes::service_left_behind),
+    ("service_lost", nodes::service_lost),
     ("service_remark", nodes::service_remark),
     ("stale_units", nodes::stale_units),
     ("other_updater", nodes::other_updater),

@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rollcall_ident::Accepted;
+
 use super::{Context, Findings, Severity, because, few, of_node};
 use crate::derived::advice::Advice;
 use crate::derived::explain::{away_advice, clear_health, release};
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::state::{Health, Presence};
+use crate::model::task::{Loss, PatchRollback, Task};
 
 /// A node has been disconnected for longer than `lost_after`. It is a warning while the node may be away for its step or lock,
 /// or if another error, such as `group_down`, already covers it. Severity: error or warning.
@@ -55,6 +58,34 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
         let advice = Advice::manual("finish the update of the agents")
             .or(Advice::shown_by("rollcall node list -o json", "who runs what"));
         found.add(Severity::Warning, "agents".to_owned(), text, advice);
+    }
+}
+
+/// A lock's command has cost the machine a unit, a container, a listener or a site outside its groups. Or a unit that a patch
+/// has restarted within a week has been failed for ten minutes. Severity: error.
+pub(super) fn service_lost(context: &Context<'_>, found: &mut Findings) {
+    for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
+        let lasting = node.losses.iter().flat_map(|losses| losses.iter()).filter(|loss| loss.is_lasting);
+        let (mut texts, mut advice) = (Vec::new(), Vec::new());
+        for Loss { names, detail, patch, .. } in lasting {
+            let Some(patch) = patch else {
+                texts.push(detail.clone());
+                let option = Accepted::losses_of(names).as_option();
+                advice.push(format!("repair it, or run `rollcall run --nodes {} {option} -- true`", node.name));
+                continue;
+            };
+            texts.push(format!("{detail}, and the patch {patch} has restarted it"));
+            let units = names.join(" ");
+            advice.push(format!("run `systemctl start {units}` on the machine, or `systemctl reset-failed {units}`"));
+            let rollback = PatchRollback { patch: *patch, ..PatchRollback::default() };
+            let is_changed = |(task, _): (&Task, _)| task.machines_with_packages().any(|id| id == node.id);
+            if context.state.patch_to_take_back(&rollback).is_ok_and(is_changed) {
+                advice.push(format!("`rollcall rollback {patch} --nodes {}` takes that patch back", node.name));
+            }
+        }
+        if !texts.is_empty() {
+            found.add(Severity::Error, of_node(node), texts.join("; "), advice.join("; "));
+        }
     }
 }
 

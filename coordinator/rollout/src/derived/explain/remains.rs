@@ -98,7 +98,7 @@ impl Chain<'_> {
 
     pub(super) fn suspects_of(&mut self, id: RolloutId, depth: u32) {
         if let Some(suspects) = self.state.suspects.get(&id) {
-            let text = format!("--keep-going installs none of its suspect versions: {}", suspects.summary());
+            let text = format!("patches leave its suspect versions out: {}", suspects.summary());
             let advice = if suspects.is_undecided && self.state.rollbacks_of(id).next().is_some() {
                 Advice::wait("the rollback frees those that the machine then runs well").into()
             } else if suspects.is_undecided {

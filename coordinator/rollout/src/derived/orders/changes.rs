@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rollcall_ident::{NodeId, PeerId, SessionEpoch};
 
 use crate::model::state::{Group, Node, Rollout, State};
+use crate::model::task::Task;
 use crate::rules::gates::gate::is_not_frozen;
 use crate::rules::gates::lock_queue::first_in_queues;
 use crate::rules::schedule::exclusive::blocks_changed;
@@ -35,8 +36,7 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
         }
     }
     for (_, was, is) in before.tasks.changes(&after.tasks) {
-        match was.zip(is).filter(|(was, is)| was.is_active() == is.is_active() && Arc::ptr_eq(&was.target, &is.target))
-        {
+        match was.zip(is).filter(|(was, is)| task_orders_are_equal(was, is)) {
             Some((was, is)) => nodes.extend(was.steps.changes(&is.steps).map(|(node, ..)| *node)),
             None => nodes.extend(is.into_iter().chain(was).flat_map(|task| task.steps.keys())),
         }
@@ -50,7 +50,7 @@ pub fn orders_changed(before: &State, after: &State) -> BTreeSet<NodeId> {
     }
     let has_suspects = !before.suspects.is_empty() || !after.suspects.is_empty();
     if has_suspects && before.suspects.changes(&after.suspects).next().is_some() {
-        let heeding = after.open_tasks().filter(|task| task.machines.terms.keeps_going);
+        let heeding = after.open_tasks().filter(|task| task.leaves_suspects_out());
         nodes.extend(heeding.flat_map(|task| task.steps.keys()));
     }
     if before.quarantine.changes(&after.quarantine).next().is_some() {
@@ -96,7 +96,13 @@ fn rollout_orders_are_equal(was: &Rollout, is: &Rollout) -> bool {
     was.target == is.target
         && was.digest == is.digest
         && was.kind == is.kind
+        && was.guards == is.guards
         && was.group == is.group
         && was.awaits_own_approval() == is.awaits_own_approval()
         && was.status.is_moving() == is.status.is_moving()
+}
+
+/// Whether the fields of a task that go into orders are unchanged.
+fn task_orders_are_equal(was: &Task, is: &Task) -> bool {
+    was.is_active() == is.is_active() && Arc::ptr_eq(&was.target, &is.target) && was.guards == is.guards
 }

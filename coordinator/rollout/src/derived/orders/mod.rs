@@ -7,7 +7,9 @@ mod task;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use rollcall_ident::{Digest, Fence, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId};
+use rollcall_ident::{
+    Accepted, Digest, Fence, GroupName, Millis, NodeId, PackageName, ReleaseIdent, Revision, RolloutId,
+};
 
 use crate::derived::status::{LockOrder, SequenceOrder, lock};
 use crate::model::assignment::AssignedService;
@@ -18,7 +20,7 @@ use crate::rules::gates::hooks::{lacks_hooks, release_with_hooks};
 use crate::rules::schedule::exclusive::blocks_updaters;
 use crate::rules::work::candidate::Candidate;
 pub use changes::{orders_changed, sessions_opened};
-pub use task::{KeepGoingOrder, TaskOrder, TaskTurn};
+pub use task::{GuardsOrder, KeepGoingOrder, TaskOrder, TaskTurn};
 
 /// All that a node should be doing now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -131,6 +133,8 @@ pub struct StepOrder {
     pub skip_hooks: bool,
     /// Whether it may reboot the machine.
     pub reboot: RebootLeave,
+    /// As in [`Rollout::guards`].
+    pub guards: Option<Accepted>,
 }
 
 /// Whether a step may reboot its machine.
@@ -283,6 +287,7 @@ fn step_order(state: &State, rollout: &Rollout, step: &Step, max_reboots: u32) -
         reboots: step.reboots,
         confirm: state.disruptions[&step.node].check_request(&rollout.group).or(step.legacy_soak.confirmation_asked),
         kill: step.kill_asked,
+        guards: rollout.guards.clone(),
         skip_hooks: step.skips_hooks || state.disruptions[&step.node].timed_out.contains(&rollout.group),
         reboot: match step.reboot {
             Some(RebootAnswer::Granted) => RebootLeave::Granted,

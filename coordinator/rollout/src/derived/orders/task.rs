@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use rollcall_ident::{Fence, Revision, RolloutId};
+use rollcall_ident::{Accepted, Fence, Revision, RolloutId};
 
 use crate::model::disruption::{Scope, Stage};
 use crate::model::state::{Node, Phase, State};
 use crate::model::task::{Job, MachineRepair};
 use crate::rules::gates::task_step::TaskStep;
-use crate::rules::work::suspects::{BarredVersions, barred_versions, versions_to_confirm};
+use crate::rules::work::suspects::{BarredVersions, asked_versions, barred_versions};
 use crate::rules::work::turn_rules::TurnRule;
 use crate::rules::work::units::open_unit_request;
 
@@ -39,6 +39,17 @@ pub struct TaskOrder {
     pub repair: Option<MachineRepair>,
     /// The answer to the request says which of these are not installed.
     pub asked_versions: BarredVersions,
+    /// Present if the task has begun at feature level 11 or later.
+    pub guards: Option<GuardsOrder>,
+}
+
+/// What the guards of a turn add to an agent's order, or to the question for its plan.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GuardsOrder {
+    /// What a person has accepted.
+    pub accepted: Accepted,
+    /// The suspect versions, unless a [`KeepGoingOrder`] has them.
+    pub barred: BarredVersions,
 }
 
 /// What `--keep-going` adds to an agent's order, or to the question for its plan.
@@ -89,11 +100,17 @@ pub(super) fn task_orders(state: &State, node: &Node) -> Box<[TaskOrder]> {
             takes_unlisted: it.step.machine().was_unplanned
                 && !state.groups_of(node).any(|(group, _)| group.policy.approval_required),
         }),
+        guards: it.task.guards.clone().map(|accepted| GuardsOrder {
+            accepted,
+            barred: if it.task.machines.terms.keeps_going {
+                BarredVersions::new()
+            } else {
+                barred_versions(state, it.task, node)
+            },
+        }),
         unit_request: open_unit_request(it.step),
         repair: it.step.machine().repair,
-        asked_versions: open_unit_request(it.step)
-            .map(|_| versions_to_confirm(state, it.task, node))
-            .unwrap_or_default(),
+        asked_versions: open_unit_request(it.step).map(|_| asked_versions(state, it.task, node)).unwrap_or_default(),
         turn: it.stage().map(|stage| TaskTurn {
             fence: it.step.fence.unwrap_or_default(),
             stage,

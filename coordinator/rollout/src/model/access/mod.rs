@@ -16,6 +16,7 @@ pub use event::AccessEvent;
 pub use grant::{Grant, Patterns, Role};
 pub use invitation::{Expiry, Invitation, Invitee};
 pub(crate) use proof::LOCAL_PREFIX;
+pub(crate) use proof::{PROVED_TAG, open_unless_among};
 pub use proof::{Proof, Proved};
 pub use rejection::AccessRejection;
 pub(crate) use state::GroupAccess;

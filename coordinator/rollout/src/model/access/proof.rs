@@ -55,7 +55,7 @@ pub struct Proved {
 }
 
 /// The stored tag of [`Command::Proved`].
-const PROVED_TAG: u32 = 35;
+pub(crate) const PROVED_TAG: u32 = 35;
 
 /// The command has its own envelope, so that the decoder can read its tag first.
 impl Encode for Proved {
@@ -68,13 +68,17 @@ impl Encode for Proved {
 impl<C> Decode<C> for Proved {
     fn decode<D: Decoder<Context = C>>(decoder: &mut D) -> Result<Self, DecodeError> {
         let (proof, sealed) = <(Proof, Vec<u8>)>::decode(decoder)?;
-        let body = sealed.get(HEADER_BYTES..).unwrap_or_default();
-        if bincode::decode_from_slice::<u32, _>(body, bincode::config::standard())?.0 == PROVED_TAG {
-            return Err(DecodeError::Other("a proved command contains another"));
-        }
-        let command = bincode::open(Kind::LOG_ENTRY, &sealed);
-        Ok(Self { proof, command: command.map_err(|error| DecodeError::OtherString(error.to_string()))? })
+        Ok(Self { proof, command: open_unless_among(&sealed, &[PROVED_TAG])? })
     }
+}
+
+/// Opens the command inside a wrapper.
+pub(crate) fn open_unless_among(sealed: &[u8], wrapper_tags: &[u32]) -> Result<Command, DecodeError> {
+    let body = sealed.get(HEADER_BYTES..).unwrap_or_default();
+    if wrapper_tags.contains(&bincode::decode_from_slice::<u32, _>(body, bincode::config::standard())?.0) {
+        return Err(DecodeError::Other("a wrapped command contains another"));
+    }
+    bincode::open(Kind::LOG_ENTRY, sealed).map_err(|error| DecodeError::OtherString(error.to_string()))
 }
 
 bincode::impl_borrow_decode!(Proved);
@@ -87,9 +91,13 @@ impl Command {
         if proof == Proof::Claimed { command } else { Self::Proved(Box::new(Proved { proof, command })) }
     }
 
-    /// The command without its proof.
+    /// The command without its proof, and without what its caller accepts.
     #[must_use]
     pub fn without_proof(&self) -> &Self {
+        self.accepting_part().map_or_else(|| self.inside_proof(), |accepting| &accepting.command)
+    }
+
+    pub(crate) fn inside_proof(&self) -> &Self {
         if let Self::Proved(proved) = self { &proved.command } else { self }
     }
 }

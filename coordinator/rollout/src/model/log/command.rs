@@ -375,6 +375,8 @@ pub enum Command {
         /// The group.
         group: GroupName,
     },
+    /// A command with what its caller accepts, made by [`Command::accepting`]. Since feature level 11.
+    Accepting(Box<super::accepting::Accepting>),
     /// Emits an event, to test a future level. INVARIANT: this variant stays last, because release builds omit it.
     #[cfg(debug_assertions)]
     TryLevel(crate::model::testing::next_release::NewLevel),

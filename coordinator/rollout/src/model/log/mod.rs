@@ -1,5 +1,6 @@
 //! What enters the log: an entry, its command, and the reports of agents.
 
+mod accepting;
 mod command;
 mod entry;
 mod report;

@@ -11,7 +11,7 @@ use rollcall_ident::{
 use crate::model::answer::Reason;
 use crate::model::disruption::ServiceProgress;
 use crate::model::state::{FetchFacts, Health, Instance, LockClaim, Phase, ServiceFacts, StepTimings};
-use crate::model::task::{Installation, PendingUpdates, TaskReport, TaskSupport, UnitReport};
+use crate::model::task::{Installation, Loss, PendingUpdates, TaskReport, TaskSupport, UnitReport};
 
 /// A node's identity and status at the start of a session.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -113,6 +113,8 @@ pub enum Report {
     AheadOfLog(Revision),
     /// Replaces `Units` if the machine lacks the suspect versions of these packages. Since feature level 10.
     UnitsWithout(Box<UnitReport>, Vec<String>),
+    /// All that the machine has lost through work that has ended. Since feature level 11.
+    Losses(Vec<Loss>),
 }
 
 /// The outcome of fetching a release for a rollout.

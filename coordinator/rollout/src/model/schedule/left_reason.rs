@@ -70,6 +70,8 @@ pub enum LeftReason {
     PutOff(Box<super::PutOff>),
     /// The machine was rebooted after two nights of waiting, which has ended these jobs.
     InterruptedJobs(Vec<String>),
+    /// Units have failed since a patch has restarted them. Remedy: Start them, or take that patch back.
+    FailedUnits(Vec<String>),
 }
 
 impl LeftReason {
@@ -115,6 +117,7 @@ impl fmt::Display for LeftReason {
             Self::InterruptedJobs(jobs) => {
                 return write!(f, "it was rebooted after two nights of waiting, which has ended {}", jobs.join(", "));
             }
+            Self::FailedUnits(units) => return write!(f, "units have failed after a patch: {}", units.join(", ")),
             Self::Held => "a hold, a version lock or a priority on the machine forbids them",
             Self::Blocked(None) => "their dependencies can't be met",
             Self::Excluded => "the schedule excludes them",

@@ -110,6 +110,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             is_routine_upgrade: Default::default(),
             upgrade_terms: Default::default(),
             queued_since: Default::default(),
+            guards: Default::default(),
             pause_origins: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),

@@ -87,6 +87,8 @@ pub struct Node {
     pub(crate) dormant_versions: Option<Arc<Vec<PatchedVersion>>>,
     /// Since when its reports have had a security update. Since feature level 9.
     pub(crate) security_pending_since: Option<WallTime>,
+    /// What it has lost through work that has ended. Since feature level 11.
+    pub(crate) losses: Option<Arc<Vec<crate::model::task::Loss>>>,
     /// The peer that ran on its machine until a removal or a recovery. Since level 9, as is the field below.
     pub lost_peer: Option<PeerId>,
     /// A revision that its agent knew before the log had reached it. Only a recovery clears it.

@@ -103,7 +103,7 @@ record! { Node {
         14 runs_sequences, 15 last_sequence_report, 16 is_claim_unconfirmed, 17 out, 18 is_let_go,
         19 task_support, 20 drained_under, 21 pending, 22 agent_level, 23 drain, 24 has_unrecorded_drain,
         25 installations, 26 lost_peer, 27 forgotten_revision, 28 left_by_patch, 29 dormant_versions,
-        30 security_pending_since,
+        30 security_pending_since, 31 losses,
     ],
 }}
 
@@ -167,7 +167,7 @@ macro_rules! rollout_record {
                 16 permits, 17 is_one_way, 18 unchanged, 19 begun, 20 ended, 21 end_request, 22 waiting, 23 copies,
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
                 31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
-                37 pause_origins, 38 is_routine_upgrade, 39 upgrade_terms, 40 queued_since,
+                37 pause_origins, 38 is_routine_upgrade, 39 upgrade_terms, 40 queued_since, 41 guards,
             ],
         }}
     };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bincode::{Decode, Encode};
 use rollcall_ident::{
-    ChannelName, ClusterTime, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId,
+    Accepted, ChannelName, ClusterTime, Digest, Fence, GroupName, NodeId, NodeName, ReleaseIdent, Revision, RolloutId,
     StableSort as _, natural_key,
 };
 
@@ -114,6 +114,8 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub(crate) queued_since: Option<Revision>,
     /// What is behind those of its pause causes that can pass by themselves. Since feature level 9.
     pub(crate) pause_origins: BTreeMap<PauseCause, PauseOrigin>,
+    /// What a person has accepted. Without it, its turns have the guards of level 10, below which it has begun.
+    pub guards: Option<Accepted>,
     /// When it started.
     pub started_at: Stamp,
     /// When it ended.

@@ -36,6 +36,7 @@ pub enum TaskChange {
     Joined,
     Suspected { versions: String },
     Freed { versions: String, why: Reason },
+    Accepted { by: Actor, names: Vec<String> },
 }
 
 /// What has happened to a task's step.
@@ -75,6 +76,7 @@ impl TaskEvent {
             TaskChange::Joined => "rollout_joined",
             TaskChange::Suspected { .. } => "versions_suspected",
             TaskChange::Freed { .. } => "versions_freed",
+            TaskChange::Accepted { .. } => "rollout_accepts",
             TaskChange::Step { change, .. } => match change {
                 StepChange::Granted(_) => "token_granted",
                 StepChange::Entered(_) => "step_entered",
@@ -137,6 +139,7 @@ impl fmt::Display for TaskEvent {
             TaskChange::Joined => write!(f, "{rollout} was asked for again"),
             TaskChange::Suspected { versions } => write!(f, "{rollout} has suspect versions: {versions}"),
             TaskChange::Freed { versions, why } => write!(f, "no longer suspect in {rollout}: {versions}: {why}"),
+            TaskChange::Accepted { by, names } => write!(f, "{} accepts for {rollout}: {}", by.0, names.join(", ")),
             TaskChange::Resumed => write!(f, "{rollout} resumed"),
             TaskChange::Ended(status) => write!(f, "{rollout} ended: {status}"),
             TaskChange::TakenOver { from } => write!(f, "{rollout} was taken over from {}", from.0),

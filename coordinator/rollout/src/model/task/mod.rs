@@ -10,6 +10,7 @@
 mod event;
 mod installation;
 mod job;
+mod loss;
 mod patch;
 mod queue;
 mod rejection;
@@ -30,6 +31,7 @@ pub(crate) use installation::Installations;
 pub use installation::{Installation, LastPatch};
 pub(crate) use job::quoted;
 pub use job::{DrainJob, Job, JobKind, PatchJob, RunJob};
+pub use loss::Loss;
 pub use patch::{LeftOutPackage, PatchChange, PatchPlan, PatchRules, PendingUpdates, RebootRule, VersionSets};
 pub(crate) use queue::{Duty, MachineKind, Precedence, Readiness, TaskPlace, TaskQueue};
 pub use rejection::TaskRejection;

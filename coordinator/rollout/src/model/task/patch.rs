@@ -78,6 +78,8 @@ pub struct PatchPlan {
     pub dead_sources: Vec<String>,
     /// After its turn: the packages' scripts that have failed without failing the installation. Since feature level 10.
     pub failed_scripts: Vec<String>,
+    /// What a person's patch does not do because of a risk or a suspect version, in the agent's words. Since feature level 11.
+    pub put_off: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -164,7 +166,7 @@ record! { PatchPlan {
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
         8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files, 14 dead_sources,
-        15 failed_scripts,
+        15 failed_scripts, 16 put_off,
     ],
 }}
 

@@ -100,6 +100,12 @@ impl PatchTerms {
 }
 
 impl LeftStep {
+    /// Whether a service has said that it can't be drained. No hook says so of an obstacle that passes by itself.
+    pub(crate) fn is_refused(&self) -> bool {
+        let wait = if let WaitingOn::MachineNeeded { on, .. } = &self.waited_on { &*on.0 } else { &self.waited_on };
+        matches!(wait, WaitingOn::CannotDrain { .. })
+    }
+
     /// Whether both have the same sentence. A wait may name its own node, and the sentence does not.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         let has_same_wait = match (&self.waited_on, &other.waited_on) {

@@ -72,6 +72,7 @@ impl Rules<'_> {
             | Command::NotePeers { .. }
             | Command::NoteProblems(_)
             | Command::RaiseFeatureLevel { .. }
+            | Command::Accepting(_)
             | Command::Proved(_) => Err(AccessRejection::CoordinatorOnly.into()),
             #[cfg(debug_assertions)]
             Command::TryLevel(_) => Err(AccessRejection::CoordinatorOnly.into()),

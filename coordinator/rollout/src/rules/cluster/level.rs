@@ -80,6 +80,7 @@ pub fn level_to_propose(command: &Command) -> u32 {
         | Command::RemovePeer { .. }
         | Command::DescribePeer { .. }
         | Command::RaiseFeatureLevel { .. } => 0,
+        _ if command.accepting_part().is_some() => Feature::TurnGuards.level(),
         _ => SERVING_LEVEL,
     }
 }
@@ -184,6 +185,7 @@ pub(crate) fn feature_of_report(report: &Report) -> Option<Feature> {
         Report::HeardAfter(_) => Some(Feature::NodeCopies),
         Report::AheadOfLog(_) => Some(Feature::RevertedLog),
         Report::Pending(_) => Some(Feature::PendingUpdates),
+        Report::Losses(_) => Some(Feature::TurnGuards),
     }
 }
 

@@ -188,7 +188,10 @@ impl MachineFacts<'_> {
         let reboot = scan.and_then(|scan| scan.reboot.clone()).filter(|_| !put_off().any(|it| it.is_reboot_due));
         let is_named = |unit: &&String| put_off().any(|it| it.units.contains(unit));
         let stale_units = scan.iter().flat_map(|scan| &scan.stale_units).filter(|unit| !is_named(unit));
+        let losses = self.node.losses.iter().flat_map(|losses| losses.iter());
+        let failed_units = losses.filter_map(|loss| Some(format!("{} ({})", loss.names.join(", "), loss.patch?)));
         [
+            first_of(Some(&failed_units.collect())).map(LeftReason::FailedUnits),
             reboot.map(LeftReason::RebootDue),
             first_of(scan.map(|scan| &scan.interrupted_jobs)).map(LeftReason::InterruptedJobs),
             first_of(self.plan.map(|plan| &plan.failed_scripts)).map(LeftReason::FailedScripts),
@@ -252,6 +255,11 @@ impl MachineFacts<'_> {
                 Some(GroupOutcome::Incomplete | GroupOutcome::Upgraded | GroupOutcome::UpToDate) => is_repeated,
                 Some(_) | None => true,
             },
+            LeftReason::LeftForLater(step) | LeftReason::NotUpgraded { step: Some(step), .. }
+                if step.is_refused() && self.state.has(Feature::WithheldUpdates) =>
+            {
+                true
+            }
             LeftReason::LeftForLater(_) | LeftReason::NotUpgraded { .. } => match &self.node.hold {
                 Some(hold) => hold.until.is_none(),
                 None => is_repeated && !self.was_closed,
@@ -264,6 +272,7 @@ impl MachineFacts<'_> {
             | LeftReason::Unplanned
             | LeftReason::NoScan(_)
             | LeftReason::DeadSources(_) => is_repeated,
+            LeftReason::FailedUnits(_) => true,
             LeftReason::Unmarked
             | LeftReason::Excluded
             | LeftReason::Phased

@@ -3,6 +3,7 @@
 use rollcall_ident::{GroupName, NodeId, RolloutId};
 
 use crate::model::answer::WaitingOn;
+use crate::model::disruption::{Disruption, Stage, Work};
 use crate::model::state::{Group, Node, Phase, Rollout, State, Step, Way};
 use crate::model::task::Task;
 use crate::model::testing::planted::{Planted, is_planted};
@@ -15,7 +16,7 @@ pub(crate) enum Aftermath {
     Well,
     /// It is unhealthy or away in the turn of other work, which may still bring it back.
     InOtherTurn,
-    /// A lock has left it unhealthy for longer than `healthy_deadline`.
+    /// A lock has left it unhealthy for longer than `healthy_deadline`, or the task's own further turn has left it so.
     LeftDown,
     /// It is unhealthy outside any turn.
     Broken,
@@ -62,7 +63,16 @@ pub(crate) fn worst_service<'a>(state: &'a State, task: &Task, node: &Node) -> O
     let is_judged =
         |name: &&GroupName| node.services.contains_key(name) && state.resoak(task.id, node.id, name).is_none();
     let groups = verified.iter().filter(is_judged).filter_map(|it| state.groups.get(it));
-    groups.map(|group| (Aftermath::of(state, group, node), &group.name)).filter(|(it, _)| *it != Aftermath::Well).max()
+    // No other work will bring back what the task's own further turn has left drained.
+    let is_left = |open: &Disruption| open.work == Work::Task(task.id) && open.stage == Stage::Ended;
+    let is_left_by_task = task.guards.is_some() && state.disruptions.get(&node.id).is_some_and(is_left);
+    let aftermath_of = |group: &Group| match Aftermath::of(state, group, node) {
+        Aftermath::InOtherTurn if is_left_by_task && node.is_broken(&group.name, group.policy.on_warning) => {
+            Aftermath::LeftDown
+        }
+        other => other,
+    };
+    groups.map(|group| (aftermath_of(group), &group.name)).filter(|(it, _)| *it != Aftermath::Well).max()
 }
 
 /// A finished machine of the task that needs a repair, and the group of its service that does.

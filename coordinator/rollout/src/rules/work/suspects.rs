@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{Feature, NodeId, RolloutId};
+use rollcall_ident::{Accepted, Feature, NodeId, RolloutId};
 
 use crate::model::state::{Node, Phase, State, Step};
-use crate::model::task::{PatchedVersion, Suspects, Task};
+use crate::model::task::{JobKind, PatchedVersion, Suspects, Task};
 
 /// The versions that an agent must leave out, by package.
 pub type BarredVersions = BTreeMap<String, BTreeSet<String>>;
@@ -38,8 +38,18 @@ fn versions_in<'a>(records: impl Iterator<Item = (&'a RolloutId, &'a Suspects)>)
     barred
 }
 
+impl Task {
+    /// Whether its agents are told to leave the suspect versions out.
+    pub(crate) fn leaves_suspects_out(&self) -> bool {
+        let is_guarded = self.guards.is_some() && self.kind == JobKind::Patch && self.target.rollback().is_none();
+        (self.machines.terms.keeps_going || is_guarded)
+            && !self.guards.as_ref().is_some_and(Accepted::has_suspect_versions)
+    }
+}
+
+/// Whether the cluster also holds a turn back for them. A plain patch goes on with an agent that ignores its order.
 fn heeds_suspects(state: &State, task: &Task) -> bool {
-    task.machines.terms.keeps_going && !state.suspects.is_empty()
+    task.machines.terms.keeps_going && task.leaves_suspects_out() && !state.suspects.is_empty()
 }
 
 pub(crate) fn has_ended_turn_well(step: &Step) -> bool {
@@ -48,7 +58,7 @@ pub(crate) fn has_ended_turn_well(step: &Step) -> bool {
 
 /// The records whose versions the step leaves out. It waits for its own patch's undecided record instead, or retries it.
 fn barring_records<'a>(state: &'a State, task: &Task, node: &Node) -> Vec<(&'a RolloutId, &'a Suspects)> {
-    if !heeds_suspects(state, task) {
+    if !task.leaves_suspects_out() {
         return Vec::new();
     }
     let is_retry = task.steps[&node.id].failures > 0;
@@ -65,7 +75,7 @@ pub(crate) fn barred_versions(state: &State, task: &Task, node: &Node) -> Barred
 /// The patch whose suspect version is in the plan of the node's step. A retry may finish what the step has begun.
 pub(crate) fn suspected_plan(state: &State, task: &Task, node: &Node) -> Option<RolloutId> {
     let step = &task.steps[&node.id];
-    let changes = &step.machine().plan.as_ref()?.changes;
+    let changes = &step.machine().plan.as_ref().filter(|_| heeds_suspects(state, task))?.changes;
     let is_begun = |name: &str| step.failures > 0 && task.versions_received_by(step).iter().any(|got| got.name == name);
     let is_in = |suspects: &Suspects| {
         let mut new = changes.iter().filter(|change| step.machine().repair.is_none() || change.from != change.to);
@@ -118,8 +128,36 @@ pub(crate) fn versions_under_suspicion(task: &Task, node: &Node) -> Vec<PatchedV
     if named.is_empty() { received } else { named }
 }
 
-/// The suspect versions about which a check of the step's machine asks: those of the patch that has broken it, as long
-/// as this check can free any.
+/// The versions that the machine must still have at the end of its turn. A retry may have left some of the first try out.
+pub(crate) fn planned_versions(task: &Task, step: &Step) -> BTreeMap<String, String> {
+    if task.guards.is_none() || task.target.rollback().is_some() || !step.phase.holds_token() {
+        return BTreeMap::new();
+    }
+    let changes = step.machine().plan.iter().flat_map(|plan| &plan.changes);
+    let mut versions: BTreeMap<String, String> = changes.map(|it| (it.name.clone(), it.to.clone())).collect();
+    if step.failures == 0 {
+        let received = task.versions_received_by(step).into_iter();
+        let own = received.filter(|version| !step.machine().received.inherited.contains(&version.name));
+        versions.extend(own.map(|version| (version.name, version.version)));
+    }
+    versions
+}
+
+/// The versions about which a check of the step's machine asks. The answer names only packages, so a planned version
+/// gives way to a suspect one.
+pub(crate) fn asked_versions(state: &State, task: &Task, node: &Node) -> BarredVersions {
+    let planned = planned_versions(task, &task.steps[&node.id]).into_iter();
+    planned.map(|(name, version)| (name, [version].into())).chain(versions_to_confirm(state, task, node)).collect()
+}
+
+/// The planned versions among the `missing` packages of an answer.
+pub(crate) fn lost_versions(state: &State, task: &Task, node: &Node, missing: &[String]) -> Vec<String> {
+    let (asked, planned) = (asked_versions(state, task, node), planned_versions(task, &task.steps[&node.id]));
+    let is_lost = |(name, version): &(String, String)| missing.contains(name) && asked[name].iter().eq([version]);
+    planned.into_iter().filter(is_lost).map(|(name, version)| format!("{name}={version}")).collect()
+}
+
+/// The suspect versions that a check of the step's machine can free: those of the patch that has broken it.
 pub(crate) fn versions_to_confirm(state: &State, task: &Task, node: &Node) -> BarredVersions {
     let repaired = task.steps[&node.id].machine().repair.map(|repair| repair.patch);
     let taken_back = task.target.rollback().map(|rollback| rollback.patch);

@@ -193,6 +193,7 @@ impl Trial<'_> {
             ["PACKAGES"] => self.fleet.world.plan_packages("a", &[]),
             ["PEERS", standing] => self.place_peers(standing),
             ["?", "begun", name] => assert_eq!(self.has_begun(name).to_string(), expected, "`{line}`"),
+            ["?", "guarded", name] => assert_eq!(self.is_guarded(name).to_string(), expected, "`{line}`"),
             ["?", "status"] => assert_eq!(self.status(), expected, "`{line}`"),
             _ => self.fleet.expect(line),
         }
@@ -225,6 +226,12 @@ impl Trial<'_> {
         passed.is_some_and(|(fence, stage)| fence > self.mark && stage == Stage::Drain)
             || has_finalized
             || starts.any(|(task, count)| task.0 > self.mark.0 && *count > 0)
+    }
+
+    fn is_guarded(&self, name: &str) -> bool {
+        let orders = self.fleet.world.all_orders(name).expect("the machine is connected");
+        let mut steps = orders.groups.iter().flat_map(|group| &group.step);
+        steps.any(|step| step.guards.is_some()) || orders.tasks.iter().any(|task| task.guards.is_some())
     }
 
     fn status(&self) -> String {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use prost::Message as _;
-use rollcall_ident::{NodeId, RolloutId, WallTime};
+use rollcall_ident::{Accepted, Feature, NodeId, RolloutId, WallTime};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
 use rollcall_rollout::{Command, Job, PatchJob, PatchTerms, StartTask, State, TaskRejection};
@@ -32,12 +32,13 @@ impl TaskService for Services {
         let caller = Caller::of(&request);
         let request = request.into_inner();
         let (view, mut start) = self.resolve(&caller, &request).await?;
+        let guards = guards_of(&view.state, request.options.as_ref())?;
         expect_acceptance(&caller, &view, request.options, &start).await?;
         let answers: Self::PlanStream = if request.strict {
-            let (plans, _) = settle(&self.api, &self.sessions, &mut start, true).await?;
+            let (plans, _) = settle(&self.api, &self.sessions, &mut start, guards.as_ref(), true).await?;
             Box::pin(futures::stream::iter(plans.into_iter().map(Ok)))
         } else {
-            machine_plans(&self.api, &self.sessions, &view.state, &start)?
+            machine_plans(&self.api, &self.sessions, &view.state, &start, guards.as_ref())?
         };
         Ok(Response::new(explained(self.api.consensus()?, State::clone(&view.state), start, answers)))
     }
@@ -55,7 +56,8 @@ impl TaskService for Services {
         if request.strict || lacks_versions(&start) {
             let asked_at = Instant::now();
             expect_acceptance(&caller, &view, request.options.clone(), &start).await?;
-            let (_, survey) = settle(&self.api, &self.sessions, &mut start, request.strict).await?;
+            let guards = guards_of(&view.state, request.options.as_ref())?;
+            let (_, survey) = settle(&self.api, &self.sessions, &mut start, guards.as_ref(), request.strict).await?;
             if request.strict {
                 survey.check_work().map_err(|refusal| convert::refused_by_planner(&refusal))?;
             }
@@ -105,9 +107,15 @@ impl Services {
     }
 }
 
+/// The guards that the task would get now.
+fn guards_of(state: &State, options: Option<&v1::WriteOptions>) -> Result<Option<Accepted>, FieldError> {
+    let accepted = convert::parse_accepted(options.map_or(&[], |options| &options.accept))?;
+    Ok(state.has(Feature::TurnGuards).then_some(accepted))
+}
+
 fn refuse_schedule_options(job: &Job) -> Result<(), FieldError> {
     if matches!(job, Job::Patch(patch) if !patch.rules.accepted_risks.is_empty()) {
-        Err(FieldError::new("accept", "is only for a schedule; a patch puts nothing off"))
+        Err(FieldError::new("accept", "is only for a schedule; a patch takes it in `options`"))
     } else if job.rolls_back_on_failure() {
         Err(FieldError::new("on_failure", "is only for a schedule; a person takes a patch back by its id"))
     } else {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
+use rollcall_ident::Accepted;
 use rollcall_planning::LockWait;
 use rollcall_planning::patch::{has_work, survey_of};
 use rollcall_proto::v1;
@@ -29,9 +30,10 @@ pub(super) async fn settle(
     api: &Api,
     sessions: &Sessions,
     start: &mut StartTask,
+    guards: Option<&Accepted>,
     is_strict: bool,
 ) -> Result<(Vec<v1::MachinePlan>, Survey), Status> {
-    let (plans, survey) = ask(api, sessions, start, is_strict).await?;
+    let (plans, survey) = ask(api, sessions, start, guards, is_strict).await?;
     if start.like.is_some() {
         survey.check_offered().map_err(|refusal| refused_by_planner(&refusal))?;
     }
@@ -42,7 +44,7 @@ pub(super) async fn settle(
     let unplanned = plans.iter().filter(|machine| survey.keeps_going && machine.patch.is_none());
     start.unplanned_nodes = unplanned.filter_map(|machine| machine.node_id.parse().ok()).collect();
     if is_strict && survey.is_outdated_by(&survey.highest_versions()) {
-        return ask(api, sessions, start, is_strict).await;
+        return ask(api, sessions, start, guards, is_strict).await;
     }
     Ok((plans, survey))
 }
@@ -51,13 +53,14 @@ pub(super) async fn ask(
     api: &Api,
     sessions: &Sessions,
     start: &StartTask,
+    guards: Option<&Accepted>,
     awaits_locks: bool,
 ) -> Result<(Vec<v1::MachinePlan>, Survey), Status> {
     let began_at = Instant::now();
     let mut wait = LockWait::default();
     loop {
         let state = api.consensus()?.state().state;
-        let answers = machine_plans(api, sessions, &state, start)?;
+        let answers = machine_plans(api, sessions, &state, start, guards)?;
         let dispensable = if awaits_locks { BTreeMap::new() } else { able_to_plan_later(&state, start) };
         let plans = collect(answers, start.nodes.len(), dispensable).await?;
         if !(awaits_locks && wait.goes_on(&plans, began_at.elapsed(), |_| ())) {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use rollcall_ident::{GroupName, NodeId};
+use rollcall_ident::{Accepted, Feature, GroupName, NodeId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Job, KeepGoingOrder, MachineRepair, Node, PatchPlan, RunJob, SkipCause, StartTask, State, Stop,
-    hidden_alerts_warning, loss_of_clients, losses_by_needed_units, parallel_limits, service_effects,
+    BarredVersions, GuardsOrder, Job, KeepGoingOrder, MachineRepair, Node, PatchPlan, RunJob, SkipCause, StartTask,
+    State, Stop, hidden_alerts_warning, loss_of_clients, losses_by_needed_units, parallel_limits, service_effects,
 };
 use tonic::Status;
 
@@ -24,6 +24,7 @@ pub(super) fn machine_plans(
     sessions: &Sessions,
     state: &State,
     start: &StartTask,
+    guards: Option<&Accepted>,
 ) -> Result<ResponseStream<v1::MachinePlan>, Status> {
     let (mut known, mut to_ask) = (Vec::new(), Vec::new());
     for node in start.nodes.iter().filter_map(|id| state.nodes().get(id)) {
@@ -37,6 +38,7 @@ pub(super) fn machine_plans(
                 let mut warnings =
                     if matches!(job, Job::Run(_)) { warnings_on(state, &drained_groups) } else { Vec::new() };
                 warnings.extend(refusals_on(node, &drained_groups));
+                warnings.extend(warning_of_old_agent(node).filter(|_| guards.is_some() && matches!(job, Job::Run(_))));
                 // A drain is for work that stops the machine. Whether a command stops anything is unknown.
                 if matches!(job, Job::Drain(_) | Job::Run(RunJob { restarts: true, .. })) {
                     warnings.extend(losses_on(state, node, &drained_groups, Stop::Always));
@@ -49,31 +51,41 @@ pub(super) fn machine_plans(
     let Job::Patch(patch) = &*start.job else { return Ok(known.boxed()) };
     let keeps_going = start.terms.keeps_going;
     let origin = patch.rollback.as_ref().and_then(|rollback| state.tasks().get(&rollback.patch));
-    let mut nodes_by_order: BTreeMap<(Option<KeepGoingOrder>, Option<MachineRepair>), Vec<&Node>> = BTreeMap::new();
+    let is_guarded = guards.is_some() && patch.rollback.is_none();
+    let leaves_suspects_out = (keeps_going || is_guarded) && !guards.is_some_and(Accepted::has_suspect_versions);
+    let mut nodes_by_order: BTreeMap<(BarredVersions, Option<MachineRepair>), Vec<&Node>> = BTreeMap::new();
     for node in to_ask {
         let repair = origin.and_then(|origin| origin.repair_of(state, node.id));
-        nodes_by_order
-            .entry((keeps_going.then(|| keep_going_order(state, node, start)), repair))
-            .or_default()
-            .push(node);
+        let barred = if leaves_suspects_out { state.barred_versions_on(node) } else { BarredVersions::new() };
+        nodes_by_order.entry((barred, repair)).or_default().push(node);
     }
     let approved = origin.map(|origin| origin.approvals_for_rollback(&start.nodes)).unwrap_or_default();
     let approved: Vec<String> = approved.iter().map(ToString::to_string).collect();
     let mut answers = Vec::new();
-    for ((order, repair), nodes) in nodes_by_order {
+    for ((mut barred, repair), nodes) in nodes_by_order {
+        let order = keeps_going.then(|| KeepGoingOrder {
+            barred: std::mem::take(&mut barred),
+            takes_unlisted: false,
+            puts_off_risks: start.terms.puts_off_risks,
+        });
+        let guards = guards.map(|accepted| convert::guards(&GuardsOrder { accepted: accepted.clone(), barred }));
         let query = match &patch.rollback {
             Some(rollback) => convert::rollback_query(&patch.rules, rollback, repair),
             None => convert::patch_query(&patch.rules, &patch.sets, start.like.is_none(), order.as_ref()),
         };
         let refresh = patch.rollback.is_none();
-        let query = v1::InventoryQuery { patch: Some(query), refresh, ..v1::InventoryQuery::default() };
+        let query = v1::InventoryQuery {
+            patch: Some(v1::PatchQuery { guards, ..query }),
+            refresh,
+            ..v1::InventoryQuery::default()
+        };
         let request = v1::InspectRequest { query: Some(query), ..v1::InspectRequest::default() };
         answers.push(inspection::ask(api, sessions, state, request, None, nodes)?);
     }
     let state = state.clone();
     let job = start.job.clone();
     let asked = stream::select_all(answers)
-        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, &job, answer, keeps_going))))
+        .try_filter_map(move |answer| std::future::ready(Ok(planned(&state, &job, answer, is_guarded))))
         .map_ok(move |mut plan| {
             plan.approvals.retain(|group| !approved.contains(group));
             plan
@@ -128,26 +140,18 @@ async fn limits_of(
     limits.await.map_err(|error| Status::internal(error.to_string()))
 }
 
-fn keep_going_order(state: &State, node: &Node, start: &StartTask) -> KeepGoingOrder {
-    KeepGoingOrder {
-        barred: state.barred_versions_on(node),
-        takes_unlisted: false,
-        puts_off_risks: start.terms.puts_off_risks,
-    }
+fn warning_of_old_agent(node: &Node) -> Option<String> {
+    let text = "so it checks fewer risks before its turn, and compares less afterwards";
+    (!node.knows(Feature::TurnGuards)).then(|| format!("the agent of {} is older than the peers, {text}", node.name))
 }
 
 /// One warning for each patch whose suspect versions the plan has.
-fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan, keeps_going: bool) -> Vec<String> {
-    let verdict = if keeps_going { "this patch does not install them" } else { "--keep-going would not install them" };
+fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan) -> Vec<String> {
     let records = state.suspects_for(node);
     records
         .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))
         .map(|(id, suspects)| {
-            format!(
-                "the plan has suspect versions, with which {} broke in {id}: {}; {verdict}",
-                suspects.node,
-                suspects.summary()
-            )
+            format!("the plan has suspect versions, with which {} broke in {id}: {}", suspects.node, suspects.summary())
         })
         .collect()
 }
@@ -188,7 +192,7 @@ fn losses_on(state: &State, node: &Node, groups: &[String], stop: Stop) -> Vec<S
     members.filter_map(|(name, member)| loss_of_clients(state.groups().get(name)?, member, stop)).collect()
 }
 
-fn planned(state: &State, job: &Job, answer: v1::InspectResponse, keeps_going: bool) -> Option<v1::MachinePlan> {
+fn planned(state: &State, job: &Job, answer: v1::InspectResponse, is_guarded: bool) -> Option<v1::MachinePlan> {
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let outline = outline(state, node);
     let v1::Inventory { patch, problem, .. } = answer.inventory.unwrap_or_default();
@@ -204,7 +208,8 @@ fn planned(state: &State, job: &Job, answer: v1::InspectResponse, keeps_going: b
             let drained_groups = running_groups(node, |group| scope.contains(group));
             let mut warnings = warnings_on(state, &drained_groups);
             warnings.extend(refusals_on(node, &drained_groups));
-            warnings.extend(warnings_of_suspects(state, node, &plan, keeps_going));
+            warnings.extend(warnings_of_suspects(state, node, &plan));
+            warnings.extend(warning_of_old_agent(node).filter(|_| is_guarded));
             warnings.extend(match plan.reboot.is_empty() {
                 true => losses_on(state, node, &plan.groups, Stop::IfNeeded),
                 false => losses_on(state, node, &drained_groups, Stop::Always),

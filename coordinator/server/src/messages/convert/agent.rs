@@ -142,6 +142,7 @@ pub fn node_report(
         Kind::TaskSupport(support) => Report::TaskSupport(task_support(support)?),
         Kind::Task(task) => task_report(task)?,
         Kind::Pending(pending) => Report::Pending(Arc::new(parse_pending(pending)?)),
+        Kind::Losses(losses) => Report::Losses(super::patch::parse_losses(losses)?),
         Kind::Installed(installed) => Report::Installed(Box::new(parse_installation(installed)?)),
     };
     Ok(NodeReport { node, epoch, report })
@@ -336,6 +337,7 @@ fn step_order(order: &StepOrder) -> v1::StepOrder {
         confirm: confirm.map_or(0, |asked| asked.0),
         kill: *kill,
         skip_hooks: *skip_hooks,
+        guards: order.guards.as_ref().map(|accepted| v1::TurnGuards { accept: accepted.names(), suspects: Vec::new() }),
         reboot: match reboot {
             RebootLeave::NotNeeded => v1::RebootLeave::Unspecified,
             RebootLeave::ToBeAsked => v1::RebootLeave::Awaited,

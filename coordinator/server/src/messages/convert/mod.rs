@@ -65,7 +65,7 @@ pub use moment::{moment, timestamp, wall_time};
 pub use node::{member, node, phase, redundancy};
 pub use package::group_releases;
 pub use page::{page, page_size, page_token};
-pub use patch::{parse_package_names, parse_plan, parse_sets, patch_query, rollback_query};
+pub use patch::{guards, parse_accepted, parse_package_names, parse_plan, parse_sets, patch_query, rollback_query};
 pub use policy::policy;
 pub use preview::preview;
 pub use quarantine::{quarantined, suspects};

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
-use rollcall_ident::{GroupName, Risk};
+use rollcall_ident::{Acceptance, Accepted, GroupName, Risk};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    KeepGoingOrder, LeftOutPackage, MachineRepair, PatchChange, PatchPlan, PatchRollback, PatchRules, RebootRule,
-    VersionSets,
+    GuardsOrder, KeepGoingOrder, LeftOutPackage, Loss, MachineRepair, PatchChange, PatchPlan, PatchRollback,
+    PatchRules, RebootRule, VersionSets,
 };
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_NAME_BYTES, MAX_SERVICES, at_most, short};
@@ -71,6 +71,16 @@ fn parse_risks(names: &[String]) -> Result<Vec<String>, FieldError> {
     let risks: Result<BTreeSet<Risk>, String> = names.iter().map(|name| name.parse()).collect();
     let risks = risks.map_err(|problem| FieldError::new("accept", format!("has an unknown risk: {problem}")))?;
     Ok(risks.iter().map(ToString::to_string).collect())
+}
+
+/// Parses what a caller accepts.
+///
+/// # Errors
+/// The values are too many, or one is unknown.
+pub fn parse_accepted(names: &[String]) -> Result<Accepted, FieldError> {
+    at_most("accept", names.len(), MAX_PATTERNS)?;
+    let accepted: Result<Accepted, String> = names.iter().map(|name| name.parse::<Acceptance>()).collect();
+    accepted.map_err(|problem| FieldError::new("accept", format!("has an unknown value: {problem}")))
 }
 
 pub(super) fn rules(rules: &PatchRules) -> v1::PatchRules {
@@ -141,7 +151,7 @@ pub fn patch_query(
 ) -> v1::PatchQuery {
     let sets: Vec<_> = sets.iter().map(|(platform, versions)| version_set(platform, versions)).collect();
     let keep_going = order.map(keep_going);
-    v1::PatchQuery { rules: Some(rules(given)), sets, leaves_out_phased, keep_going, rollback: None, repair: None }
+    v1::PatchQuery { rules: Some(rules(given)), sets, leaves_out_phased, keep_going, ..v1::PatchQuery::default() }
 }
 
 /// The question how a machine would be taken back.
@@ -174,12 +184,26 @@ pub(super) fn machine_repair(MachineRepair { patch, reboots }: MachineRepair) ->
 }
 
 pub(super) fn keep_going(order: &KeepGoingOrder) -> v1::KeepGoing {
-    let mut suspects = Vec::new();
-    for (name, versions) in &order.barred {
-        suspects
-            .extend(versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() }));
-    }
+    let suspects = versions(&order.barred);
     v1::KeepGoing { suspects, takes_unlisted: order.takes_unlisted, puts_off_risks: order.puts_off_risks }
+}
+
+/// The guards of a task's turn, for an agent.
+pub fn guards(order: &GuardsOrder) -> v1::TurnGuards {
+    v1::TurnGuards { accept: order.accepted.names(), suspects: versions(&order.barred) }
+}
+
+pub(super) fn versions(by_package: &BTreeMap<String, BTreeSet<String>>) -> Vec<v1::SuspectVersion> {
+    let pairs = by_package.iter().flat_map(|(name, versions)| versions.iter().map(move |version| (name, version)));
+    pairs.map(|(name, version)| v1::SuspectVersion { name: name.clone(), version: version.clone() }).collect()
+}
+
+pub(super) fn parse_losses(losses: v1::MachineLosses) -> Result<Vec<Loss>, FieldError> {
+    let parse = |v1::MachineLoss { names, detail, patch_id, lasting }| {
+        let (detail, patch) = (masked(&detail, MAX_DETAIL_BYTES, Keep::Begin), super::optional("patch_id", &patch_id)?);
+        Ok(Loss { names: first_units(names), detail, patch, is_lasting: lasting })
+    };
+    losses.values.into_iter().take(MAX_PENDING_ITEMS).map(parse).collect()
 }
 
 /// Approvers read these texts, so none may hide a part of itself or look like two.
@@ -209,6 +233,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         new_config_files,
         dead_sources,
         failed_scripts,
+        put_off,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -226,17 +251,18 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         removed: removed.into_iter().take(MAX_PLAN_ITEMS).map(parse_change).collect(),
         failed_scripts: first_units(failed_scripts),
         new_config_files: first_units(new_config_files),
-        dead_sources: dead_sources
-            .iter()
-            .take(MAX_PENDING_ITEMS)
-            .map(|text| masked(text, MAX_DETAIL_BYTES, Keep::Begin))
-            .collect(),
+        dead_sources: sentences(&dead_sources),
+        put_off: sentences(&put_off),
         warnings: warnings
             .into_iter()
             .take(MAX_PENDING_ITEMS)
             .map(|text| clipped(text, MAX_DETAIL_BYTES, Keep::Begin))
             .collect(),
     })
+}
+
+fn sentences(texts: &[String]) -> Vec<String> {
+    texts.iter().take(MAX_PENDING_ITEMS).map(|text| masked(text, MAX_DETAIL_BYTES, Keep::Begin)).collect()
 }
 
 fn parse_change(v1::PatchChange { name, from, to, class }: v1::PatchChange) -> PatchChange {
@@ -273,6 +299,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         new_config_files: plan.new_config_files,
         dead_sources: plan.dead_sources,
         failed_scripts: plan.failed_scripts,
+        put_off: plan.put_off,
     }
 }
 

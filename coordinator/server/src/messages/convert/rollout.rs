@@ -76,6 +76,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
         going_back_since: back.map(|back| moment(back.at)),
         batch: rollout.batch.number,
         one_way: rollout.is_one_way,
+        accepted: rollout.guards.iter().flat_map(rollcall_ident::Accepted::names).collect(),
         resumes_at: alarm(AlarmKey::ResumeRollout(rollout.id)),
         pauses_at: alarm(AlarmKey::PauseRollout(rollout.id)),
         paused_by: pause.map(|pause| pause.by.0.clone()).unwrap_or_default(),

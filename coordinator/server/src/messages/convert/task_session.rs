@@ -29,6 +29,7 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
         keep_going,
         repair,
         asked_versions,
+        guards,
     } = order;
     // A machine that has had its turn needs no versions.
     let is_finished = turn.is_none() && unit_request.is_some();
@@ -45,12 +46,8 @@ pub(super) fn task_order(order: &TaskOrder) -> v1::TaskOrder {
         checks_units: *checks_units,
         unit_request: unit_request.unwrap_or_default().0,
         repair: repair.map(machine_repair),
-        asked_versions: asked_versions
-            .iter()
-            .flat_map(|(name, versions)| {
-                versions.iter().map(|version| v1::SuspectVersion { name: name.clone(), version: version.clone() })
-            })
-            .collect(),
+        asked_versions: super::patch::versions(asked_versions),
+        guards: guards.as_ref().map(super::patch::guards),
         ..v1::TaskOrder::default()
     };
     let Some(turn) = turn else { return without_turn };

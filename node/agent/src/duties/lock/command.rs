@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use rollcall_ident::Millis;
+use rollcall_ident::{Acceptance, Millis};
 use rustix::io::{FdFlags, fcntl_dupfd_cloexec, fcntl_setfd};
 
 use super::child::{self, Signals};
@@ -42,15 +42,26 @@ pub struct LockArgs {
     /// Don't run `ready-to-update` and `drain`, to repair a node on which they fail. The audit trail records this
     #[arg(long)]
     skip_drain: bool,
-    /// Exit with 5 if the command succeeds but the services are not healthy within `healthy_deadline`
-    #[arg(long)]
+    /// Exit with 5 if the command succeeds, but a service is not healthy or the machine has lost something; `=false` turns that off
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, action = clap::ArgAction::Set)]
+    #[arg(default_value = "true", default_missing_value = "true", hide_possible_values = true)]
     fail_unhealthy: bool,
+    /// A loss that is meant: loss:NAME for one unit, container or group, or loss for all
+    #[arg(long, value_name = "KIND", value_delimiter = ',', value_parser = parse_loss)]
+    accept: Vec<String>,
     /// The text for `rollcall token list` [default: the program's name]
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
     /// The program and its arguments
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     command: Vec<OsString>,
+}
+
+fn parse_loss(text: &str) -> Result<String, &'static str> {
+    match text.parse() {
+        Ok(loss @ Acceptance::Loss(_)) => Ok(loss.to_string()),
+        _ => Err("expected loss or loss:NAME; a lock checks no risks"),
+    }
 }
 
 /// Refuses a call from a hook, which would wait for its own step.
@@ -98,7 +109,11 @@ pub fn run(data_dir: &Path, args: &LockArgs, secrets: Vec<(OsString, OsString)>)
     }
     // The arguments stay on this machine, because they may hold a secret.
     let purpose = args.reason.clone().unwrap_or_else(|| program.display().to_string());
-    let request = Request { purpose: purpose.chars().take(MAX_PURPOSE_CHARS).collect(), skips_drain: args.skip_drain };
+    let request = Request {
+        purpose: purpose.chars().take(MAX_PURPOSE_CHARS).collect(),
+        skips_drain: args.skip_drain,
+        accepted: args.accept.clone(),
+    };
     runtime.block_on(async {
         let mut agent = match Agent::connect(&folder).await {
             Ok(agent) => agent,

@@ -20,7 +20,7 @@ const BRIEF_WAIT: Duration = Duration::from_millis(300);
 /// BOUND: how long `--timeout 0s` waits to hear that the turn is free. The cluster may be electing a leader.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
-/// BOUND: how long `--fail-unhealthy` waits for an agent that has stopped.
+/// BOUND: how long a caller waits for an agent that has stopped.
 const RESTART_LIMIT: Duration = Duration::from_secs(120);
 
 pub(super) fn say(text: &str) {
@@ -71,6 +71,7 @@ impl<'a> Agent<'a> {
                 }
                 Some(Notice::Run { fence }) if file.is_some() => return Ok(file.map(|file| (file, fence))),
                 Some(Notice::Refused(why) | Notice::Dismissed(why)) => bail!("{why}; the command has not run"),
+                Some(Notice::Warning(text)) => say(&format!("warning: {text}")),
                 Some(Notice::Blocked) if only_if_free => return Ok(None),
                 Some(Notice::Granted) if only_if_free => deadline = None,
                 Some(Notice::Uncovered) if !std::mem::replace(&mut is_uncovered, true) => {

@@ -25,6 +25,9 @@ pub(super) struct Record {
     pub drained: Vec<String>,
     /// The boot in which the command was allowed to run.
     pub started_in: Option<String>,
+    /// The values of the caller's `--accept`.
+    #[serde(default)]
+    pub accepted: Vec<String>,
 }
 
 impl Record {

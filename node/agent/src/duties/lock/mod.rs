@@ -11,6 +11,7 @@
 mod caller;
 mod child;
 pub mod command;
+mod comparison;
 mod connection;
 mod folder;
 mod processes;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 use caller::Caller;
 pub(crate) use folder::{LockFolder, drain_of_older_agent};
 use folder::{Record, Socket};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 
 use crate::context::node::NodeContext;
@@ -40,6 +41,9 @@ pub struct LockServer {
     /// Callers take turns in the order of their arrival.
     turn: Mutex<()>,
     interrupted: Option<Record>,
+    layout: Layout,
+    /// The last lock whose command has ended, and what its comparison has missed.
+    last_loss: watch::Sender<Option<(u64, String)>>,
 }
 
 impl LockServer {
@@ -55,7 +59,14 @@ impl LockServer {
             folder.store_record(record)?;
         }
         node.sequencer.change(|sequence| sequence.lock_call = interrupted.as_ref().map(Record::call));
-        Ok(Self { node, folder, turn: Mutex::default(), interrupted })
+        Ok(Self {
+            node,
+            folder,
+            turn: Mutex::default(),
+            interrupted,
+            layout: layout.clone(),
+            last_loss: watch::Sender::new(None),
+        })
     }
 
     /// Runs until the agent ends.

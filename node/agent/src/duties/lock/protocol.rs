@@ -13,6 +13,9 @@ pub(super) const MAX_PURPOSE_CHARS: usize = 200;
 pub(super) struct Request {
     pub purpose: String,
     pub skips_drain: bool,
+    /// The values of `--accept`.
+    #[serde(default)]
+    pub accepted: Vec<String>,
 }
 
 /// A message from the agent. If the connection ends before `Run` or `Refused`, the caller asks again.
@@ -29,7 +32,9 @@ pub(super) enum Notice {
     Uncovered,
     /// The turn has come, and the services drain.
     Granted,
-    /// The services are not verified. [`Notice::Dismissed`] follows with the details.
+    /// Something stays unknown, and the command runs all the same.
+    Warning(String),
+    /// The services are not verified, or the machine has lost something. [`Notice::Dismissed`] follows with the details.
     Unhealthy,
     /// The command must not run.
     Refused(String),

@@ -18,6 +18,9 @@ use crate::host::task::spawn_blocking;
 /// BOUND: the wait for a request. A suspended caller must not block the others.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
 
+/// Nobody is told of a shorter wait for the comparison.
+const SILENT_COMPARISON: Duration = Duration::from_secs(2);
+
 const REVOKED: &str = "the lock was revoked";
 
 impl LockServer {
@@ -32,10 +35,11 @@ impl LockServer {
                 .tell([Notice::Refused(format!("the agent can't create {}: {error}", file.display()))]);
         }
         caller.output.tell([Notice::Ready]);
-        let Ok(Some(Request { purpose, skips_drain })) = timeout(REQUEST_LIMIT, caller.input.next()).await else {
+        let Ok(Some(Request { purpose, skips_drain, accepted })) = timeout(REQUEST_LIMIT, caller.input.next()).await
+        else {
             return;
         };
-        let mut record = Record { id: rand::random(), purpose, ..Record::default() };
+        let mut record = Record { id: rand::random(), purpose, accepted, ..Record::default() };
         if let Err(why) = self.acquire(caller, &mut record, skips_drain).await {
             caller.output.tell([Notice::Refused(why)]);
         }
@@ -93,11 +97,19 @@ impl LockServer {
                 .tell([waiting].into_iter().chain(facts.filter_map(|(holds, notice)| holds.then_some(notice))));
             sequence.answer()
         });
-        let fence = match caller.input.unless_closed(answer).await {
+        let mut answer = caller.input.unless_closed(answer).await;
+        if let Some(LockAnswer::Run(_)) = answer {
+            let warnings = self.note_before_command(record).await;
+            caller.output.tell(warnings.into_iter().map(Notice::Warning));
+            // The lock may have been revoked meanwhile.
+            answer = caller.input.unless_closed(self.node.sequencer.until(Sequence::answer)).await;
+        }
+        let fence = match answer {
             Some(LockAnswer::Run(fence)) => fence,
             Some(LockAnswer::Refused(why)) => return Err(why),
             Some(LockAnswer::AskAgain) | None => return Ok(()),
         };
+        self.last_loss.send_replace(None);
         let started = Record { started_in: Some(self.node.boot_id.to_string()), ..record.clone() };
         self.folder.store_record(&started).map_err(|error| error.to_string())?;
         *record = started;
@@ -112,10 +124,16 @@ impl LockServer {
     /// Waits for the command if it has started, and ends the turn.
     async fn finish(&self, caller: &mut Caller, record: &Record, guard: MutexGuard<'_, ()>) {
         let (sequencer, has_run) = (&self.node.sequencer, record.started_in.is_some());
-        if record.started_in == Some(self.node.boot_id.to_string()) {
+        if has_run {
             let is_cancelled = |phase| matches!(phase, LockPhase::TurningBack | LockPhase::Revoked);
+            let command_and_comparison = async {
+                if record.started_in == Some(self.node.boot_id.to_string()) {
+                    self.await_command(caller).await;
+                }
+                self.compare(caller, record).await;
+            };
             tokio::select! {
-                () = self.await_command(caller) => {}
+                () = command_and_comparison => {}
                 () = sequencer.until(|it| is_cancelled(it.own_lock()?.phase).then_some(())) => {
                     caller.output.tell([Notice::Unhealthy, Notice::Dismissed(REVOKED.to_owned())]);
                 }
@@ -136,6 +154,21 @@ impl LockServer {
         } else {
             end_turn.await;
         }
+    }
+
+    /// Keeps the turn until the machine serves what it served, or the time for that is over.
+    async fn compare(&self, caller: &mut Caller, record: &Record) {
+        let mut comparison = std::pin::pin!(self.compare_after_command(record));
+        let loss = match timeout(SILENT_COMPARISON, &mut comparison).await {
+            Ok(loss) => loss,
+            Err(_) => {
+                let awaited = "the units, listeners, containers and sites from before the command";
+                caller.output.tell([Notice::Waiting(awaited.to_owned())]);
+                self.change_call(|turn| (turn.state, turn.detail) = (LockCallState::Running, awaited.to_owned()));
+                comparison.await
+            }
+        };
+        self.last_loss.send_replace(loss.map(|text| (record.id, text)));
     }
 
     /// Completes when the command has ended, and the machine is not about to go down.
@@ -172,7 +205,11 @@ impl LockServer {
     /// Tells the caller of lock `id`, or of the node's lock, whether the services come back.
     pub(super) async fn report_verification(&self, caller: &mut Caller, id: Option<u64>) {
         let verdict = self.node.sequencer.until(|sequence| {
-            let notices = verification_notices(sequence, id);
+            let mut notices = verification_notices(sequence, id);
+            let loss = self.last_loss.borrow().clone().filter(|(of, _)| id.is_none_or(|id| id == *of));
+            if let Some((_, text)) = loss.filter(|_| notices == [Notice::Released]) {
+                notices = vec![Notice::Unhealthy, Notice::Dismissed(text)];
+            }
             let is_final = !matches!(notices[..], [Notice::Waiting(_)]);
             caller.output.tell(notices);
             is_final.then_some(())

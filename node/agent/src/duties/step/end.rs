@@ -16,7 +16,7 @@ impl Engine {
         self.set_needs_machine(false);
         if ending == Ending::Finished
             && self.step().status == Status::Verifying
-            && let Err(failure) = self.check_other_units().await
+            && let Err(failure) = self.compare_machine().await
         {
             return self.fail(Phase::Verifying, failure).await;
         }

@@ -5,6 +5,7 @@ mod cleanup;
 mod clock;
 mod end;
 mod engine;
+mod guards;
 mod hooks;
 mod in_place;
 mod install;

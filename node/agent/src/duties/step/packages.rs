@@ -3,8 +3,8 @@
 use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
-use rollcall_packages::{CheckTime, Error, Plan, StopsAtRisk, Transactions};
-use rollcall_steps::{Event, Failure, FailureReason, Hook, PackagePlan, Phase, Reason};
+use rollcall_packages::{Error, Plan, Transactions};
+use rollcall_steps::{Event, Failure, FailureReason, Hook, PackagePlan, Phase};
 
 use super::engine::{Engine, failure};
 use super::hooks::{Polled, hook_backoff};
@@ -15,11 +15,9 @@ use crate::host::process::Exit;
 use crate::host::task::spawn_blocking;
 use crate::service::prefetch::{Fetched, report_readiness};
 use crate::service::preflight::Readiness;
-use crate::service::served::{MachineCheck, note_served};
 use crate::tools::hooks::{HookReason, HookRun, StepFacts};
 use crate::tools::package_worker::{LOCK_PATIENCE, Task};
 use crate::tools::releases::Release;
-use crate::tools::unit_check::{UnitsFailure, begin_soak};
 
 /// BOUND: the least time for taking an installation back, however short the limit of `install` is.
 const LEAST_WAY_BACK_LIMIT: Duration = Duration::from_secs(600);
@@ -36,7 +34,7 @@ impl Engine {
         self.package_plan().is_some_and(|plan| plan.restores_other_versions)
     }
 
-    async fn effects(&self) -> Result<PackagePlan, Failure> {
+    pub(super) async fn effects(&self) -> Result<PackagePlan, Failure> {
         let effects = self.context.effects_of(&self.package_plan().unwrap_or_default()).await;
         effects.map_err(|problem| failure(FailureReason::UnitFailed, problem))
     }
@@ -88,44 +86,19 @@ impl Engine {
             );
             return Some(failure(FailureReason::PackageUnavailable, detail));
         }
-        let refusal = match self.effects().await {
+        match self.effects().await {
             Ok(effects) => self.group_outside_scope(&effects).await,
             Err(failure) => Some(failure),
-        };
-        if refusal.is_some() { refusal } else { self.note_served().await.err() }
-    }
-
-    /// Notes what the machine serves, if this step is about to install packages.
-    async fn note_served(&self) -> Result<(), Failure> {
-        let installs_packages = self.package_plan().is_some_and(|plan| !plan.changes.is_empty());
-        if !installs_packages || !self.checks_units() || self.is_unit_blocked() {
-            return Ok(());
         }
-        let (opened, context) = (self.step().opened, &self.context);
-        let mut unchecked = context.started_units();
-        // A new configuration may move the service's ports on purpose.
-        if opened.from.as_ref().is_none_or(|from| from.config() != opened.to.config()) {
-            unchecked.extend(context.unit.as_ref().map(ToString::to_string));
-        }
-        let folders = context.package_folders();
-        let noted = note_served(&context.node, &folders, opened.rollout.to_string(), &unchecked).await;
-        for unknown in noted.map_err(|why| failure(FailureReason::UnitFailed, why))? {
-            tracing::warn!(group = %context.group, "{unknown}");
-        }
-        Ok(())
     }
 
     /// Returns whether the plan is current. The engine then has the lock, if the plan needs it.
     async fn lock_packages(&mut self, plan: Plan) -> Result<bool, Error> {
-        let (folders, checks_units) = (self.context.package_folders(), self.checks_units());
+        let folders = self.context.package_folders();
         let check = move || {
-            let transactions = Transactions::open(folders.clone())?;
+            let transactions = Transactions::open(folders)?;
             let lock = if plan.changes.is_empty() { Default::default() } else { transactions.manager().lock(None)? };
-            let is_current = transactions.is_current(&plan)?;
-            if is_current && checks_units && !plan.changes.is_empty() {
-                folders.note_running_units(&plan.occasion.rollout)?;
-            }
-            Ok(is_current.then_some(lock))
+            Ok(transactions.is_current(&plan)?.then_some(lock))
         };
         let Ok(lock) = spawn_blocking(check).await else {
             // The runtime is shutting down.
@@ -134,34 +107,6 @@ impl Engine {
         let Some(lock) = lock? else { return Ok(false) };
         self.package_lock = lock.file;
         Ok(true)
-    }
-
-    /// Whether the machine's other units can fail this step. They never keep a rollback from succeeding.
-    fn checks_units(&self) -> bool {
-        matches!(self.step().opened.reason, Reason::Update | Reason::CatchUp)
-    }
-
-    /// Checks what the machine served before this rollout's installation. A retry checks it too, although it installs nothing.
-    pub(super) async fn check_other_units(&self) -> Result<(), Failure> {
-        let (folders, rollout) = (self.context.package_folders(), self.step().opened.rollout.to_string());
-        if !self.checks_units() || self.package_plan().is_none() || !folders.has_running_units_of(&rollout) {
-            return Ok(());
-        }
-        let stops = folders.expect_no_ignored_stop(StopsAtRisk::OfChangedPackages);
-        stops.map_err(|error| failure(FailureReason::UnitFailed, error))?;
-        let units_of_groups = [self.context.units_of_groups(), self.context.started_units()].concat();
-        let (node, time) = (&self.context.node, CheckTime::InTurn);
-        let check = async {
-            begin_soak(folders.clone(), rollout.clone()).await?;
-            let check = MachineCheck { node, folders, rollout, time, units_of_groups };
-            check.await_slow_health_checks(node.serving_deadline).await;
-            check.run(node.serving_deadline).await
-        };
-        check.await.map_err(|UnitsFailure { detail, output, .. }| Failure {
-            reason: FailureReason::UnitFailed,
-            detail,
-            output,
-        })
     }
 
     /// Counts it as the step's own kill if the installation has killed the unit of another group.

@@ -6,13 +6,13 @@ use rollcall_steps::{FailureReason, Go, Hook, Phase, Reason};
 
 use super::engine::{Engine, failure};
 use super::hooks::Polled;
-use super::install::installs;
 use crate::host::disk::JournalError;
 use crate::service::prefetch::fetch;
 use crate::tools::reboot::{StillUp, obstacle_to_boot};
 
 impl Engine {
-    /// Fetches the target if needed, checks the unit, polls `preflight`, and then polls the running release's `ready-to-update` hook.
+    /// Fetches the target if needed, checks the unit, polls `preflight`, checks the risks, and then polls the running
+    /// release's `ready-to-update` hook.
     pub(super) async fn prepare(&mut self) -> Result<(), JournalError> {
         self.begin(Phase::Preparing).await?;
         let opened = self.step().opened;
@@ -42,7 +42,7 @@ impl Engine {
         {
             return self.fail(Phase::Preparing, failure(FailureReason::RebootFailed, obstacle)).await;
         }
-        if reason == Reason::Reboot || (release.manifest.reboots && installs(&self.step())) {
+        if self.plans_reboot(&release) {
             match Arc::clone(&self.context.node).rebooter.await_inhibitors(self).await? {
                 None => {}
                 Some(StillUp::Unwanted) => return Ok(()),
@@ -57,6 +57,9 @@ impl Engine {
             Polled::Interrupted => return Ok(()),
         }
         if let Err(failure) = self.report_changed_plan(fetched).await {
+            return self.fail(Phase::Preparing, failure).await;
+        }
+        if let Err(failure) = self.check_risks(&release, self.plans_reboot(&release)).await {
             return self.fail(Phase::Preparing, failure).await;
         }
         self.run_polled_phase(Hook::ReadyToUpdate, Phase::Preparing, Go::Drain).await

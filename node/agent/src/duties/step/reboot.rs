@@ -20,8 +20,22 @@ const DRAIN_LIMIT: Duration = Duration::from_secs(600);
 impl Engine {
     /// Gets permission and runs the reboot command. Retries if the machine stays up.
     pub(super) async fn reboot(&mut self) -> Result<(), JournalError> {
+        let step = self.step();
+        let target = self.context.load(&step.opened.to).ok();
+        // Only the exit code of `install` has told of this reboot.
+        let unplanned = target.filter(|target| step.reboots == 0 && !self.plans_reboot(target));
+        if let Some(target) = &unplanned
+            && let Err(failure) = self.check_risks(target, true).await
+        {
+            return self.fail_reboot(failure.reason, &failure.detail).await;
+        }
         if !self.may_reboot().await? || !self.drain_others(Phase::Rebooting).await? {
             return Ok(());
+        }
+        if let Some(target) = &unplanned
+            && let Err(failure) = self.note_served(target, true).await
+        {
+            return self.fail_reboot(failure.reason, &failure.detail).await;
         }
         let reached = u32::try_from(self.step().milestones.len()).unwrap_or(u32::MAX);
         let mut replied_count = self.replied_count.subscribe();

@@ -25,6 +25,12 @@ impl Engine {
         if let Some(failure) = self.target_left_unused().await.or(self.obstacle_to_stop().await) {
             return self.fail(Phase::Stopping, failure).await;
         }
+        if !self.is_unit_blocked()
+            && let Ok(target) = self.context.load(&self.step().opened.to)
+            && let Err(failure) = self.note_served(&target, self.plans_reboot(&target)).await
+        {
+            return self.fail(Phase::Stopping, failure).await;
+        }
         if self.keeps_process() {
             return self.keep_process().await;
         }

@@ -18,6 +18,7 @@ mod reboot;
 mod restarts;
 mod risks;
 mod run;
+mod run_guards;
 mod work;
 
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub(crate) use output::task_output;
 pub(crate) use planner::{Planner, class_of};
 use rollcall_ident::Fence;
 use rollcall_steps::{
-    Fences, Job, JobKind, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskLane, TaskOrder,
+    Fences, Job, JobKind, Progress, Report, Sequence, TaskAction, TaskEvent, TaskFailure, TaskId, TaskLane, TaskOrder,
     TaskOutcome, TaskRecord,
 };
 use tokio::sync::watch;
@@ -164,7 +165,12 @@ impl TaskRunner {
                 }
                 None
             }
-            (TaskAction::Accept(_, fence), Some(order)) => Some(TaskEvent::Accepted(order.job.kind(), *fence, None)),
+            (TaskAction::Accept(_, fence), Some(order)) => {
+                self.unless_outdated(action, self.check_before_grant(order)).await.map(|result| match result {
+                    Ok(()) => TaskEvent::Accepted(order.job.kind(), *fence, None),
+                    Err(failure) => TaskEvent::Refused(order.job.kind(), *fence, failure),
+                })
+            }
             (TaskAction::Replan(_, fence), Some(order)) => {
                 self.unless_outdated(action, self.prepare_turn(order)).await.map(|result| match result {
                     Ok(plan) => TaskEvent::Accepted(JobKind::Patch, *fence, Some(plan)),
@@ -177,7 +183,7 @@ impl TaskRunner {
             (TaskAction::Reboot(_), Some(order)) => self.unless_outdated(action, self.reboot(order)).await,
             (TaskAction::Start(_), Some(order)) => match &order.job {
                 Job::Patch(job) => self.start_patch(action, order, job).await,
-                Job::Run(job) | Job::RunNow(job) => self.start_run(action, job).await,
+                Job::Run(job) | Job::RunNow(job) => self.start_run(action, order, job).await,
                 Job::Drain => unreachable!("a drain starts nothing"),
             },
             (TaskAction::Finish(_), Some(order)) => Some(match &order.job {
@@ -189,6 +195,13 @@ impl TaskRunner {
         if let Some(event) = event {
             self.record(id, event).await;
         }
+    }
+
+    /// A command that has run under an earlier grant only repeats its outcome.
+    async fn check_before_grant(&self, order: &TaskOrder) -> Result<(), TaskFailure> {
+        let progress = |sequence: &Sequence| Some(sequence.tasks.journal.get(order.id)?.progress.clone());
+        let has_begun = self.node.sequencer.read(progress).is_some_and(|progress| progress != Progress::Open);
+        if has_begun { Ok(()) } else { self.check_risks_of_run(order).await }
     }
 
     fn fences(&self) -> Fences {

@@ -12,11 +12,12 @@ use rollcall_packages::{
 use rollcall_steps::{LeftOutPackage, PatchChange, PatchJob, PatchPlan, PatchRules, RebootRule, VersionSet, Warnings};
 
 use super::TaskFolder;
-use super::risks::accepted_risks;
+use super::risks::accepted_by_schedule;
 use crate::context::node::NodeContext;
 use crate::duties::roster::Services;
 use crate::host::systemd::{self, Bus};
 use crate::service::discovery::{Discovered, discover, may_hold_data};
+use crate::service::risks::{PutOff, WITHOUT_SYSTEMD};
 use crate::tools::package_worker::{Question, ask, pins_of};
 
 /// BOUND: the time for a plan with a refresh, and for a look at the machine. The peer waits a little longer.
@@ -39,32 +40,51 @@ impl Planner {
 
     /// Refreshes the package lists, and downloads nothing. Without any set, each package takes its newest version.
     pub async fn plan(&self, rules: &PatchRules, sets: &[VersionSet]) -> Result<PatchPlan, String> {
-        let (restricted, wish) = self.restricted_wish(rules, "").await?;
+        let put_off = self.find_put_off(rules, "").await?;
+        let (restricted, wish) = self.restricted_wish(rules, &put_off).await?;
         let wish = PatchWish { versions: (!sets.is_empty()).then(|| own_versions(sets)), ..wish };
         let patch = ask(Question::PlanPatch(self.folders.clone(), wish), QUESTION_LIMIT).await?;
         let mut plan = self.describe(&patch, &restricted, BTreeSet::new()).await?;
-        if accepted_risks(rules).is_none() {
-            let warnings = self.warnings_about_risks(&patch, &plan).await;
-            plan.warnings.0.extend(warnings);
+        if !plan.reboot.is_empty() {
+            plan.warnings.0.extend(Self::warnings_about_jobs(rules).await);
         }
-        Ok(plan)
+        if rules.guards.is_some() && !systemd::is_running() && !plan.changes.is_empty() {
+            plan.warnings.0.push(WITHOUT_SYSTEMD.to_owned());
+        }
+        Ok(PatchPlan { put_off: sentences_about(&put_off, &patch, rules), ..plan })
     }
 
-    /// Plans and downloads the versions of a task. Also returns the rules that the machine's risks leave.
+    /// Plans and downloads the versions of a task. The services of `groups` restart in any case. Also returns the rules that
+    /// the machine's risks leave.
     pub(super) async fn prepare(
         &self,
         rollout: RolloutId,
         PatchJob { rules, sets, .. }: &PatchJob,
-        breakage: Breakage,
+        (breakage, groups): (Breakage, BTreeSet<GroupName>),
         limit: Duration,
-    ) -> Result<(rollcall_packages::PatchPlan, PatchRules), String> {
+    ) -> Result<(PatchPlan, PatchRules), String> {
         if rules.rollback.is_none() && !sets.iter().any(|set| set.platform == platform()) {
             return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
         }
-        let (restricted, wish) = self.restricted_wish(rules, &rollout.to_string()).await?;
+        let put_off = self.find_put_off(rules, &rollout.to_string()).await?;
+        let (restricted, wish) = self.restricted_wish(rules, &put_off).await?;
         let rollback = wish.rollback.map(|rollback| RollbackWish { breakage, ..rollback });
         let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), rollback, ..wish };
-        Ok((ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?, restricted))
+        let patch = ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?;
+        let plan = self.describe(&patch, &restricted, groups).await?;
+        Ok((PatchPlan { put_off: sentences_about(&put_off, &patch, rules), ..plan }, restricted))
+    }
+
+    /// Names the risks again after the installation, which may have asked for a reboot. `wanted` is the rule without them.
+    pub(super) fn with_late_put_off(&self, plan: PatchPlan, rules: &PatchRules, wanted: RebootRule) -> PatchPlan {
+        let Ok((put_off, Some(patch))) =
+            self.last_put_off(rules).map(|it| (it, self.folders.prepared_patch().unwrap_or_default()))
+        else {
+            return plan;
+        };
+        let reboot =
+            if plan.reboot_left_out.is_empty() || wanted == RebootRule::Never { wanted } else { RebootRule::Always };
+        PatchPlan { put_off: sentences_about(&put_off, &patch, &PatchRules { reboot, ..rules.clone() }), ..plan }
     }
 
     pub(super) fn has_prepared(&self, rollout: RolloutId) -> bool {
@@ -97,7 +117,6 @@ impl Planner {
             let pins = release.map(|release| pins_of(&release)).unwrap_or_default();
             adopted.extend(pins.into_iter().map(|pin| Adopted { group: group.to_string(), names: pin.names }));
         }
-        let keep_going = rules.keep_going.clone().unwrap_or_default();
         Ok(PatchWish {
             is_security_only: rules.is_security_only,
             exclude: rules.exclude.clone(),
@@ -108,8 +127,8 @@ impl Planner {
             leaves_out_phased: rules.leaves_out_phased,
             removes_old_kernels: rules.removes_old_kernels,
             skips_dead_sources: rules.keep_going.is_some(),
-            takes_unlisted: keep_going.takes_unlisted,
-            suspects: keep_going.suspects.into_iter().map(|(name, version)| Pin { name, version }).collect(),
+            takes_unlisted: rules.keep_going.as_ref().is_some_and(|terms| terms.takes_unlisted),
+            suspects: rules.suspects.iter().cloned().map(|(name, version)| Pin { name, version }).collect(),
             rollback: rules.rollback.as_ref().map(|rollback| RollbackWish {
                 patch: rollback.patch.to_string(),
                 packages: rollback.packages.clone(),
@@ -190,6 +209,11 @@ impl Planner {
         running.chain(groups.iter().cloned()).collect()
     }
 
+    /// The group's unit, and those that stop with it.
+    pub(super) fn units_stopped_with(&self, group: &GroupName) -> Vec<String> {
+        self.services.managed.get(group).map(|service| service.context().units_of_stop()).unwrap_or_default()
+    }
+
     /// Names the databases of no group that a patch would restart.
     async fn warnings_about_databases(&self, restarted: &[String], reboots: bool) -> Vec<String> {
         let of_groups = self.units();
@@ -216,7 +240,7 @@ impl Planner {
     }
 
     /// The plan as the cluster is told. The services of `groups` restart in any case.
-    pub(super) async fn describe(
+    async fn describe(
         &self,
         patch: &rollcall_packages::PatchPlan,
         rules: &PatchRules,
@@ -281,6 +305,26 @@ impl Planner {
         }
         Ok(plan.with_kernels(patch.expected_kernel.as_deref(), &rustix::system::uname().release().to_string_lossy()))
     }
+}
+
+/// What a person's patch leaves out because of a risk or a suspect version. A night's result has its own words for that.
+fn sentences_about(put_off: &PutOff, patch: &rollcall_packages::PatchPlan, rules: &PatchRules) -> Warnings {
+    let is_automatic = rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic);
+    if is_automatic || accepted_by_schedule(rules).is_some() || rules.guards.is_none() {
+        return Warnings::default();
+    }
+    let wants_reboot = rules.reboot != RebootRule::Never && (patch.reboot.is_some() || rules.reboot.is_forced());
+    let mut sentences = put_off.sentences_about(patch, wants_reboot);
+    let suspects = patch.left_out.iter().filter(|update| update.reason == Omission::Suspect);
+    let suspects = Vec::from_iter(suspects.map(|update| update.name.as_str()));
+    if let Some(first) = suspects.first() {
+        let more = if suspects.len() > 1 { format!(" and {} more", suspects.len() - 1) } else { String::new() };
+        sentences.push(format!(
+            "the suspect versions of {first}{more} are left out: see `rollcall quarantine list`, or pass `--accept \
+             suspect-versions`"
+        ));
+    }
+    Warnings(sentences)
 }
 
 /// The scope of a supervised service restarts with that service.

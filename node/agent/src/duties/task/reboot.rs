@@ -161,6 +161,7 @@ impl TaskRunner {
         if let Job::Patch(job) = &order.job {
             return self.check_after_reboot(order, job, kernel.as_deref()).await;
         }
+        self.compare_after_run(order).await?;
         Ok(TaskEvent::Ended(TaskOutcome::Done(record.plan)))
     }
 }

@@ -1,4 +1,4 @@
-//! What the machine's risks mean for a patch: a schedule's does less, and a person's plan warns.
+//! What the machine's risks mean for a patch, which then does less.
 //!
 //! A member of another cluster restarts as a whole: its further units restart only in a turn that drains and restarts the
 //! group that guards it.
@@ -6,31 +6,43 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use rollcall_ident::{GroupName, Risk};
+use rollcall_ident::{Accepted, GroupName, Risk};
 use rollcall_packages::{PatchWish, is_unit_among};
-use rollcall_steps::{Job, PatchJob, PatchPlan, PatchRules, TaskOrder, TaskTurn};
+use rollcall_steps::{Job, PatchJob, PatchRules, TaskOrder, TaskTurn};
 use tokio::time::Instant;
 
 use super::planner::Planner;
-use crate::service::risks::{Findings, FoundRisk, PutOff, Search, guards_of_further_units};
+use crate::service::risks::{Findings, PutOff, Search, await_short_jobs, guards_of_further_units, running_jobs};
 use crate::service::sample::has_own_guard;
 
-/// `None` if the patch puts nothing off.
-pub(super) fn accepted_risks(rules: &PatchRules) -> Option<&[String]> {
+/// The risks that a schedule accepts. `None` for a person's patch.
+pub(super) fn accepted_by_schedule(rules: &PatchRules) -> Option<&[String]> {
     rules.keep_going.as_ref()?.accepted_risks.as_deref()
 }
 
-/// It puts off what its patch has. A new look would take the damage for a risk.
-fn is_automatic_rollback(rules: &PatchRules) -> bool {
-    rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic)
+/// `None` if the patch seeks no risks. A rollback would take the damage for one.
+fn accepted_risks(rules: &PatchRules) -> Option<Accepted> {
+    let Some(of_schedule) = accepted_by_schedule(rules) else {
+        return rules.guards.clone().filter(|_| rules.rollback.is_none());
+    };
+    Some(of_schedule.iter().cloned().chain(rules.guards.iter().flat_map(Accepted::names)).collect())
+}
+
+/// A night has its whole window to wait for a job.
+fn heeds_jobs_briefly(rules: &PatchRules) -> bool {
+    accepted_by_schedule(rules).is_none()
+        && accepted_risks(rules).is_some_and(|accepted| !accepted.has_risk(Risk::RunningJob.name()))
 }
 
 impl Planner {
     /// The risks that are not `accepted`.
-    pub async fn risks(&self, accepted: &[String], deadline: Option<Instant>) -> Findings {
+    pub async fn risks(&self, accepted: &Accepted, deadline: Option<Instant>) -> Findings {
+        self.search().find(accepted, deadline).await
+    }
+
+    pub(super) fn search(&self) -> Search {
         let node = Arc::clone(&self.node);
-        let search = Search { node, guarded_units: self.guarded_units(), started_units: self.started_units() };
-        search.find(accepted, deadline).await
+        Search { node, guarded_units: self.guarded_units(), started_units: self.started_units() }
     }
 
     fn guarded_units(&self) -> Vec<String> {
@@ -78,23 +90,46 @@ impl Planner {
         Ok(PatchJob { rules: self.spare_unless(&job.rules, |group| turn.covers_group(group)).await?, ..job })
     }
 
-    /// Looks for risks anew if the patch puts anything off. Returns the rules and the wish that they leave.
+    /// Looks for risks anew, unless the patch keeps those of an earlier one. A dry run has no `rollout`.
+    pub(super) async fn find_put_off(&self, rules: &PatchRules, rollout: &str) -> Result<PutOff, String> {
+        let Some(accepted) = accepted_risks(rules) else { return self.last_put_off(rules) };
+        let Findings { risks, unknown } = self.risks(&accepted, None).await;
+        if let Some(unknown) = unknown.first() {
+            return Err(format!("can't tell the risks of {unknown}"));
+        }
+        // A night's first plan is stored, because a machine without work gets no other.
+        let has_turn = self.node.sequencer.read(|sequence| sequence.tasks.turn().is_some());
+        if rollout.is_empty() && (has_turn || accepted_by_schedule(rules).is_none()) {
+            return Ok(PutOff::of_dry_run(risks));
+        }
+        Ok(PutOff::note(&self.folders, risks, rules.reboot, rollout)?.without(&accepted))
+    }
+
+    /// Before the reboot of a person's patch, waits a little for the jobs that are at work. Returns whether any outlasts
+    /// that, and thus puts the reboot off.
+    pub(super) async fn puts_reboot_off_for_jobs(&self, order: &TaskOrder) -> Result<bool, String> {
+        if !matches!(&order.job, Job::Patch(job) if heeds_jobs_briefly(&job.rules)) {
+            return Ok(false);
+        }
+        let jobs = await_short_jobs().await?;
+        if jobs.is_empty() {
+            return Ok(false);
+        }
+        PutOff::note_jobs(&self.folders, jobs, &order.id.rollout.to_string()).map(|()| true)
+    }
+
+    /// For the plan of a person's patch that reboots.
+    pub(super) async fn warnings_about_jobs(rules: &PatchRules) -> Vec<String> {
+        let jobs = if heeds_jobs_briefly(rules) { running_jobs().await.unwrap_or_default() } else { Vec::new() };
+        jobs.iter().map(|job| job.in_words("unless it ends in time, this puts off the reboot", None)).collect()
+    }
+
+    /// The rules and the wish that the risks leave.
     pub(super) async fn restricted_wish(
         &self,
         rules: &PatchRules,
-        rollout: &str,
+        put_off: &PutOff,
     ) -> Result<(PatchRules, PatchWish), String> {
-        let put_off = match accepted_risks(rules) {
-            Some(accepted) => {
-                let Findings { risks, unknown } = self.risks(accepted, None).await;
-                if let Some(unknown) = unknown.first() {
-                    return Err(format!("can't tell the risks of {unknown}"));
-                }
-                PutOff::note(&self.folders, risks, rules.reboot, rollout)?
-            }
-            None if is_automatic_rollback(rules) => self.last_put_off()?,
-            None => PutOff::default(),
-        };
         let rules = put_off.restrict(rules);
         let spared = self.spared_units(&rules);
         let is_spared =
@@ -106,42 +141,29 @@ impl Planner {
 
     /// The job with the rules of its last plan. The installation itself may have changed what a new look would find.
     pub(super) fn restricted_job(&self, job: &PatchJob) -> Result<PatchJob, String> {
-        if accepted_risks(&job.rules).is_none() && !is_automatic_rollback(&job.rules) {
-            return Ok(job.clone());
-        }
-        Ok(PatchJob { rules: self.last_put_off()?.restrict(&job.rules), ..job.clone() })
+        Ok(PatchJob { rules: self.last_put_off(&job.rules)?.restrict(&job.rules), ..job.clone() })
     }
 
-    fn last_put_off(&self) -> Result<PutOff, String> {
-        PutOff::try_load(&self.folders).map_err(|why| format!("can't tell what must wait: {why}"))
+    /// What the last plan has put off, if that counts for a patch with these rules.
+    pub(super) fn last_put_off(&self, rules: &PatchRules) -> Result<PutOff, String> {
+        let is_automatic = rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic);
+        let record = match &rules.guards {
+            _ if is_automatic || accepted_by_schedule(rules).is_some() => PutOff::try_load(&self.folders),
+            Some(accepted) => PutOff::load_if_present(&self.folders).map(|record| record.without(accepted)),
+            None => Ok(PutOff::default()),
+        };
+        let record = record.map_err(|why| format!("can't tell what must wait: {why}"))?;
+        // The jobs have ended long since, and the broken configuration may be what the person takes back.
+        let outdated =
+            [Risk::RunningJob, Risk::BrokenConfig].iter().filter(|_| rules.rollback.is_some() && !is_automatic);
+        Ok(record.without(&outdated.collect()))
     }
 
-    /// The job of a timer or of cron for which the patch's reboot waits.
+    /// The job of a timer or of cron for which a night's reboot waits.
     pub(super) async fn job_before_reboot(&self, order: &TaskOrder) -> Option<String> {
         let Job::Patch(job) = &order.job else { return None };
-        accepted_risks(&job.rules).filter(|names| !names.iter().any(|name| name == Risk::RunningJob.name()))?;
+        accepted_by_schedule(&job.rules)?;
+        accepted_risks(&job.rules).filter(|accepted| !accepted.has_risk(Risk::RunningJob.name()))?;
         PutOff::job_before_reboot(&self.folders, &order.id.rollout.to_string(), self.node.boot_id).await
-    }
-
-    /// Names the risks that the plan takes. It has its own warnings of databases and of disabled units.
-    pub(super) async fn warnings_about_risks(
-        &self,
-        patch: &rollcall_packages::PatchPlan,
-        plan: &PatchPlan,
-    ) -> Vec<String> {
-        let reboots = !plan.reboot.is_empty();
-        if !reboots && patch.restarted_units.is_empty() {
-            return Vec::new();
-        }
-        let Findings { risks, unknown } = self.risks(&[Risk::UnguardedDatabase.name().to_owned()], None).await;
-        let unknown = unknown.iter().map(|what| format!("can't tell the risks of {what}"));
-        let is_taken =
-            |risk: &&FoundRisk| reboots || risk.units.iter().any(|unit| patch.restarted_units.contains(unit));
-        let is_new = |risk: &&FoundRisk| {
-            !patch.warnings.iter().any(|known| known.subject == risk.subject && risk.units.is_empty())
-        };
-        let of_jobs = if reboots { PutOff::warnings_about_jobs().await } else { Vec::new() };
-        let warning = |risk: &FoundRisk| format!("{}; {}", risk.cause, risk.remedy);
-        risks.iter().filter(is_taken).filter(is_new).map(warning).chain(unknown).chain(of_jobs).collect()
     }
 }

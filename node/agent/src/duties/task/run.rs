@@ -20,12 +20,19 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 const NOT_RUNNABLE: i32 = 127;
 
 impl TaskRunner {
-    pub(super) async fn start_run(&self, action: &TaskAction, job: &RunJob) -> Option<TaskEvent> {
-        if let Err(error) = self.prepare_command(action.id(), job) {
-            return Some(failed(TaskFailure::new(
-                TaskFault::CommandFailed,
-                format!("the command has not run: {error}"),
-            )));
+    pub(super) async fn start_run(&self, action: &TaskAction, order: &TaskOrder, job: &RunJob) -> Option<TaskEvent> {
+        let noted = self.unless_outdated(action, self.note_before_run(order)).await?;
+        if let Some(fault) = self.accepted_fault_of_last_try(order).filter(|_| noted.is_ok()) {
+            self.say(order.id, "the command has succeeded in an earlier try, and does not run again");
+            let has_restarted = fault == TaskFault::UnitFailed;
+            return Some(TaskEvent::Worked(if has_restarted {
+                Vec::new()
+            } else {
+                self.restarts_of_run(order.id).await
+            }));
+        }
+        if let Err(why) = noted.and_then(|()| self.prepare_command(action.id(), job).map_err(|it| it.to_string())) {
+            return Some(failed(TaskFailure::new(TaskFault::CommandFailed, format!("the command has not run: {why}"))));
         }
         self.start_prepared_work(action, None, None).await
     }
@@ -105,10 +112,12 @@ impl TaskRunner {
 
     pub(super) async fn finish_run(&self, order: &TaskOrder) -> Result<TaskEvent, TaskFailure> {
         let succeeded = |failure| TaskFailure { exit_code: Some(0), ..failure };
+        self.check_configs_after_run(order).await.map_err(succeeded)?;
         self.restart_services(order, &[], async { Ok(()) }).await.map_err(succeeded)?;
         if let Job::Run(RunJob { group: Some(group), reloads: true, .. }) = &order.job {
             self.reload_service(order.id, group).await.map_err(succeeded)?;
         }
+        self.compare_after_run(order).await?;
         Ok(TaskEvent::Ended(TaskOutcome::Done(None)))
     }
 }

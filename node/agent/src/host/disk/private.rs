@@ -50,6 +50,6 @@ fn private_files(service: &ServiceLayout) -> impl Iterator<Item = PathBuf> {
     let journals = ["", "damaged", "torn"].map(|extension| service.journal().with_extension(extension));
     let logs = Hook::ALL.map(|hook| service.log(hook.name()));
     let logs = logs.into_iter().flat_map(|log| [log.with_extension("log.1"), log]);
-    let in_logs = [service.named_log(), service.log_start(), service.logs()];
+    let in_logs = [service.named_log(), ServiceLayout::log_start(service), service.logs()];
     configs.chain(entries(&service.root().join("configs"))).chain(journals).chain(logs).chain(in_logs)
 }

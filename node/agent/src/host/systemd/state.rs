@@ -75,6 +75,8 @@ pub struct UnitState {
     /// When the unit last entered and left the state `active`, by the monotonic clock.
     pub(super) active_since_us: u64,
     pub(super) active_until_us: u64,
+    /// When it last ended or failed, by that clock.
+    pub inactive_since_us: u64,
     /// `RuntimeMaxSec=`.
     pub(super) runtime_limit_us: Option<u64>,
     file_state: String,
@@ -166,6 +168,7 @@ impl Bus {
             triggers: all.take("TriggeredBy"),
             active_since_us: all.take("ActiveEnterTimestampMonotonic"),
             active_until_us: all.take("ActiveExitTimestampMonotonic"),
+            inactive_since_us: all.take("InactiveEnterTimestampMonotonic"),
             runtime_limit_us: Some(all.take("RuntimeMaxUSec")).filter(|limit| ![0, u64::MAX].contains(limit)),
             file_state: all.take("UnitFileState"),
             part_of: all.take("PartOf"),

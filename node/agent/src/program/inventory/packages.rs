@@ -68,7 +68,7 @@ pub(super) async fn add_patch(asked: &PatchQuery, planner: &Planner, inventory: 
 
 /// With a `group`, only the risks of its unit. The `problem` names what may have further ones.
 pub(super) async fn add_risks(group: &str, deadline: Option<Instant>, planner: &Planner, inventory: &mut Inventory) {
-    let Findings { risks, unknown } = planner.risks(&[], deadline).await;
+    let Findings { risks, unknown } = planner.risks(&Default::default(), deadline).await;
     let wanted = risks.iter().filter(|risk| group.is_empty() || risk.groups.iter().any(|own| own == group));
     inventory.risks = Some(MachineRisks { values: wanted.take(MAX_ITEMS).map(|risk| risk.to_wire()).collect() });
     if !unknown.is_empty() {

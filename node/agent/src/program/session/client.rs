@@ -359,6 +359,8 @@ impl Session {
                     self.feature_level = orders.feature_level;
                     self.node.outbox.request_repeats();
                 }
+                let level = orders.feature_level;
+                self.node.feature_level.send_if_modified(|known| std::mem::replace(known, level) != level);
                 self.router.route(&orders, &self.node);
                 if !self.node.is_confirmed.send_replace(true) {
                     tracing::warn!("the cluster takes this data folder for the node's: going on with it");

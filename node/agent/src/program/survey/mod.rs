@@ -130,7 +130,8 @@ async fn add_risks(survey: &mut Survey, node: Arc<NodeContext>, config: &Config)
             started_units.extend(UnitRecord::load(&layout.service(group)).started_units);
         }
     }
-    let Findings { risks, unknown } = Search { node, guarded_units, started_units }.find(&[], None).await;
+    let Findings { risks, unknown } =
+        Search { node, guarded_units, started_units }.find(&Default::default(), None).await;
     survey.risks = (unknown.is_empty() || !risks.is_empty()).then(|| risks.into_iter().map(RiskRow::from).collect());
     unknown.iter().for_each(|what| survey.note_unknown("some risks", format!("a question has failed: {what}")));
     match rollcall_packages::running_jobs() {

@@ -1,4 +1,4 @@
-//! Finds what would not come back from a restart or a reboot. A schedule puts those off, and a person's plan warns.
+//! Finds what would not come back from a restart or a reboot. A patch puts those off, and other work is refused.
 //!
 //! # Invariants
 //! - Looking for risks changes nothing on the machine.
@@ -10,6 +10,7 @@ mod configs;
 mod databases;
 mod guests;
 mod record;
+mod refusal;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +19,8 @@ use std::time::Duration;
 pub(crate) use clusters::guards_of_further_units;
 pub(crate) use configs::{ConfigTest, test_configs};
 pub(crate) use record::PutOff;
-use rollcall_ident::Risk;
+pub(crate) use refusal::{Disturbance, await_short_jobs, real_names, running_jobs};
+use rollcall_ident::{Accepted, Risk};
 use rollcall_packages::{
     BootObstacle, Container, Containers, OtherContainer, RunningUnit, Runtime, Workload, program_of,
 };
@@ -32,6 +34,10 @@ use crate::host::systemd::{Bus, UnitState, is_running};
 use crate::host::task::spawn;
 use crate::tools::package_worker::{Question, ask};
 use clusters::Cluster;
+
+/// The warning on a machine without systemd.
+pub(crate) const WITHOUT_SYSTEMD: &str =
+    "systemd does not run, so no turn checks the machine's risks, or compares its services outside the groups";
 
 /// BOUND: one question to the package worker.
 const LIMIT: Duration = Duration::from_secs(120);
@@ -66,6 +72,13 @@ impl FoundRisk {
     fn new(kind: Risk, subject: &str, cause: String, remedy: String) -> Self {
         let (units, groups, packages) = Default::default();
         Self { kind: kind.name().to_owned(), subject: subject.to_owned(), cause, remedy, units, groups, packages }
+    }
+
+    /// The cause, what does not happen because of it, and both ways on. `command` takes `--accept`, if it is known.
+    pub fn in_words(&self, consequence: &str, command: Option<&str>) -> String {
+        let Self { kind, cause, remedy, .. } = self;
+        let way_past = command.map_or_else(|| "pass `".to_owned(), |command| format!("run `{command} "));
+        format!("{cause}; {consequence}: {remedy}, or {way_past}--accept {kind}`")
     }
 }
 
@@ -127,7 +140,11 @@ pub(crate) struct Search {
 
 impl Search {
     /// The risks that are not `accepted`. Jobs count only when a reboot is due, so they are not among them.
-    pub async fn find(self, accepted: &[String], deadline: Option<Instant>) -> Findings {
+    pub async fn find(self, accepted: &Accepted, deadline: Option<Instant>) -> Findings {
+        self.find_among(|topic| !accepted.has_risk(topic.risk().name()), deadline).await
+    }
+
+    async fn find_among(self, is_wanted: impl Fn(&Topic) -> bool, deadline: Option<Instant>) -> Findings {
         let mut findings = Findings::default();
         if !is_running() {
             return findings;
@@ -137,7 +154,7 @@ impl Search {
             Err(why) => return Findings { unknown: vec![format!("its units ({why})")], ..findings },
         };
         let mut topics = self.topics(&workload);
-        topics.retain(|topic| !accepted.iter().any(|name| name == topic.risk().name()));
+        topics.retain(is_wanted);
         let search = Arc::new(self);
         let permits = Arc::new(Semaphore::new(MAX_AT_ONCE));
         let mut questions = Vec::new();

@@ -1,9 +1,9 @@
-//! The file `put-off.json` among the records of the patches: what the last scheduled patch has put off, and why.
+//! The file `put-off.json` among the records of the patches: what the last patch has put off, and why.
 
 use std::path::PathBuf;
 
-use rollcall_ident::{BootId, Risk, is_only_listed};
-use rollcall_packages::{Folders, Pending, RunningJob, UpdateStatus};
+use rollcall_ident::{Accepted, BootId, Risk, is_only_listed};
+use rollcall_packages::{Folders, Omission, PatchPlan, Pending, RunningJob, UpdateStatus};
 use rollcall_proto::v1;
 use rollcall_steps::{PatchRules, RebootRule};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ const MAX_NIGHTS_FOR_JOBS: u32 = 2;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct PutOff {
-    /// Those that the schedule does not accept.
+    /// Those that the patch does not accept.
     risks: Vec<FoundRisk>,
     /// The schedule's own `--reboot never` and `--reboot always`.
     never_reboots: bool,
@@ -49,6 +49,44 @@ impl PutOff {
         serde_json::from_slice(&bytes).map_err(|_| format!("{} is gone or damaged", file.display()))
     }
 
+    /// For a person's patch, which an agent that stores nothing for it may have planned.
+    ///
+    /// # Errors
+    /// The file is damaged.
+    pub fn load_if_present(folders: &Folders) -> Result<Self, String> {
+        if file_in(folders).exists() { Self::try_load(folders) } else { Ok(Self::default()) }
+    }
+
+    /// The risks of a plan that must not replace those of a patch that is under way.
+    pub fn of_dry_run(risks: Vec<FoundRisk>) -> Self {
+        Self { risks, ..Self::default() }
+    }
+
+    /// Leaves out the risks that are `accepted`.
+    pub fn without(mut self, accepted: &Accepted) -> Self {
+        self.risks.retain(|risk| !accepted.has_risk(&risk.kind));
+        self
+    }
+
+    /// One sentence for each risk because of which the plan leaves something out. `wants_reboot` says that the machine would
+    /// reboot without them.
+    pub fn sentences_about(&self, patch: &PatchPlan, wants_reboot: bool) -> Vec<String> {
+        let withheld = patch.left_out.iter().filter(|update| update.reason == Omission::PutOff);
+        let withheld: Vec<&String> = withheld.map(|update| &update.name).collect();
+        // An update also waits with another package of its source.
+        let is_named = |name: &&String| self.risks.iter().any(|risk| risk.packages.contains(name));
+        let has_unnamed = !withheld.is_empty() && !withheld.iter().any(is_named);
+        let sentence = |risk: &FoundRisk| {
+            let updates = risk.packages.iter().filter(|name| has_unnamed || withheld.contains(name));
+            let restarts = risk.units.iter().filter(|unit| !is_only_listed(unit) && patch.listed_units.contains(unit));
+            let updates = updates.map(|name| format!("the update of {name}"));
+            let restarts = restarts.map(|unit| format!("the restart of {unit}"));
+            let waiting = Vec::from_iter(updates.chain(restarts).chain(wants_reboot.then(|| "the reboot".to_owned())));
+            (!waiting.is_empty()).then(|| risk.in_words(&format!("this puts off {}", waiting.join(" and ")), None))
+        };
+        self.risks.iter().filter_map(sentence).collect()
+    }
+
     fn store(&self, folders: &Folders) -> Result<(), String> {
         if Self::try_load(folders).as_ref() == Ok(self) {
             return Ok(());
@@ -61,13 +99,27 @@ impl PutOff {
     ///
     /// # Errors
     /// The file can't be written.
-    pub fn note(folders: &Folders, risks: Vec<FoundRisk>, rule: RebootRule, rollout: &str) -> Result<Self, String> {
+    pub fn note(folders: &Folders, mut risks: Vec<FoundRisk>, rule: RebootRule, rollout: &str) -> Result<Self, String> {
+        let earlier = Self::load(folders);
+        // Only a person's patch has such risks. Its reboot has waited for those jobs once.
+        let is_kept = |risk: &&FoundRisk| risk.kind == Risk::RunningJob.name() && earlier.rollout == rollout;
+        risks.extend(earlier.risks.iter().filter(is_kept).cloned());
         let (never_reboots, always_reboots) = (rule == RebootRule::Never, rule == RebootRule::Always);
-        let mut record = Self { risks, never_reboots, always_reboots, ..Self::load(folders) };
+        let mut record = Self { risks, never_reboots, always_reboots, ..earlier };
         if record.rollout != rollout {
             record.jobs.clear();
         }
         record.store(folders).map(|()| record)
+    }
+
+    /// Adds the jobs that have outlasted the wait of a person's patch.
+    ///
+    /// # Errors
+    /// The file can't be written.
+    pub fn note_jobs(folders: &Folders, jobs: Vec<FoundRisk>, rollout: &str) -> Result<(), String> {
+        let mut record = Self { rollout: rollout.to_owned(), ..Self::load(folders) };
+        record.risks.extend(jobs);
+        record.store(folders)
     }
 
     /// The rules that the patch follows on this machine.
@@ -101,12 +153,6 @@ impl PutOff {
         }
         let job = record.jobs.first().filter(|_| record.night_count <= MAX_NIGHTS_FOR_JOBS)?;
         Some(format!("the job {}", job.name))
-    }
-
-    /// For a person's patch, whose reboot waits for none.
-    pub async fn warnings_about_jobs() -> Vec<String> {
-        let jobs: Vec<RunningJob> = ask(Question::Jobs, LIMIT).await.unwrap_or_default();
-        jobs.iter().map(|job| format!("the job {} is at work, and a reboot ends it", job.name)).collect()
     }
 
     /// The jobs that the patch's reboot has ended.

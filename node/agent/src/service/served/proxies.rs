@@ -1,6 +1,5 @@
 //! Finds the sites of the web servers and proxies whose sites no health check names.
 
-use rollcall_packages::RunningUnit;
 use rollcall_release::recipes::Recipe;
 use rollcall_steps::{Health, Member};
 
@@ -25,11 +24,16 @@ const READERS: [(&str, &str, &str); 4] = [
 ///
 /// # Errors
 /// Why they are unknown.
-pub(super) async fn sites_of(node: &NodeContext, bus: &mut Bus, unit: &RunningUnit) -> Result<Vec<Site>, String> {
-    let Some((_, pack, script)) = READERS.iter().find(|(program, ..)| *program == unit.program) else {
+pub(super) async fn sites_of(
+    node: &NodeContext,
+    bus: &mut Bus,
+    unit: &str,
+    program: &str,
+) -> Result<Vec<Site>, String> {
+    let Some((_, pack, script)) = READERS.iter().find(|(known, ..)| *known == program) else {
         return Ok(Vec::new());
     };
-    let state = bus.peek(&unit.name).await.map_err(|error| error.to_string())?;
+    let state = bus.peek(unit).await.map_err(|error| error.to_string())?;
     if is_left_to_group(node, &state) {
         return Ok(Vec::new());
     }

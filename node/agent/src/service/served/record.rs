@@ -1,4 +1,4 @@
-//! The file `served.json` beside a rollout's package records: what must be back at the end of its turn.
+//! The file `served.json` among the records of one piece of work: what must be back at the end of its turn.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -27,6 +27,9 @@ pub(super) struct Served {
     pub proxies: BTreeMap<String, Proxy>,
     /// The id of each unit's run at the time of the note.
     pub invocations: BTreeMap<String, String>,
+    /// The work may stop or remove a unit on purpose.
+    #[serde(default)]
+    pub excuses_stops: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +44,7 @@ pub(super) fn file_in(folders: &Folders) -> PathBuf {
 }
 
 impl Served {
-    /// `None` if an older agent has begun the turn, or a person has removed the file.
+    /// `None` if an older agent has begun the turn.
     ///
     /// # Errors
     /// It is damaged, or can't be read.

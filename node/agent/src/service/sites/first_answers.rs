@@ -25,7 +25,7 @@ pub(crate) struct FirstAnswer {
     pub site: Site,
     status: u16,
     pub(super) verdict: Verdict,
-    /// The turn installs packages. Its requests follow redirects, and a success must not become an error.
+    /// The turn is no step of a user's own release. Its requests follow redirects, and a success must not become an error.
     #[serde(default)]
     is_strict: bool,
 }
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn success_must_not_become_an_error_in_a_turn_that_installs_packages() {
+    fn success_must_not_become_an_error_in_a_strict_turn() {
         let mut first = FirstAnswers::default();
         first.begin_turn(Fence(1), &answers(&[301, 302, 200, 401]));
         assert_eq!(first.redirecting().len(), 2);

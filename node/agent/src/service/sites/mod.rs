@@ -2,8 +2,8 @@
 //!
 //! Each turn of the machine takes the first answers of all its services, between the drains and the work. The
 //! verification comes before the `undrain`, so it finds the sites in the same condition. A site that has stopped
-//! answering makes the health check critical. The cluster learns nothing else. A turn that installs packages asks for
-//! more: see [`super::served`].
+//! answering makes the health check critical. The cluster learns nothing else. Only a step of a user's own release
+//! may turn a page into an error below 500.
 //!
 //! # Invariants
 //! - The first answers are on disk before the turn's work begins.
@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::{Fence, GroupName, StableSort as _};
+use rollcall_ident::{Accepted, Fence, GroupName, StableSort as _};
 use rollcall_steps::{GroupOrders, Health, Sequence, Stage};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -58,11 +58,25 @@ pub(crate) async fn store_first_answers(node: &NodeContext, fence: Fence) {
 }
 
 /// Makes the stored first answers of all the node's services strict.
-pub(super) async fn make_first_answers_strict(node: &NodeContext) {
+pub(crate) async fn make_first_answers_strict(node: &NodeContext) {
     let _asking = node.sites.asking.lock().await;
     for ServiceSites { sites, file } in sites_of_services(node) {
         let followed = ask_all(FirstAnswers::load(&file).redirecting(), &sites, FIRST_LIMIT).await;
         update_durably(&file, |first| first.make_strict(&followed)).await;
+    }
+}
+
+/// Drops the first answers of the services whose loss is accepted, by the name of their group or their unit.
+pub(super) async fn forget_accepted_sites(node: &NodeContext, accepted: &Accepted) {
+    let _asking = node.sites.asking.lock().await;
+    let units = node.units.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone();
+    let groups: Vec<GroupName> = node.sequencer.read(|it| it.members.iter().map(|it| it.group.clone()).collect());
+    for group in groups {
+        let mut own_units = units.iter().filter(|(_, of)| *of == group);
+        let is_accepted = accepted.has_loss(group.as_str()) || own_units.any(|(it, _)| accepted.has_loss(it.as_str()));
+        if let Some(ServiceSites { file, .. }) = node.sites.of(&group).filter(|_| is_accepted) {
+            update_durably(&file, |first| first.entries.clear()).await;
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Works out what a plan does to the machine's other services.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
+use std::sync::{Arc, PoisonError};
 
 use rollcall_ident::GroupName;
 use rollcall_packages::{GuardedUnits, Plan};
@@ -11,6 +11,9 @@ use crate::context::service::ServiceContext;
 use crate::context::unit_record::UnitRecord;
 use crate::host::disk::patch_records;
 use crate::host::systemd::{Bus, BusError, Companions, UnitState};
+use crate::service::risks::Search;
+use crate::service::sample::has_own_guard;
+use crate::tools::releases::Release;
 
 /// The units that go down for a plan, beside the service's own.
 #[derive(Default)]
@@ -27,11 +30,28 @@ impl ServiceContext {
         self.unit.as_ref().is_some_and(|own| unit.is_called(own))
     }
 
-    /// The units of this group and of its neighbours.
+    /// The service's unit, and those that stop with it.
     #[must_use]
-    pub fn units_of_groups(&self) -> Vec<String> {
-        let of_neighbours = self.units_of_neighbours().into_iter().map(|(unit, _)| unit);
-        self.unit.iter().map(ToString::to_string).chain(of_neighbours).collect()
+    pub fn units_of_stop(&self) -> Vec<String> {
+        self.unit.iter().map(ToString::to_string).chain(self.process.borrow().dependents.units.clone()).collect()
+    }
+
+    /// A search for the machine's risks, as a step of this service sees the services. `target` is its release afterwards.
+    pub(crate) fn search_for_risks(&self, target: &Release) -> Search {
+        let units = self.node.units.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let members = self.node.sequencer.read(|sequence| sequence.members.clone());
+        let (mut guarded_units, mut started_units) = (Vec::new(), Vec::new());
+        for member in members {
+            let record = UnitRecord::load(&self.layout.node().service(&member.group));
+            let lender = record.hooks_from.as_ref().and_then(|ident| ident.parse().ok());
+            let ident = member.state.current.and_then(|it| if it.is_placeholder() { lender } else { Some(it) });
+            let is_guarded = ident.is_some_and(|ident| self.store.load(&ident).is_ok_and(|it| has_own_guard(&it)))
+                || (member.group == self.group && has_own_guard(target));
+            let own_units = units.iter().filter(|(_, group)| *group == member.group && is_guarded);
+            guarded_units.extend(own_units.map(|(unit, _)| unit.to_string()));
+            started_units.extend(record.started_units);
+        }
+        Search { node: Arc::clone(&self.node), guarded_units, started_units }
     }
 
     pub(super) fn units_of_neighbours(&self) -> Vec<(String, GroupName)> {

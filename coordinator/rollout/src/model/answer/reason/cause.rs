@@ -318,6 +318,9 @@ causes! {
 
     // Quarantines
     190 LeftWhileBroken { group: GroupName, nodes: NameList } => "it was failing on {nodes} when {group} left it";
+
+    // The guards of a turn
+    200 VersionsGone { versions: String } => "the machine no longer has {versions}, which the turn has installed";
 }
 
 fn except(skipped: u64) -> String {

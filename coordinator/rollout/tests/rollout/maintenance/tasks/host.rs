@@ -141,9 +141,10 @@ impl Host {
             return PatchPlan { left_out: vec![left_out("not_in_set")], ..PatchPlan::default() };
         }
         plan.left_out.extend(self.goes("held").then(|| left_out("held")));
-        if let Some(heeded) = order.keep_going.as_ref().filter(|_| !self.goes("stubborn")) {
+        let barred = order.keep_going.as_ref().map(|it| &it.barred).or(order.guards.as_ref().map(|it| &it.barred));
+        if let Some(barred) = barred.filter(|_| !self.goes("stubborn")) {
             plan.changes
-                .retain(|change| heeded.barred.get(&change.name).is_none_or(|barred| !barred.contains(&change.to)));
+                .retain(|change| barred.get(&change.name).is_none_or(|versions| !versions.contains(&change.to)));
         }
         if plan.changes.is_empty() && !self.needs.changes.is_empty() { PatchPlan::default() } else { plan }
     }

@@ -57,8 +57,13 @@ fn each(names: &str) -> impl Iterator<Item = &str> {
 /// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned]`,
 /// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
 /// `drain NODES [UNTIL] [--waive-majority]`, `rollback NODES [PACKAGE…]` for the latest patch, a verb for the latest task,
-/// `first VERB` for the oldest, or `on NODE VERB` for the node's latest.
+/// `first VERB` for the oldest, or `on NODE VERB` for the node's latest. `--accept=KIND` may end a line.
 pub fn command(world: &World, words: &[&str]) -> Command {
+    if let [before @ .., last] = words
+        && let Some(kind) = last.strip_prefix("--accept=")
+    {
+        return command(world, before).accepting([kind].into_iter().collect()).unwrap();
+    }
     let has = |option| words.contains(&option);
     let value = words.get(2).filter(|word| !word.starts_with("--"));
     let job = match words[0] {

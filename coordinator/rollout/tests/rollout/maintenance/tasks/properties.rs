@@ -70,6 +70,16 @@ fn retries(fleet: &Fleet) -> BTreeMap<RolloutId, u32> {
     counts
 }
 
+#[test]
+fn acceptance_reaches_the_machines_that_still_wait() {
+    let mut fleet = Fleet::new();
+    fleet.expect(UPGRADE);
+    fleet.expect("needs abc redis.default; job a slow; task patch abc; run; task pause");
+    perform(&mut fleet, "task resume --accept=loss:app.service");
+    let orders = fleet.world.all_orders("c").unwrap();
+    assert_eq!(orders.tasks[0].guards.as_ref().unwrap().accepted.names(), ["loss:app.service"]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: crate::sampled(24), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
 

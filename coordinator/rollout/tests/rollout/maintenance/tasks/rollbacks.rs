@@ -96,10 +96,6 @@ proptest! {
         let mut fleet = night_with(harm);
         fleet.expect("run; settle");
         for line in lines.iter().take(60) {
-            // A downgrade by hand before the step's deadline hides the harm from the patch.
-            if line.starts_with("downgrade") && fleet.query("task steps").contains("a verifying") && fleet.query("task suspects") == "[]" {
-                continue;
-            }
             perform(&mut fleet, line);
             for name in ["b", "c", "d"] {
                 prop_assert!(!fleet.hosts[name].packages.has("libssl3", "2.0"), "{name} after {line}");

@@ -157,7 +157,7 @@ impl Scheduler {
         let Some(schedule) = state.schedules().get(name) else { return Ok(()) };
         // A machine whose package manager is locked plans again in the patch, so nobody waits for it here.
         let (plans, survey) =
-            ask(&self.api, &self.sessions, &schedule.patch_with(&state, VersionSets::new()), false).await?;
+            ask(&self.api, &self.sessions, &schedule.patch_with(&state, VersionSets::new()), None, false).await?;
         let planned = plans.iter().filter(|machine| machine.patch.is_some());
         let planned_nodes: BTreeSet<NodeId> = planned.filter_map(|machine| machine.node_id.parse().ok()).collect();
         // Only a patch records a dead source.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, Risk};
 use rollcall_packages::{PatchCheck, RestartRules};
 use rollcall_steps::{
     PatchJob, PatchPlan, Progress, Reason, RebootRule, TaskEvent, TaskFailure, TaskFault, TaskOrder, TaskOutcome,
@@ -40,8 +40,11 @@ impl TaskRunner {
         let turn = order.turn.as_ref().expect("a job finishes in its turn");
         let planner = self.planner();
         let refusal = |why| TaskFailure::new(TaskFault::RestartFailed, why);
+        let ordered_job = job;
         let job = &planner.job_for_restarts(job, turn).await.map_err(refusal)?;
-        check_configs(&self.node, &planner.folders, &order.noted_patch().to_string()).await.map_err(refusal)?;
+        if !job.rules.guards.as_ref().is_some_and(|accepted| accepted.has_risk(Risk::BrokenConfig.name())) {
+            check_configs(&self.node, &planner.folders, &order.noted_patch().to_string()).await.map_err(refusal)?;
+        }
         let planned = self.record_of(order.id).plan.unwrap_or_default();
         let check = planner.check(&job.rules).await.map_err(unchecked)?;
         // Without a reboot, the services must get their new files in any case.
@@ -49,7 +52,12 @@ impl TaskRunner {
             check_boot_loader(&check)?;
         }
         let plan = planned.clone().with_reboot(job.rules.reboot, check.reboot.as_ref().map(ToString::to_string));
+        let plan = planner.with_late_put_off(plan, &job.rules, ordered_job.rules.reboot);
         let may_reboot = !plan.reboot.is_empty() && turn.is_whole_machine;
+        // Only the installation has asked for this reboot.
+        if may_reboot && planned.reboot.is_empty() && planner.puts_reboot_off_for_jobs(order).await.map_err(refusal)? {
+            return Box::pin(self.finish_patch(order, ordered_job)).await;
+        }
         let is_postponed = may_reboot && self.postpones_reboot(order).await;
         if may_reboot && !is_postponed {
             self.check_before_reboot().await?;

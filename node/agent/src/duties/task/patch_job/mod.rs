@@ -3,6 +3,8 @@
 mod aftermath;
 mod units;
 
+pub(super) use units::task_failure;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
@@ -53,9 +55,9 @@ impl TaskRunner {
         let needs_evidence = job.rules.rollback.as_ref().is_some_and(|rollback| rollback.is_automatic)
             && !planner.has_prepared(order.id.rollout);
         let breakage = if needs_evidence { self.breakage(order).await } else { Breakage::default() };
-        let (patch, rules) = planner.prepare(order.id.rollout, job, breakage, limit).await.map_err(not_prepared)?;
         let earlier = self.earlier_tries(order);
-        let plan = planner.describe(&patch, &rules, self.left_broken(&earlier)).await.map_err(not_prepared)?;
+        let prepared = planner.prepare(order.id.rollout, job, (breakage, self.left_broken(&earlier)), limit).await;
+        let (plan, rules) = prepared.map_err(not_prepared)?;
         let has_wrong_kernel = |record: &TaskRecord| match &record.progress {
             Progress::Ended(TaskOutcome::Failed(failure)) => failure.fault == TaskFault::WrongKernel,
             _ => false,
@@ -70,7 +72,10 @@ impl TaskRunner {
 
     /// Plans again after the grant. Nothing drains for a reboot that would have to wait.
     pub(super) async fn prepare_turn(&self, order: &TaskOrder) -> Result<PatchPlan, TaskFailure> {
-        let plan = self.prepare_patch(order).await?;
+        let mut plan = self.prepare_patch(order).await?;
+        if !plan.reboot.is_empty() && self.planner().puts_reboot_off_for_jobs(order).await.map_err(not_prepared)? {
+            plan = self.prepare_patch(order).await?;
+        }
         if !plan.reboot.is_empty() && order.turn.as_ref().is_some_and(|turn| turn.is_whole_machine) {
             if let Some(first_part) = plan.before_reboot()
                 && self.postpones_reboot(order).await

@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
-use rollcall_ident::RolloutId;
+use rollcall_ident::Accepted;
 use rollcall_packages::{Breakage, CheckTime, Pin};
-use rollcall_steps::{Health, TaskFailure, TaskFault, TaskOrder, UnitAnswer};
+use rollcall_steps::{Health, Job, TaskFailure, TaskFault, TaskOrder, UnitAnswer};
 
 use crate::duties::task::TaskRunner;
-use crate::service::served::{MachineCheck, note_served, require_served_again};
+use crate::service::served::{Leeway, MachineCheck, note_restarts, note_served, require_served_again};
 use crate::tools::package_worker::{Question, ask};
 use crate::tools::unit_check::{UnitsFailure, begin_soak};
 
 /// BOUND: the wait within one request of the cluster, which gives up after five minutes.
 const LONGEST_ANSWER: Duration = Duration::from_secs(240);
 
-fn task_failure(UnitsFailure { detail, output, .. }: UnitsFailure) -> TaskFailure {
+pub(in crate::duties::task) fn task_failure(UnitsFailure { detail, output, .. }: UnitsFailure) -> TaskFailure {
     TaskFailure { output, ..TaskFailure::new(TaskFault::UnitFailed, detail) }
 }
 
@@ -34,7 +34,7 @@ impl TaskRunner {
                 let limit = self.node.serving_deadline.min(LONGEST_ANSWER);
                 // Its request is withdrawn then.
                 let Some(order) = self.order(check.id) else { return std::future::pending().await };
-                self.machine_check(order.noted_patch(), time).run(limit).await.map_err(task_failure)?;
+                self.machine_check(&order, time).run(limit).await.map_err(task_failure)?;
                 self.missing_versions(&order).await
             };
             tokio::select! {
@@ -56,7 +56,7 @@ impl TaskRunner {
 
     /// What the patch that the order repairs has broken.
     pub(super) async fn breakage(&self, order: &TaskOrder) -> Breakage {
-        let mut breakage = self.machine_check(order.noted_patch(), CheckTime::InTurn).breakage().await;
+        let mut breakage = self.machine_check(order, CheckTime::InTurn).breakage().await;
         let unwell: Vec<_> = self.node.sequencer.read(|sequence| {
             let unwell = sequence.members.iter().filter(|member| !member.is_up || member.health != Health::Healthy);
             unwell.map(|member| member.group.clone()).collect()
@@ -75,7 +75,9 @@ impl TaskRunner {
         if order.noted_patch() != order.id.rollout {
             require_served_again(&planner.folders)?;
         }
-        for unknown in note_served(&self.node, &planner.folders, rollout, &planner.started_units()).await? {
+        let leeway =
+            Leeway { unchecked_units: planner.started_units(), accepted: accepted_for(order), ..Leeway::default() };
+        for unknown in note_served(&self.node, &planner.folders, rollout, &leeway).await? {
             self.say(order.id, &unknown);
         }
         Ok(())
@@ -84,9 +86,9 @@ impl TaskRunner {
     /// Begins the units' soak, after the restarts or the reboot. A cluster that asks for no check gets its result now.
     pub(super) async fn soak_units(&self, order: &TaskOrder) -> Result<(), TaskFailure> {
         begin_soak(self.folder.packages(), order.noted_patch().to_string()).await.map_err(task_failure)?;
-        let (check, deadline) =
-            (self.machine_check(order.noted_patch(), CheckTime::InTurn), self.node.serving_deadline);
+        let (check, deadline) = (self.machine_check(order, CheckTime::InTurn), self.node.serving_deadline);
         check.await_slow_health_checks(deadline).await;
+        self.watch_restarted_units(order).await;
         if !order.checks_units {
             return check.run(deadline).await.map_err(task_failure);
         }
@@ -96,13 +98,32 @@ impl TaskRunner {
 
     /// Keeps the turn while a container, a port or a site is missing. The cluster may check only after the further turn.
     pub(super) async fn await_served_before_further_turn(&self, order: &TaskOrder) {
-        let check = self.machine_check(order.noted_patch(), CheckTime::InTurn);
+        self.watch_restarted_units(order).await;
+        let check = self.machine_check(order, CheckTime::InTurn);
         check.give_time(self.node.serving_deadline.min(LONGEST_ANSWER)).await;
     }
 
-    fn machine_check(&self, rollout: RolloutId, time: CheckTime) -> MachineCheck<'_> {
-        let planner = self.planner();
-        let units_of_groups = [planner.units(), planner.started_units()].concat();
-        MachineCheck { node: &self.node, folders: planner.folders, rollout: rollout.to_string(), time, units_of_groups }
+    async fn watch_restarted_units(&self, order: &TaskOrder) {
+        if matches!(&order.job, Job::Patch(job) if job.rules.rollback.is_none()) {
+            note_restarts(&self.machine_check(order, CheckTime::InTurn), order.id.rollout).await;
+        }
     }
+
+    fn machine_check(&self, order: &TaskOrder, time: CheckTime) -> MachineCheck<'_> {
+        let planner = self.planner();
+        let verb = if time == CheckTime::InTurn { "retry" } else { "resume" };
+        MachineCheck {
+            node: &self.node,
+            units_of_groups: [planner.units(), planner.started_units()].concat(),
+            folders: planner.folders,
+            rollout: order.noted_patch().to_string(),
+            time,
+            accepted: accepted_for(order),
+            accepting_command: Some(format!("rollcall rollout {verb} {}", order.id.rollout)),
+        }
+    }
+}
+
+fn accepted_for(order: &TaskOrder) -> Accepted {
+    if let Job::Patch(job) = &order.job { job.rules.guards.clone().unwrap_or_default() } else { Accepted::default() }
 }

@@ -25,6 +25,9 @@ fn context(dir: &Path) -> Arc<ServiceContext> {
     let layout = Layout::prepare(dir).unwrap();
     let identity = Identity::load_or_create(layout.root(), "machine").unwrap();
     let node = NodeContext {
+        data_dir: Default::default(),
+        feature_level: watch::Sender::new(0),
+        losses_changed: Default::default(),
         name: "n1".parse().unwrap(),
         node_id: identity.node_id,
         identity_locus: identity.place.locus(),
