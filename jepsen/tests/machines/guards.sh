@@ -131,7 +131,7 @@ loss_after_a_lock_is_a_concern_until_it_ends() {
     expect_not '*m2*' rollcall token list
     eventually answers 1 'after the lock for `sh`: *queue.service listened on port 8025' status
     remove_unit m2 cleaner
-    eventually answers 1 'after the lock for `sh`: still not back: queue.service' status
+    eventually answers 1 'after the lock for `sh`: still not back: queue.service' doctor
     on m2 systemctl restart rollcall-node
     repair queue
     eventually answers 0 'no concerns' status
@@ -222,7 +222,7 @@ unit_that_fails_after_its_patch_is_a_concern() {
     expect_not '*worker.service*' rollcall status
     EVENTUALLY_SECONDS=150 eventually answers 1 "worker.service has failed, and the patch $patch has restarted it" status
     answers 1 "rollcall rollback $patch --nodes m2" doctor
-    expect_not '*bystander*' rollcall status
+    expect_not '*bystander*' echo "$(rollcall doctor)"
     expect_package m2 libworker 2
     on m2 systemctl reset-failed worker
     eventually expect_not '*worker.service*' rollcall status

@@ -111,17 +111,19 @@ fn set_reboot_command(cluster: &mut TracedCluster, script: &str) {
     cluster.restart_agent(1);
 }
 
-/// Machines on which the file `NODE/shutdown/scheduled` stands for a shutdown that systemd has scheduled.
-fn machines_with_systemd() -> TracedCluster {
-    let setup = "mount -t tmpfs none /run; rm -rf shutdown; mkdir -p shutdown /run/systemd/system; \
-                 ln -s $PWD/shutdown /run/systemd/shutdown";
+/// Machines on which the file `NODE/shutdown/scheduled` stands for a shutdown that systemd has scheduled. They start with
+/// this `folder`, and systemd seems to run once `/run/systemd/system` exists.
+fn machines_with_systemd(folder: &str) -> TracedCluster {
+    let setup = &format!(
+        "mount -t tmpfs none /run; rm -rf shutdown; mkdir -p shutdown {folder}; ln -s $PWD/shutdown /run/systemd/shutdown"
+    );
     super::cluster_of(2, &["web", "db"], |cluster, services| cluster.add_machine(services, setup))
 }
 
 #[test]
 #[ignore = "needs root"]
 fn lock_ends_when_its_scheduled_shutdown_is_cancelled() {
-    let mut cluster = machines_with_systemd();
+    let mut cluster = machines_with_systemd("/run/systemd/system");
     let mut caller = Caller::start(&cluster, 1, &[], "touch node-1/shutdown/scheduled");
     assert_eq!(caller.exit_code(), Some(0));
     assert_mentions(&caller.messages(), &["until it has rebooted", "token revoke node-1 --force"]);
@@ -133,8 +135,9 @@ fn lock_ends_when_its_scheduled_shutdown_is_cancelled() {
 #[test]
 #[ignore = "needs root"]
 fn token_is_kept_while_systemd_has_a_reboot_scheduled() {
-    let mut cluster = machines_with_systemd();
-    set_reboot_command(&mut cluster, "touch shutdown/scheduled");
+    // This systemd can't name its units, so the search for risks must not find it.
+    let mut cluster = machines_with_systemd("/run/systemd");
+    set_reboot_command(&mut cluster, "mkdir /run/systemd/system; touch shutdown/scheduled");
     let id = start_reboot(&cluster);
     cluster.until_explained(&id, "the reboot is pending");
     assert_eq!(cluster.trace("reboot scheduled").len(), 1);

@@ -41,7 +41,7 @@ fn good_release_takes_over_a_stuck_turn_before_the_members_that_fail_with_it() {
     release(&cluster, "web", 2, "", &[("install", "rm -f $SHARED/$ROLLCALL_NODE-web-health-check")]);
     cluster.roll("web", 2);
     assert_eq!(cluster.trace("install"), ["node-2 web install 2 update", "node-1 web install 2 update"]);
-    assert_eq!(breaker.exit_code(), Some(0));
+    assert_eq!(breaker.exit_code(), Some(5), "its command has broken the service");
     cluster.until_traced("node-2 db passed-undrain");
     assert_drained_in_turns(&cluster, "web");
 }
