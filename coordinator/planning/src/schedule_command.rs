@@ -31,7 +31,7 @@ pub fn options_of(spec: &v1::ScheduleSpec) -> Vec<String> {
     let labels: BTreeMap<&String, &String> = spec.labels.iter().collect();
     options.extend(labels.iter().map(|(key, value)| ("label", format!("{key}={value}"))));
     options.extend((rules.reboot != "if-needed").then_some(("reboot", rules.reboot)));
-    options.extend((!matches!(&*rules.on_failure, "" | "pause")).then_some(("on-failure", rules.on_failure)));
+    options.push(("on-failure", if rules.on_failure.is_empty() { "pause".to_owned() } else { rules.on_failure }));
     let ungrouped = rules.ungrouped_parallel;
     options.extend((spec.parallel > 1 || ungrouped > 1).then(|| ("parallel", spec.parallel.to_string())));
     options.extend((ungrouped > 1).then(|| ("ungrouped-parallel", ungrouped.to_string())));
@@ -40,7 +40,7 @@ pub fn options_of(spec: &v1::ScheduleSpec) -> Vec<String> {
     let quoted = |value: &str| shlex::try_quote(value).map_or_else(|_| format!("{value:?}"), Into::into);
     let mut words = Vec::from_iter(options.iter().map(|(option, value)| format!("--{option} {}", quoted(value))));
     words.extend(rules.security.then(|| "--security".to_owned()));
-    words.extend(spec.exclusive.then(|| "--exclusive".to_owned()));
+    words.push(if spec.exclusive { "--exclusive" } else { "--no-exclusive" }.to_owned());
     words.extend((!rules.remove_old_kernels).then(|| "--keep-old-kernels".to_owned()));
     words
 }

@@ -35,10 +35,11 @@ impl Transactions {
             suspends_needrestart: units.defers_restarts,
             log: &self.folders.log(),
         };
-        let mut outcome = self.manager.install(changes, pins, &self.shelf, &scripts);
-        if !repeated.is_empty() {
-            outcome = outcome.and_then(|()| self.manager.reinstall(repeated, &self.shelf, &scripts));
-        }
+        let install = || {
+            self.manager.install(changes, pins, &self.shelf, &scripts)?;
+            if repeated.is_empty() { Ok(()) } else { self.manager.reinstall(repeated, &self.shelf, &scripts) }
+        };
+        let mut outcome = if plan.undone.is_empty() { install() } else { self.run_way_back(plan, &scripts, install) };
         if let Some(offline) = &offline {
             outcome = outcome.and(self.follow_ignored_calls(offline, plan, stand_in.path()));
         }

@@ -1,4 +1,4 @@
-//! The journal of a service's installations. It tells what to resume, and what to take back.
+//! The journal of the package manager's last run. It tells what to resume.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,9 +10,6 @@ use crate::plan::{Change, Pin};
 use crate::store::{load_json, store_json};
 
 const FILE: &str = "history.json";
-
-/// BOUND: the installations whose packages stay on the shelf. A failed one must not displace the last that worked.
-const MAX_ENTRIES: usize = 2;
 
 /// Who asks for an installation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +31,7 @@ pub(crate) struct Entry {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct History {
-    /// Oldest first.
+    /// The last installation. FORMAT: a journal of 0.7 also has earlier ones before it.
     pub entries: Vec<Entry>,
     /// The other services' units that an installation has stopped, and not started again yet.
     #[serde(default)]
@@ -50,8 +47,7 @@ pub(crate) struct History {
 
 impl History {
     pub fn load(folder: &Path) -> Result<Self> {
-        Ok(load_json(&folder.join(FILE), "the record of an unfinished installation and of the way back")?
-            .unwrap_or_default())
+        Ok(load_json(&folder.join(FILE), "the record of an unfinished installation")?.unwrap_or_default())
     }
 
     pub fn store(&self, folder: &Path) -> Result<()> {
@@ -69,26 +65,6 @@ impl History {
         changed.chain(&self.triggered).cloned().collect()
     }
 
-    /// The last installation, if the rollout of `occasion` has made it for another release. `occasion` is then its rollback.
-    pub fn left_by(&self, occasion: &Occasion) -> Option<&Entry> {
-        let is_rollback = |made: &Occasion| made.rollout == occasion.rollout && made.release != occasion.release;
-        self.entries.last().filter(|entry| !occasion.rollout.is_empty() && is_rollback(&entry.occasion))
-    }
-
-    /// The installation that the last one has rolled back, if it has had to leave some of its changes.
-    pub fn partly_undone(&self) -> Option<&Entry> {
-        let [.., earlier, last] = &self.entries[..] else { return None };
-        let is_rollback = !last.occasion.rollout.is_empty() && earlier.occasion.rollout == last.occasion.rollout;
-        (is_rollback && last.is_complete).then_some(earlier)
-    }
-
-    /// The last installation that has replaced one of these versions.
-    pub fn replacing(&self, pins: &[Pin]) -> Option<&Entry> {
-        let replaces =
-            |change: &Change| change.from != change.to && change.old_pin().is_some_and(|old| pins.contains(&old));
-        self.entries.iter().rfind(|entry| entry.changes.iter().any(replaces))
-    }
-
     /// Adds an installation. It continues the last one if that is unfinished or has the same occasion.
     pub fn begin(&mut self, occasion: &Occasion, changes: &[Change]) {
         let earlier = self.entries.pop_if(|last| !last.is_complete || last.occasion == *occasion);
@@ -99,27 +75,17 @@ impl History {
                 None => all.push(change.clone()),
             }
         }
-        self.entries.push(Entry { occasion: occasion.clone(), changes: all, is_complete: false });
+        self.entries = vec![Entry { occasion: occasion.clone(), changes: all, is_complete: false }];
     }
 
-    /// Marks the last installation as complete, and forgets those that no way back needs.
+    /// Marks the last installation as complete.
     pub fn complete(&mut self) {
-        let Some(mut last) = self.entries.pop() else { return };
-        last.is_complete = true;
         self.doubtful.clear();
         self.triggered.clear();
-        last.changes.retain(|change| change.from != change.to);
-        let is_undone = |entry: &Entry| entry.changes.iter().all(|change| last.changes.contains(&change.reversed()));
-        self.entries.retain(|entry| !is_undone(entry));
-        let room = MAX_ENTRIES - usize::from(!last.changes.is_empty());
-        self.entries.drain(..self.entries.len().saturating_sub(room));
-        self.entries.push(last);
-    }
-
-    /// Every version that an entry names.
-    pub fn pins(&self) -> impl Iterator<Item = Pin> {
-        let changes = self.entries.iter().flat_map(|entry| &entry.changes);
-        changes.flat_map(|change| change.old_pin().into_iter().chain(change.new_pin()))
+        if let Some(last) = self.entries.last_mut() {
+            last.is_complete = true;
+            last.changes.retain(|change| change.from != change.to);
+        }
     }
 }
 
@@ -133,25 +99,6 @@ mod tests {
 
     fn change(name: &str, from: &str, to: &str) -> Change {
         Change { name: name.to_owned(), from: Some(from.to_owned()), to: Some(to.to_owned()) }
-    }
-
-    fn install(history: &mut History, rollout: &str, from: &str, to: &str) {
-        history.begin(&occasion(rollout, to), &[change("server", from, to)]);
-        history.complete();
-    }
-
-    #[test]
-    fn a_rolled_back_installation_keeps_the_way_back_of_the_one_before() {
-        let mut history = History::default();
-        install(&mut history, "r1", "1", "2");
-        install(&mut history, "r2", "2", "3");
-        assert!(history.left_by(&occasion("r2", "2")).is_some());
-        assert!(history.left_by(&occasion("r3", "2")).is_none(), "another rollout is no rollback");
-        install(&mut history, "r2", "3", "2");
-        install(&mut history, "r4", "2", "2");
-        assert_eq!(history.replacing(&[Pin::new("server", "1")]).unwrap().changes, [change("server", "1", "2")]);
-        install(&mut history, "r5", "2", "4");
-        assert_eq!(history.entries.len(), MAX_ENTRIES);
     }
 
     /// Version 0.4.0 has written it, before a power cut.
@@ -168,7 +115,6 @@ mod tests {
         let history = load_text(RELEASED).unwrap();
         assert_eq!(history.unfinished().unwrap().changes, [change("sixth", "2", "3"), change("beside", "2", "3")]);
         assert_eq!(history.stopped_units, ["beside.service"]);
-        assert!(history.replacing(&[Pin::new("sixth", "1")]).is_some());
     }
 
     #[test]

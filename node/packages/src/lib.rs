@@ -16,6 +16,7 @@ mod error;
 mod evidence;
 mod guarded_run;
 mod history;
+mod installation;
 mod known_sources;
 mod manager;
 mod needrestart;
@@ -38,6 +39,7 @@ mod transaction;
 mod unit_guard;
 mod units;
 mod updates;
+mod way_back;
 mod workload;
 
 pub use error::{Error, retry_while_busy};
@@ -45,10 +47,10 @@ pub use evidence::Installation;
 pub use history::Occasion;
 pub use manager::{ConfigFile, Lock, Manager, Offer};
 pub use patch::{
-    Adopted, Breakage, CANCELLED_REBOOT_FILE, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck,
-    PatchPlan, PatchWish, Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict,
-    Update, UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, kernel_without_initramfs, pending, pending_inputs,
-    scan_context,
+    Adopted, CANCELLED_REBOOT_FILE, CheckTime, Coverage, LeftOut, Matter, Obstacle, Omission, PatchCheck, PatchPlan,
+    PatchWish, Pending, RebootCause, RestartRules, RollbackWish, ScanBasis, ScanContext, UnitVerdict, Update,
+    UpdateStatus, Updater, UpdaterBlock, Urgency, Warning, dead_among, kernel_without_initramfs, pending,
+    pending_inputs, revive_units, scan_context,
 };
 pub use patterns::check_patterns;
 pub use plan::{Change, Claim, Pin, Plan, Protected, Wanted, Wish};
@@ -59,6 +61,7 @@ pub use survey::{FoundPackage, FoundService, Staleness, Survey, SurveyRequest, f
 pub use systemd::{STOPPED_WITH_IT, has_quit_by_itself, is_running as is_systemd_running, was_killed_at_end_of_boot};
 pub use transaction::{Folders, Transactions};
 pub use unit_guard::{GuardedUnits, ScriptEffects, StopsAtRisk, run_guarded_systemctl};
+pub use way_back::Breakage;
 pub use workload::{
     BootObstacle, Container, Containers, Guest, OtherContainer, RunningJob, RunningUnit, Runtime, Workload,
     boot_obstacles, container_problems, program_of, running_containers, running_jobs, short_command_of,

@@ -162,6 +162,9 @@ pub trait Manager {
     /// For each of these downloaded changes, the text of the scripts of its old and new version.
     fn scripts_of(&self, changes: &[Change], shelf: &Shelf) -> Result<Vec<String>>;
 
+    /// The text of all scripts of these installed packages.
+    fn installed_scripts(&self, names: &[String]) -> Result<String>;
+
     /// When the package's files were written.
     fn installed_at(&self, name: &str) -> Result<Option<SystemTime>>;
 
@@ -176,6 +179,17 @@ pub trait Manager {
 
     /// Refuses a machine on which an installation would also finish other work. `own` are the packages that it may finish.
     fn check_whole(&self, installed: &Installed, own: &[String], lock: &Lock) -> Result<()>;
+
+    /// Makes the database show what an interrupted run has done. It runs no script. The caller holds the lock.
+    fn settle_journal(&self) -> Result<()> {
+        Ok(())
+    }
+
+    /// Forgets those of these removed packages whose configuration files are all gone, so that a later installation brings
+    /// these again. It runs no script, because that may delete data.
+    fn forget_removed(&self, _names: &[String]) -> Result<()> {
+        Ok(())
+    }
 
     /// What the hooks of version 0.3 have recorded as needed with this pin.
     fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Result<Vec<Change>>;

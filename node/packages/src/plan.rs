@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::Occasion;
 use crate::unit_guard::DirectCall;
+use crate::way_back::{Undone, Usage};
 
 /// An exact version of a package.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -106,6 +107,12 @@ pub struct Plan {
     /// The restarts and reloads among such calls that name a running service.
     #[serde(default)]
     pub(crate) repeatable_calls: Vec<DirectCall>,
+    /// The installations that it takes back, the newest first.
+    #[serde(default)]
+    pub(crate) undone: Vec<Undone>,
+    /// What uses the packages that it replaces. Known after the download.
+    #[serde(default)]
+    pub(crate) usage: Usage,
     /// The BLAKE3 of each downloaded file.
     pub(crate) downloads: BTreeMap<PathBuf, String>,
     /// Identifies the installed packages for which it was made.
@@ -117,6 +124,14 @@ pub struct Plan {
 pub struct Request {
     pub install: Vec<Pin>,
     pub remove: Vec<String>,
+}
+
+impl Plan {
+    /// The rollout whose installation it takes back, if it takes any back.
+    #[must_use]
+    pub fn undone_rollout(&self) -> Option<&str> {
+        self.undone.first().map(|undone| undone.occasion.rollout.as_str())
+    }
 }
 
 impl Pin {

@@ -1,15 +1,16 @@
 //! Turns a wish into the changes that the solver finds for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::StableSort as _;
 
 use crate::error::{Error, Result};
-use crate::history::{Entry, History};
+use crate::history::History;
 use crate::manager::{Installed, Manager, Offer};
 use crate::plan::{Change, Claim, Pin, Request, Wanted, Wish};
 use crate::platform::platform;
 use crate::shelf::Shelf;
+use crate::way_back::{KeptInstallations, Undone};
 
 /// What planning reads.
 pub(crate) struct Planner<'a> {
@@ -17,8 +18,11 @@ pub(crate) struct Planner<'a> {
     pub shelf: &'a Shelf,
     pub installed: &'a Installed,
     pub history: &'a History,
+    pub kept: &'a KeptInstallations,
     /// Those of the machine's other services, which may have replaced a shared package.
-    pub other_histories: &'a [History],
+    pub other_kept: &'a [KeptInstallations],
+    /// The earlier versions of these changes that a way back can get.
+    pub obtainable: &'a dyn Fn(&[Change]) -> Result<BTreeSet<Pin>>,
 }
 
 /// A request that the solver has accepted.
@@ -26,6 +30,7 @@ pub(crate) struct Planner<'a> {
 pub(crate) struct Solved {
     pub request: Request,
     pub changes: Vec<Change>,
+    pub undone: Vec<Undone>,
 }
 
 impl Planner<'_> {
@@ -59,43 +64,26 @@ impl Planner<'_> {
         is_offered || self.installed.has(pin) || self.is_kept(pin)
     }
 
-    /// The changes that take back an installation, for the packages that nobody has changed since.
-    pub fn undo(&self, entry: &Entry) -> Vec<Change> {
-        let is_untouched = |change: &&Change| {
-            let now = self.installed.version_of(&change.name);
-            now == change.to.as_ref() || !entry.is_complete
+    /// What the dependencies were when the machine last had these versions. A downgrade also names what it takes back.
+    fn recorded_with(&self, pins: &[Pin], claims: &[Claim]) -> Result<(Vec<Change>, Vec<Undone>)> {
+        let Some((record, kept)) = self.installation_replacing(pins) else {
+            let recorded = pins.iter().map(|pin| self.manager.recorded_by_hooks(pin, self.shelf));
+            return Ok((recorded.collect::<Result<Vec<_>>>()?.concat(), Vec::new()));
         };
-        let reversed = entry
-            .changes
-            .iter()
-            .filter(is_untouched)
-            .map(|change| Change { from: self.installed.version_of(&change.name).cloned(), ..change.reversed() });
-        reversed.filter(|change| !self.installed.is_done(change)).collect()
-    }
-
-    /// Solves the rollback of an installation. A dependency stays only if the rollback is impossible otherwise.
-    pub fn solve_way_back(&self, entry: &Entry, pins: &[Pin], claims: &[Claim]) -> Result<Solved> {
-        let undo = self.undo(entry);
-        let own = undo.iter().filter(|change| pins.iter().any(|pin| self.is_of_source(&change.name, pin)));
-        let solved = self.solve_with(&Request::default().with(own), &undo)?;
-        let left = self.left_by_other_rollbacks(claims);
-        // A change that could go back without this rollback has stayed for another reason.
-        let is_held_up = || self.manager.solve(&Request::default().with(&left), self.installed, self.shelf).is_err();
-        if left.is_empty() || solved.changes.is_empty() || !is_held_up() {
-            return Ok(solved);
+        let is_upgrade = |pin: &Pin| {
+            self.installed.version_of(&pin.name).is_some_and(|now| self.manager.is_lower(now, &pin.version))
+        };
+        if pins.iter().any(is_upgrade) {
+            // That installation was a rollback, whose copies spare this one a download.
+            let unchanged = kept.changes.iter().filter(|change| self.installed.is_done(change));
+            return Ok((unchanged.map(Change::reversed).collect(), Vec::new()));
         }
-        self.solve_with(&solved.request, &left)
-    }
-
-    /// The changes that other services' rollbacks could not take back, perhaps because this service needed them.
-    fn left_by_other_rollbacks(&self, claims: &[Claim]) -> Vec<Change> {
-        let entries = self.other_histories.iter().filter_map(History::partly_undone);
-        let is_claimed = |change: &Change| claims.iter().any(|claim| claim.package.names.contains(&change.name));
-        entries.flat_map(|entry| self.undo(entry)).filter(|change| !is_claimed(change)).collect()
-    }
-
-    fn is_of_source(&self, name: &str, pin: &Pin) -> bool {
-        pin.name == name || self.installed.siblings_of(&pin.name).any(|sibling| sibling == name)
+        match self.way_back(kept, pins, claims) {
+            Ok(changes) => Ok((changes, vec![record.name_of(kept)])),
+            // The solver names the obstacle, if the pins have one by themselves.
+            Err(Error::Failed(_)) => Ok((Vec::new(), vec![record.name_of(kept)])),
+            Err(busy) => Err(busy),
+        }
     }
 
     /// Solves the installation of the pins. `source_problems` is the result of a refresh, if there was one.
@@ -104,18 +92,11 @@ impl Planner<'_> {
             return Ok(Solved::default());
         }
         let own = self.with_siblings(pins, source_problems)?;
-        let mut histories = std::iter::once(self.history).chain(self.other_histories);
-        let recorded = match histories.find_map(|history| history.replacing(pins)) {
-            Some(entry) => self.undo(entry),
-            None => {
-                let recorded = pins.iter().map(|pin| self.manager.recorded_by_hooks(pin, self.shelf));
-                recorded.collect::<Result<Vec<_>>>()?.concat()
-            }
-        };
         // apt adds no dependency by itself while an interrupted installation has left some unmet.
         let is_resumed =
-            |entry: &&Entry| entry.changes.iter().filter_map(Change::new_pin).any(|pin| pins.contains(&pin));
-        let resumed = self.history.unfinished().filter(is_resumed).map(|entry| entry.changes.clone());
+            |changes: &&Vec<Change>| changes.iter().filter_map(Change::new_pin).any(|it| pins.contains(&it));
+        let resumed = self.history.unfinished().map(|entry| &entry.changes).filter(is_resumed).cloned();
+        let (recorded, undone) = self.recorded_with(pins, claims)?;
         let mut companions = Vec::new();
         for change in resumed.unwrap_or(recorded) {
             let is_held = self.installed.0.get(&change.name).is_some_and(|package| package.is_held);
@@ -123,7 +104,7 @@ impl Planner<'_> {
                 companions.push(change);
             }
         }
-        let mut solved = self.solve_with(&own, &companions)?;
+        let mut solved = Solved { undone, ..self.solve_with(&own, &companions)? };
         // The solver finishes such a package without listing it.
         let unfinished = own.install.iter().filter(|pin| !self.installed.has(pin));
         for pin in unfinished.chain(self.history.doubtful.iter().filter(|pin| self.installed.has(pin))) {
@@ -147,7 +128,7 @@ impl Planner<'_> {
         for request in requests.into_iter().filter(|request| *request != Request::default()) {
             match self.manager.solve(&request, self.installed, self.shelf) {
                 Err(Error::Failed(cause)) => outcome = Err(Error::Failed(cause)),
-                answer => return answer.map(|changes| Solved { request, changes }),
+                answer => return answer.map(|changes| Solved { request, changes, undone: Vec::new() }),
             }
         }
         outcome
@@ -192,7 +173,7 @@ impl Planner<'_> {
     }
 
     /// The claim of another service whose package the change takes below the claimed version.
-    fn claim_broken_by<'c>(&self, claims: &'c [Claim], change: &Change) -> Result<Option<&'c Claim>> {
+    pub fn claim_broken_by<'c>(&self, claims: &'c [Claim], change: &Change) -> Result<Option<&'c Claim>> {
         let Some(from) = &change.from else { return Ok(None) };
         for claim in claims.iter().filter(|claim| !claim.is_waived && claim.package.names.contains(&change.name)) {
             let floor = self.manager.normal_version(&change.name, &claim.package.version, self.installed)?;

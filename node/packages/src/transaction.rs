@@ -1,4 +1,4 @@
-//! One service's transactions: plan, download, install and go back.
+//! One service's transactions: their folders, their plans and their downloads. `installation.rs` runs them.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -6,11 +6,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rollcall_ident::StableSort as _;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result, retry_while_busy};
-use crate::evidence::{Baseline, or_log};
 use crate::history::{History, Occasion};
 use crate::manager::{Installed, Lock, Manager, detect};
 use crate::plan::{Change, Pin, Plan, Protected, Request, Wanted, Wish};
@@ -20,7 +18,8 @@ use crate::processes::Processes;
 use crate::shelf::Shelf;
 use crate::store::{digest_of, load_json, store_json};
 use crate::systemd;
-use crate::unit_guard::{Bypass, GuardedUnits, Notes};
+use crate::unit_guard::{Bypass, Notes};
+use crate::way_back::{KeptInstallations, OneWay, Usage};
 
 pub(crate) const PLAN_FILE: &str = "plan.json";
 
@@ -88,9 +87,9 @@ impl Folders {
     /// # Errors
     /// The journal can't be read.
     pub fn has_way_back_to(&self, packages: &[Wanted], occasion: &Occasion) -> Result<bool> {
-        let history = History::load(&self.records)?;
+        let kept = KeptInstallations::load(&self.records)?;
         let pins = packages.iter().flat_map(|it| it.names.iter().map(|name| Pin::new(name, &it.version)));
-        Ok(history.left_by(occasion).is_some() || history.replacing(&pins.collect::<Vec<_>>()).is_some())
+        Ok(kept.left_by(occasion).is_some() || kept.replacing(&pins.collect::<Vec<_>>()).is_some())
     }
 
     /// Records that the unit has replaced its processes, which settles a restart that it was owed.
@@ -149,15 +148,17 @@ impl Transactions {
         Ok(pins.iter().filter(|pin| !installed.has(pin)).map(|pin| pin.name.clone()).collect())
     }
 
-    fn with_planner<T>(&self, work: impl FnOnce(&Planner<'_>) -> Result<T>) -> Result<T> {
-        let other_histories: Vec<History> =
-            self.folders.other_records.iter().map(|it| History::load(it)).collect::<Result<_>>()?;
+    pub(crate) fn with_planner<T>(&self, work: impl FnOnce(&Planner<'_>) -> Result<T>) -> Result<T> {
+        let other_kept: Vec<KeptInstallations> =
+            self.folders.other_records.iter().map(|it| KeptInstallations::load(it)).collect::<Result<_>>()?;
         work(&Planner {
             manager: self.manager(),
             shelf: &self.shelf,
             installed: &self.manager.installed()?,
             history: &History::load(&self.folders.records)?,
-            other_histories: &other_histories,
+            kept: &KeptInstallations::load(&self.folders.records)?,
+            other_kept: &other_kept,
+            obtainable: &|changes| self.obtainable(changes),
         })
     }
 
@@ -199,7 +200,7 @@ impl Transactions {
         let attempt = |source_problems: &[String]| {
             self.with_planner(|planner| {
                 let (mut plan, solved) = self.make_plan(planner, wish, source_problems)?;
-                self.download(&mut plan, &solved, planner.installed)?;
+                self.download(&mut plan, &solved, planner)?;
                 self.read_scripts(&mut plan, &wish.protected)?;
                 Ok(plan)
             })
@@ -228,7 +229,7 @@ impl Transactions {
 
     fn make_plan(&self, planner: &Planner<'_>, wish: &Wish, source_problems: &[String]) -> Result<(Plan, Solved)> {
         let pins = planner.resolve(&wish.packages)?;
-        let left = planner.history.left_by(&wish.occasion);
+        let left = planner.kept.left_by(&wish.occasion);
         let unfinished = planner.history.unfinished();
         if left.is_some() || unfinished.is_some() || !pins.iter().all(|pin| planner.installed.has(pin)) {
             let mut own = planner.history.begun_packages();
@@ -238,12 +239,13 @@ impl Transactions {
             self.manager.check_whole(planner.installed, &own, &self.manager.lock(None)?)?;
         }
         let solved = match left {
-            Some(entry) => planner.solve_way_back(entry, &pins, &wish.claims)?,
+            Some(kept) => planner.plan_rollback(kept, &pins, &wish.claims)?,
             None => planner.solve(&pins, &wish.claims, source_problems)?,
         };
         if left.is_none() {
             planner.check_claims(&self.folders.group, wish, &solved.changes)?;
         }
+        planner.forbidden_downgrade(&solved.changes)?.map_or(Ok(()), |cause| Err(Error::Failed(cause)))?;
         let replaced: Vec<String> = solved.changes.iter().filter_map(Change::old_pin).map(|pin| pin.name).collect();
         let files = self.manager.files_of(&replaced)?;
         let ends_at = |pin: &Pin| match solved.changes.iter().find(|change| change.name == pin.name) {
@@ -261,6 +263,7 @@ impl Transactions {
             moved_groups: moved_groups(&wish.claims, &solved.changes),
             held: replaced.into_iter().filter(is_held).collect(),
             fingerprint: planner.installed.fingerprint(),
+            undone: solved.undone.clone(),
             ..Plan::default()
         };
         Ok((plan, solved))
@@ -281,13 +284,25 @@ impl Transactions {
         Ok(())
     }
 
-    fn download(&self, plan: &mut Plan, solved: &Solved, installed: &Installed) -> Result<()> {
+    fn download(&self, plan: &mut Plan, solved: &Solved, planner: &Planner<'_>) -> Result<()> {
+        let (installed, one_way) = (planner.installed, OneWay::on(planner.installed)?);
         let new: Vec<Pin> = plan.changes.iter().filter_map(Change::new_pin).collect();
         self.download_missing(&new, &solved.request)?;
-        let replaced: Vec<Pin> =
-            plan.changes.iter().filter(|it| it.from != it.to).filter_map(Change::old_pin).collect();
+        let moved = || plan.changes.iter().filter(|change| change.from != change.to);
+        let replaced = moved().filter_map(Change::old_pin).filter(|pin| one_way.part_of(&pin.name).is_none());
+        let replaced: Vec<Pin> = replaced.collect();
         let failures = self.manager.keep_installed(&self.without_own_copy(&replaced)?, installed, &self.shelf, 0)?;
-        plan.no_way_back = failures.into_iter().next().map(|(_, cause)| cause);
+        let is_own =
+            |name: &str| plan.pins.iter().any(|pin| installed.source_of(&pin.name) == installed.source_of(name));
+        let own_way_back = Vec::from_iter(moved().filter(|change| is_own(&change.name)).map(Change::reversed));
+        // Only the dependencies can be another service's database.
+        if replaced.iter().any(|pin| !is_own(&pin.name)) {
+            plan.usage = Usage::of(replaced.iter().map(|pin| &pin.name), self.manager())?;
+        }
+        plan.no_way_back = planner.forbidden_downgrade(&own_way_back)?.or(failures.into_iter().next().map(|it| it.1));
+        if plan.undone.is_empty() && !plan.changes.is_empty() {
+            self.prepare_file_record(&plan.changes, installed);
+        }
         let old: Vec<Pin> = plan.changes.iter().filter_map(Change::old_pin).collect();
         self.note_downloads(plan, &new, &old)?;
         plan.own_files = self.own_files(&plan.pins, installed);
@@ -349,119 +364,6 @@ impl Transactions {
     pub fn is_current(&self, plan: &Plan) -> Result<bool> {
         let are_files_same = plan.downloads.iter().all(|(file, digest)| digest_of(file).as_ref() == Ok(digest));
         Ok(are_files_same && self.manager.installed()?.fingerprint() == plan.fingerprint)
-    }
-
-    /// Installs a prepared plan, or finishes it after an interruption. After a failure, call [`Self::go_back`].
-    ///
-    /// # Errors
-    /// The cause. Nothing was changed if the plan is outdated.
-    pub fn install(&self, plan: &Plan, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
-        let installed = self.manager.installed()?;
-        let mut history = History::load(&self.folders.records)?;
-        let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == plan.occasion);
-        if !has_begun && installed.fingerprint() != plan.fingerprint {
-            return Err(Error::Failed("the installed packages have changed since the plan was made".to_owned()));
-        }
-        if !has_begun {
-            // The caller may keep the log under a second name.
-            let _ = File::options().write(true).truncate(true).open(self.folders.log());
-        }
-        history.begin(&plan.occasion, &plan.changes);
-        self.change(history, plan, units)?;
-        Notes::in_records(&self.folders.records).forget_needed()
-    }
-
-    /// Records a plan without changes, so that its rollback changes nothing either.
-    ///
-    /// # Errors
-    /// The history can't be written.
-    pub fn note_unchanged(&self, plan: &Plan) -> Result<()> {
-        let mut history = History::load(&self.folders.records)?;
-        history.begin(&plan.occasion, &[]);
-        self.change(history, &Plan::default(), &GuardedUnits::default())
-    }
-
-    /// Takes back all that was installed for `occasion`, without a repository. Call [`Self::start_owed_units`] afterwards.
-    ///
-    /// # Errors
-    /// The cause.
-    pub fn go_back(&self, occasion: &Occasion, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
-        let mut history = History::load(&self.folders.records)?;
-        let Some(entry) = history.entries.last().filter(|entry| entry.occasion == *occasion) else { return Ok(()) };
-        let undo = self.with_planner(|planner| Ok(planner.undo(entry)))?;
-        let is_possible = |change: &Change| {
-            change.new_pin().is_none_or(|pin| self.shelf.find(&self.manager.file_names(&pin)).is_some())
-        };
-        if let Some(lost) = undo.iter().find(|change| !is_possible(change)) {
-            return Err(Error::Failed(format!("this machine has no copy of {lost}")));
-        }
-        // The entry then names the old versions as its targets, so that a second call finishes the first.
-        let origins: Vec<Change> = entry.changes.iter().map(Change::reversed).collect();
-        let pins: Vec<Pin> = origins.iter().filter_map(Change::new_pin).collect();
-        history.begin(occasion, &origins);
-        // The way back runs the same scripts.
-        let unguarded_units = self.folders.prepared_plan()?.and_then(|plan| plan.unguarded_units);
-        self.change(history, &Plan { changes: undo, pins, unguarded_units, ..Plan::default() }, units)
-    }
-
-    /// Runs the installation that `history` has begun.
-    fn change(&self, mut history: History, plan: &Plan, units: &GuardedUnits) -> Result<()> {
-        let (records, changes) = (&self.folders.records, &plan.changes);
-        // An interrupted run may have left only marks or triggers.
-        if !changes.is_empty() || History::load(records)?.unfinished().is_some() {
-            let running = systemd::running_among(&units.restarted)?;
-            history.stopped_units.extend(running.iter().cloned());
-            history.stopped_units.stable_sort();
-            history.stopped_units.dedup();
-            // CRASH: from here on, the next call resumes or takes back, and starts the units.
-            history.store(records)?;
-            let before = self.manager.installed()?;
-            let is_repeated = |pin: &Pin| history.doubtful.contains(pin) && before.has(pin);
-            let repeated: Vec<Pin> = changes.iter().filter_map(Change::new_pin).filter(is_repeated).collect();
-            let entry = history.entries.last().expect("the caller has begun one");
-            let baseline = Baseline::note(&self.folders, entry, &before);
-            let outcome = self.hold_down(&running).and_then(|()| self.run_manager(plan, &repeated, units));
-            rustix::fs::sync();
-            let record = |now: Installed| baseline.record(&self.folders, entry, &now, outcome.is_err());
-            or_log(self.manager.installed().and_then(record), &self.folders);
-            if outcome.is_err() {
-                let unfinished = changes.iter().filter_map(Change::old_pin).filter(|pin| !before.has(pin));
-                history.doubtful.extend(changes.iter().filter_map(Change::new_pin).chain(unfinished));
-                let now = or_log(self.manager.installed(), &self.folders);
-                let is_triggered = |name: &String| {
-                    before.0.get(name).is_some_and(|it| it.is_complete) && !changes.iter().any(|it| it.name == *name)
-                };
-                let incomplete = now.0.into_iter().filter(|(_, package)| !package.is_complete).map(|(name, _)| name);
-                history.triggered.extend(incomplete.filter(is_triggered));
-                return history.store(records).and(outcome);
-            }
-        }
-        history.complete();
-        history.store(records)?;
-        self.start_stopped_units(&mut history)?;
-        let planned = self.folders.prepared_plan()?.unwrap_or_default().changes;
-        let needed = history.pins().chain(planned.iter().filter_map(Change::new_pin));
-        // The hooks of version 0.3 keep their way back on the same shelf, without a history. A patch tidies its own.
-        if !changes.is_empty() && !self.folders.is_of_patches() {
-            self.shelf.keep_only(&needed.flat_map(|pin| self.manager.file_names(&pin)).collect());
-        }
-        Ok(())
-    }
-
-    /// Starts the other services' units that an installation has left stopped.
-    ///
-    /// # Errors
-    /// The history can't be written.
-    pub fn start_owed_units(&self) -> Result<()> {
-        self.start_stopped_units(&mut History::load(&self.folders.records)?)
-    }
-
-    fn start_stopped_units(&self, history: &mut History) -> Result<()> {
-        if history.stopped_units.is_empty() {
-            return Ok(());
-        }
-        systemd::release(&std::mem::take(&mut history.stopped_units))?;
-        history.store(&self.folders.records)
     }
 }
 

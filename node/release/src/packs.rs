@@ -89,7 +89,11 @@ mod tests {
     fn peers_know_the_units_of_the_packs_that_hold_data() {
         for rules in crate::recipes::Pack::all().map(|pack| pack.adoption_rules()) {
             for unit in &rules.units {
-                assert_eq!(rollcall_ident::is_database(&unit.replace("[1-9][0-9]", "17")), rules.holds_data, "{unit}");
+                assert_eq!(
+                    rollcall_ident::has_database_pack(&unit.replace("[1-9][0-9]", "17")),
+                    rules.holds_data,
+                    "{unit}"
+                );
             }
         }
     }

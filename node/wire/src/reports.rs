@@ -93,6 +93,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         degraded,
         safeguards,
         is_left_to_pacemaker,
+        differences,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -123,6 +124,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         verification: safeguards.map_or("", |known| known.verification.name()).to_owned(),
         drains: safeguards.is_some_and(|known| known.drains),
         left_to_pacemaker: is_left_to_pacemaker,
+        differences,
     }
 }
 

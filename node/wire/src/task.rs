@@ -156,7 +156,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
     let left_out = plan.left_out.into_iter().map(|package| v1::LeftOutPackage {
         name: package.name,
         version: package.version,
-        reason: package.reason,
+        reason: package.reason.to_string(),
         detail: mask_secrets(&package.detail),
     });
     v1::PatchPlan {
@@ -166,6 +166,7 @@ pub fn patch_plan(plan: PatchPlan) -> v1::PatchPlan {
         warnings: plan.warnings.0,
         failed_scripts: plan.failed_scripts.0,
         put_off: plan.put_off.0.iter().map(|text| mask_secrets(text)).collect(),
+        differences: plan.differences.0,
         new_config_files: plan.new_config_files.0,
         dead_sources: plan.dead_sources.0.iter().map(|text| mask_secrets(text)).collect(),
         more_changes: plan.more_changes,

@@ -281,6 +281,8 @@ features! {
         WithheldUpdates,
         /// All new work checks the risks before each turn, and compares the machine afterwards. A person can accept either.
         TurnGuards,
+        /// Patches and upgrades share their suspect versions, and a night takes either back. A version may get one retry.
+        OneWayBack,
     }
 }
 

@@ -42,6 +42,16 @@ pub fn series_of(version: &str) -> String {
     version.split(|character: char| !character.is_ascii_digit()).take(2).collect::<Vec<_>>().join(".")
 }
 
+/// Whether two versions of a package have the same series. The distribution's revision is no part of that, even if a version
+/// has only one number.
+#[must_use]
+pub fn is_same_series(left: &str, right: &str) -> bool {
+    let upstream_series = |version: &str| {
+        series_of(version.rsplit_once('-').map_or(version, |(upstream, _)| upstream)).trim_end_matches('.').to_owned()
+    };
+    upstream_series(left) == upstream_series(right)
+}
+
 impl<'a> HopRules<'a> {
     /// Whether `to` is of a later series than `from`. Two series differ in a number, which dpkg and rpm order alike.
     #[must_use]
@@ -81,5 +91,19 @@ impl<'a> HopRules<'a> {
         let rules = self.0.iter().filter(|rule| rule.from == ANY || is_named(version, &rule.from));
         let names: Vec<&str> = rules.flat_map(|rule| &rule.to).map(String::as_str).collect();
         if names.is_empty() { "no later series".to_owned() } else { format!("only {} next", names.join(" or ")) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_revision_is_of_the_same_series() {
+        for (from, to) in [("590-3.el9", "590-4.el9"), ("20230311", "20230311+deb12u1"), ("1:1.4.2-1", "1:1.4.3-2")] {
+            assert!(is_same_series(from, to), "{from} and {to}");
+        }
+        assert!(!is_same_series("590-3.el9", "591-3.el9"));
+        assert!(!is_same_series("1.4.2-1", "1.5.0-1"));
     }
 }

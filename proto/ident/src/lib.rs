@@ -19,6 +19,7 @@ mod health_detail;
 mod hops;
 mod id;
 mod known_units;
+mod left_out;
 mod log_filter;
 mod machine;
 mod mask;
@@ -45,12 +46,12 @@ mod written;
 pub use accepted::{Acceptance, Accepted};
 pub use access::{KeyId, Pattern, SecretHash, UserName};
 pub use calendar::{Day, Days, Length, StartTime, Week};
-pub use databases::is_database;
+pub use databases::{has_database_pack, is_database};
 pub use endpoint::{Endpoint, EndpointError};
 pub use escape::escape_controls;
 pub use feature::{FEATURE_LEVEL, Feature, SERVING_LEVEL};
 pub use health_detail::NOT_CHECKED_YET;
-pub use hops::{Hop, HopBan, HopRules, series_of};
+pub use hops::{Hop, HopBan, HopRules, is_same_series, series_of};
 pub use id::{
     BootId, ClusterId, ConfigId, Digest, Fence, FreezeId, NodeId, PeerId, Revision, RolloutId, SessionEpoch, WindowId,
 };
@@ -58,6 +59,7 @@ pub use known_units::{
     is_dispensable, is_login_session, is_machine_daemon, is_only_listed, is_template_instance,
     needs_restart_for_own_update,
 };
+pub use left_out::LeftOutReason;
 pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
 pub use mask::mask_secrets;

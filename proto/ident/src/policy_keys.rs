@@ -163,6 +163,9 @@ macro_rules! policy_keys {
             /// Whether a schedule upgrades the adopted group. It patches the machines in any case.
             47 scheduled_upgrades: bool = true, since Schedules else true,
                 file bool, api scheduled_upgrades: bool;
+            /// Whether a schedule that takes bad updates back also takes back its own failed upgrade of the group.
+            48 scheduled_rollbacks: bool = false, since OneWayBack else false,
+                file bool, api scheduled_rollbacks: bool;
         }
     };
 }

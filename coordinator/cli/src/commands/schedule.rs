@@ -22,6 +22,8 @@ use crate::remote::client::{SlowRead, schedules};
 /// The further time for a preview, in which the peer asks the machines for their risks.
 const RISKS_PATIENCE: Duration = Duration::from_secs(10);
 
+const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
+
 /// The `schedule` subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ScheduleCommand {
@@ -32,8 +34,11 @@ Examples:
   rollcall schedule set web --days sat --start 22:00 --length 4h --nodes 'web-*' --parallel 3
   rollcall schedule set monthly --days 2nd-tue --start 3am --length 3h --ping-url-file ping.txt
 
-Setting a schedule again replaces all options except the ping. Work that has started goes on. A new
-schedule waits for its next opening.
+A new schedule takes a bad update back. It is exclusive too, if it runs daily, excludes nothing, and
+you have a run's rights. It waits for its next opening.
+
+Setting a schedule again replaces all options, but keeps the ping, --on-failure and --exclusive unless
+you name them. Work that has started goes on.
 
 --exclusive adds the drop-in rollcall-exclusive.conf to the services of unattended-upgrades and
 dnf-automatic. The block lasts through reboots, holds and freezes. It ends at once if the schedule
@@ -84,15 +89,18 @@ pub struct SetArgs {
     /// Restart and reboot in spite of this risk: no-autostart, broken-config, running-job, unguarded-cluster, running-guests, unguarded-database or blocked-boot
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     accept: Vec<Risk>,
-    /// What follows if a package's script fails or a service breaks; rollback takes that machine back, and goes on with the others
-    #[arg(long, value_name = "pause|rollback", default_value = "pause", hide_possible_values = true)]
-    on_failure: OnFailure,
+    /// What follows if a package's script fails or a service breaks; rollback takes that machine back, and goes on with the others [default: rollback]
+    #[arg(long, value_name = "pause|rollback", hide_possible_values = true)]
+    on_failure: Option<OnFailure>,
     /// How long a machine may have a security update pending, or be unknown, before that is a concern
     #[arg(long, value_name = "DURATION", default_value = "14d")]
     overdue_after: Length,
-    /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights
+    /// Block unattended-upgrades and dnf-automatic while this schedule works; needs a run's rights [default: see below]
     #[arg(long)]
     exclusive: bool,
+    /// Leave unattended-upgrades and dnf-automatic alone
+    #[arg(long, conflicts_with = "exclusive")]
+    no_exclusive: bool,
     /// Call the secret URL in this file (mode 0600) after each night that needs no help; needs an admin [default: keep it]
     #[arg(long, value_name = "FILE")]
     ping_url_file: Option<PathBuf>,
@@ -107,8 +115,9 @@ pub struct SetArgs {
     write: WriteArgs,
 }
 
+/// What a night does about a bad update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-enum OnFailure {
+pub(super) enum OnFailure {
     Pause,
     Rollback,
 }
@@ -141,10 +150,14 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     let (nodes, labels) = args.machines.selector.to_wire();
     let mut patch = args.rules.to_job(args.remove_old_kernels || !args.keep_old_kernels, app);
     patch.rules.get_or_insert_default().accept = args.accept.iter().map(ToString::to_string).collect();
-    if args.on_failure == OnFailure::Rollback {
-        "rollback".clone_into(&mut patch.rules.get_or_insert_default().on_failure);
-    }
-    let spec = Some(v1::ScheduleSpec {
+    let stored = stored_spec(&args.name, app).await?;
+    let on_failure = match (args.on_failure, &stored) {
+        (None, Some(stored)) => rules_of(stored).on_failure,
+        (Some(OnFailure::Pause), _) => String::new(),
+        (Some(OnFailure::Rollback) | None, _) => "rollback".to_owned(),
+    };
+    patch.rules.get_or_insert_default().on_failure = on_failure;
+    let mut spec = v1::ScheduleSpec {
         window: Some(window.into_wire()),
         nodes,
         labels,
@@ -152,21 +165,36 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
         parallel: args.machines.parallel.or(args.rules.ungrouped_parallel).unwrap_or(1),
         overdue_after_ms: args.overdue_after.0.0,
         exclusive: args.exclusive,
-    });
+    };
+    let is_implied = !args.exclusive && !args.no_exclusive;
+    let mut why_not_exclusive = obstacle_to_exclusive(&spec).filter(|_| is_implied && stored.is_none());
+    if is_implied {
+        spec.exclusive = stored.map_or(why_not_exclusive.is_none(), |stored| stored.exclusive);
+    }
+    let may_drop_exclusive = is_implied && spec.exclusive;
     let name = args.name.to_string();
     let mut request = v1::SetScheduleRequest {
         name,
-        spec,
+        spec: Some(spec),
         options: Some(args.write.for_follow_up().into_wire()),
         ping_url: read_if_named("ping URL", args.ping_url_file.as_deref())?,
         remove_ping: args.no_ping,
     };
-    let client = app.with_more_time(RISKS_PATIENCE).client;
-    let preview = client.call(SlowRead(request.clone()), async |channel, sent| {
-        schedules(channel).preview(sent.map(|SlowRead(request)| request)).await
-    });
-    let preview = preview.await?;
+    let preview = match preview(&request, app).await {
+        // The second call is refused alike, unless only the rights for an exclusive schedule are missing.
+        Err(Failure::Refused { .. }) if may_drop_exclusive => {
+            request.spec.get_or_insert_default().exclusive = false;
+            why_not_exclusive = Some("that needs a run's rights on all its machines");
+            preview(&request, app).await?
+        }
+        answer => answer?,
+    };
     let mut view = SchedulePreviewView::from(preview);
+    view.effects.extend(why_not_exclusive.map(|why| {
+        format!(
+            "it does not block unattended-upgrades or dnf-automatic, because {why}; they may install what it takes back"
+        )
+    }));
     args.consent.show(&view.to_table(app.output.page()), app)?;
     if !args.consent.ask(&format!("Set the schedule {}?", args.name))? {
         return app.output.show_change(&view, "this was a dry run; nothing was changed");
@@ -177,6 +205,34 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     view.dry_run = false;
     view.schedule = response.schedule.map_or(view.schedule, ScheduleView::from);
     app.output.show_change(&view, &format!("schedule {} set at revision {}", args.name, view.revision))
+}
+
+async fn preview(request: &v1::SetScheduleRequest, app: &App) -> Result<v1::PreviewScheduleResponse, Failure> {
+    let client = app.with_more_time(RISKS_PATIENCE).client;
+    let preview = client.call(SlowRead(request.clone()), async |channel, sent| {
+        schedules(channel).preview(sent.map(|SlowRead(request)| request)).await
+    });
+    preview.await
+}
+
+async fn stored_spec(name: &UserName, app: &App) -> Result<Option<v1::ScheduleSpec>, Failure> {
+    let request = v1::ListSchedulesRequest::default();
+    let all = app.client.call(request, async |channel, it| schedules(channel).list(it).await).await?.schedules;
+    Ok(all.into_iter().find(|schedule| schedule.name == name.as_str()).and_then(|schedule| schedule.spec))
+}
+
+fn rules_of(spec: &v1::ScheduleSpec) -> v1::PatchRules {
+    spec.patch.clone().and_then(|patch| patch.rules).unwrap_or_default()
+}
+
+/// Why blocking the other updaters could leave a machine with fewer security updates than before.
+fn obstacle_to_exclusive(spec: &v1::ScheduleSpec) -> Option<&'static str> {
+    let days = spec.window.as_ref().map(|window| &window.days[..]).unwrap_or_default();
+    let is_daily = days.is_empty() || WEEKDAYS.iter().all(|day| days.iter().any(|named| named == day));
+    if !is_daily {
+        return Some("it does not run daily, and has no --exclusive");
+    }
+    (!rules_of(spec).exclude.is_empty()).then_some("it excludes packages, and has no --exclusive")
 }
 
 async fn list(name: Option<UserName>, read: &ReadArgs, app: &App) -> Result<(), Failure> {

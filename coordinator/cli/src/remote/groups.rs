@@ -40,3 +40,18 @@ pub async fn fetch_all(list: &ListArgs, app: &App) -> Result<crate::display::vie
     });
     Ok(in_natural_order(all.await?, list.limit, |group| &group.name))
 }
+
+/// Names what a rollback has left different on the group's members. `doctor` names it too, so a failed call is no failure.
+pub async fn note_differences(name: &str, app: &App) {
+    let group = request_group(name, &ReadArgs::default(), app).await.ok().and_then(|response| response.group);
+    for member in group.into_iter().flat_map(|group| group.members) {
+        let differences = member.facts.unwrap_or_default().differences.join(", and ");
+        if !differences.is_empty() {
+            app.output.note(&format!(
+                "{}: not as before: {}",
+                member.node_name,
+                rollcall_ident::escape_controls(&differences)
+            ));
+        }
+    }
+}

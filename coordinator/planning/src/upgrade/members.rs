@@ -53,6 +53,7 @@ fn group_of(subject: &Subject, nodes: &[v1::Node], answers: &[Inspected]) -> Gro
         is_rolling: !group.active_rollout_id.is_empty(),
         skips_away: policy.offline_policy() == "skip",
         is_scheduled: false,
+        replaced_rollout: None,
         members: members.collect(),
     }
 }

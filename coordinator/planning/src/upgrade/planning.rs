@@ -61,7 +61,8 @@ impl Planning {
 
         let query = query_for(&base, &edits.packages);
         let (answers, group) = members::ask(subject, &query, lists, is_version_named, cluster).await?;
-        let group = Group { is_scheduled: intent.is_scheduled, ..group };
+        let group =
+            Group { is_scheduled: intent.is_scheduled, replaced_rollout: intent.replaced_rollout.clone(), ..group };
         let survey = group.survey(is_version_named)?;
         survey.notes.iter().for_each(|note| cluster.note(note));
         let current = present.settings.pins(survey.first_package_beside(&present.settings.extra_packages()));
@@ -118,7 +119,8 @@ impl Planning {
         has_consent: bool,
         cluster: &C,
     ) -> Result<(), C::Error> {
-        let may_start = !self.is_up_to_date() && (self.is_version_named || !self.group.is_rolling);
+        let may_replace = self.is_version_named || self.group.replaced_rollout.is_some();
+        let may_start = !self.is_up_to_date() && (may_replace || !self.group.is_rolling);
         let Some(query) = self.plan_query(Vec::new()).filter(|_| may_start) else { return Ok(()) };
         let answers = cluster.inspect(query).await?;
         // Only a new release can get that mark.

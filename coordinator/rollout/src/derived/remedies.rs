@@ -103,7 +103,8 @@ fn schedule_by_day(name: &UserName, spec: &ScheduleSpec, node: &Node) -> String 
     line.extend((!patch.rules.removes_old_kernels).then_some(" --keep-old-kernels"));
     line.extend(patch.rules.not_restarted.iter().map(|pattern| format!(" --no-restart {}", quoted(pattern))));
     line.extend(patch.rules.accepted_risks.iter().map(|risk| format!(" --accept {risk}")));
-    line.extend(patch.rules.rolls_back_on_failure.then_some(" --on-failure rollback"));
+    line.extend((!patch.rules.rolls_back_on_failure).then_some(" --on-failure pause"));
+    line.extend((!spec.is_exclusive).then_some(" --no-exclusive"));
     line + &format!(" --reboot {}", patch.rules.reboot)
 }
 

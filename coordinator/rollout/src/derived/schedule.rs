@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime};
+use rollcall_ident::{GroupName, Millis, NodeName, StableSort as _, WallTime, is_database};
 
 use crate::derived::plan::{Stop, effect, loss_of_clients, losses_by_needed_units, parallel_limits};
 use crate::model::answer::NameList;
@@ -11,6 +11,7 @@ use crate::model::schedule::Schedule;
 use crate::model::state::{Group, Node, SkipCause, State, member_count};
 use crate::model::task::{Job, RebootRule};
 use crate::rules::cluster::quorum::nodes_of;
+use crate::rules::releases::hops::system_package_of;
 use crate::rules::schedule::{OpenMachines, takes_scheduled_upgrades};
 
 /// BOUND: the sentences of one list.
@@ -94,21 +95,27 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     let machines = schedule.machines_in(state).map(|node| (node, None));
     sentences.extend(parallel_limits(state, &patch, schedule.spec.parallel, machines));
     let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
-    let only_guards =
-        |group: &Group| group.assignment.iter().flat_map(|it| it.adopted.values()).any(|it| it.release.is_unpackaged());
     let upgraded: Vec<&Group> = upgraded.filter(|group| !only_guards(group)).collect();
-    let pausing = upgraded.iter().filter(|group| group.policy.failure_action == FailureAction::Pause);
-    let pausing: Vec<&str> = pausing.map(|group| group.name.as_str()).collect();
+    let (databases, others): (Vec<&Group>, Vec<&Group>) =
+        upgraded.iter().filter(|group| pauses_at_night(group)).partition(|group| is_database_group(state, group));
     let upgraded: Vec<&str> = upgraded.iter().map(|group| group.name.as_str()).collect();
     if !upgraded.is_empty() {
         sentences.push(format!("it upgrades {}", upgraded.join(", ")));
     }
-    if schedule.spec.patch.rules.rolls_back_on_failure && !pausing.is_empty() {
-        sentences.push(format!(
-            "a failed upgrade of {} still pauses; to take it back too, set `failure_action = \"rollback\"` in the group's \
-             policy, with `rollcall group apply`",
-            pausing.join(", ")
-        ));
+    if schedule.spec.patch.rules.rolls_back_on_failure {
+        let names = |groups: &[&Group]| Vec::from_iter(groups.iter().map(|group| group.name.as_str())).join(", ");
+        if !databases.is_empty() {
+            sentences.push(format!(
+                "a failed upgrade of {} pauses, because a downgrade restores no data",
+                names(&databases)
+            ));
+        }
+        if !others.is_empty() {
+            sentences.push(format!(
+                "a failed upgrade of {} still pauses; to take it back too, run `rollcall adopt GROUP --on-failure rollback`",
+                names(&others)
+            ));
+        }
     }
     adopted.retain(|group| upgraded.binary_search(group).is_err());
     if !adopted.is_empty() {
@@ -116,6 +123,22 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
             .push(format!("it leaves the packages of {} to `rollcall upgrade`", Vec::from_iter(adopted).join(", ")));
     }
     sentences
+}
+
+/// Whether no package ships the group's unit.
+pub(crate) fn only_guards(group: &Group) -> bool {
+    group.adopted_releases().any(|release| release.is_unpackaged())
+}
+
+/// Whether a night's failed upgrade of the group always waits for a person.
+pub(crate) fn pauses_at_night(group: &Group) -> bool {
+    group.policy.failure_action == FailureAction::Pause && !group.policy.scheduled_rollbacks
+}
+
+/// Whether the group's package or one of its units is that of a known database.
+pub(crate) fn is_database_group(state: &State, group: &Group) -> bool {
+    let units = group.assignment.iter().flat_map(|it| it.adopted.values()).map(|adoption| adoption.unit.as_str());
+    units.chain(system_package_of(state, group).map(String::as_str)).any(is_database)
 }
 
 /// What no occurrence can do without a person.

@@ -269,7 +269,7 @@ released! {
     lacks [
         left_out_before, step_index, end_request, copies, accepts_no_way_back, limit, lanes, batch_domain, decisions,
         watched_groups, plans, awaited_groups, approved_groups, has_own_consent, machines, alerts, has_only_swaps,
-        is_routine_upgrade, upgrade_terms, queued_since, guards,
+        is_routine_upgrade, upgrade_terms, queued_since, guards, installed_versions,
         pause_origins
     ]
 }

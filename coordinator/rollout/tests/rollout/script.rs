@@ -232,6 +232,7 @@ pub fn patch(group: &GroupName, settings: &[&str]) -> GroupPatch {
             "upgrade_from" => policy.upgrade_from = Some(value.to_owned()),
             "on_demote" => policy.on_demote = Some(value.parse().unwrap()),
             "auto_start" => policy.auto_start = Some(value.parse().unwrap()),
+            "scheduled_rollbacks" => policy.scheduled_rollbacks = Some(value == "true"),
             "scheduled_upgrades" => policy.scheduled_upgrades = Some(value == "true"),
             "catch_up" => policy.catch_up = Some(value == "auto"),
             "max_attempts" => policy.max_attempts = Some(value.parse().unwrap()),

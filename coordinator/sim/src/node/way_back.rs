@@ -94,5 +94,5 @@ impl System {
 
 pub(super) fn left_out(package: Package, version: u32, reason: &str) -> LeftOutPackage {
     let (name, version) = (package.to_string(), version.to_string());
-    LeftOutPackage { name, version, reason: reason.to_owned(), detail: String::new() }
+    LeftOutPackage { name, version, reason: reason.into(), detail: String::new() }
 }

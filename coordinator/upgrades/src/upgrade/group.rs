@@ -17,6 +17,8 @@ pub struct Group {
     pub skips_away: bool,
     /// Whether a schedule upgrades it. That rollout leaves the members in trouble for later.
     pub is_scheduled: bool,
+    /// Its active rollout, if a newer version may replace that.
+    pub replaced_rollout: Option<String>,
     /// Its members.
     pub members: Vec<Member>,
 }

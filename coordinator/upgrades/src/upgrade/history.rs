@@ -142,6 +142,7 @@ impl History {
         for record in own() {
             match &record.status {
                 Status::Active(_) if record.target == *target => return Ok(()),
+                Status::Active(_) if group.replaced_rollout.as_ref() == Some(&record.id) => {}
                 Status::Active(status) => {
                     let rollout = record.id.clone();
                     return Err(Refusal::RolloutActive { group: name, rollout, status: status.clone(), retry });

@@ -19,6 +19,8 @@ pub struct Intent {
     pub only_catches_up: bool,
     /// Further groups in which the versions must not have failed.
     pub related_groups: Vec<GroupName>,
+    /// A night's paused upgrade, which a newer version may replace.
+    pub replaced_rollout: Option<String>,
 }
 
 /// Where the versions come from.

@@ -75,6 +75,11 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
+    /// None below the feature level at which the cluster can store them. The package log has them in any case.
+    pub(crate) fn reportable_differences(&self, differences: Vec<String>) -> Vec<String> {
+        if rollcall_ident::Feature::OneWayBack.is_in(*self.feature_level.borrow()) { differences } else { Vec::new() }
+    }
+
     /// Completes once the data folder is known to belong to this node.
     pub async fn confirmed(&self) {
         let mut is_confirmed = self.is_confirmed.subscribe();

@@ -23,6 +23,8 @@ pub struct StaleView {
     /// The service's process at that time.
     pub(crate) instance: Option<Instance>,
     pub(crate) found: Staleness,
+    /// What the service's last rollback has left different.
+    pub(crate) differences: Vec<String>,
 }
 
 impl StaleView {
@@ -42,6 +44,7 @@ impl StaleView {
     #[must_use]
     pub fn added_to(&self, facts: ServiceFacts, instance: Option<&Instance>) -> ServiceFacts {
         let outdated = self.outdated(instance).filter(|_| facts.drift.is_empty());
-        ServiceFacts { drift: outdated.cloned().unwrap_or(facts.drift), stale_units: self.units(), ..facts }
+        let (drift, differences) = (outdated.cloned().unwrap_or(facts.drift), self.differences.clone());
+        ServiceFacts { drift, stale_units: self.units(), differences, ..facts }
     }
 }

@@ -73,7 +73,7 @@ pub async fn check_units(
     let problems: Vec<String> = broken.iter().take(MAX_NAMED).map(|(unit, what)| format!("{unit} {what}")).collect();
     let first = broken.keys().next().map_or("", String::as_str);
     let detail = format!("{}; see `journalctl -u {first}`", problems.join(", "));
-    let breakage = Breakage { units: broken.keys().cloned().collect(), has_container: false };
+    let breakage = Breakage { units: broken.keys().cloned().collect(), ..Breakage::default() };
     Err(UnitsFailure {
         detail,
         output: last_output(first, LOG_LINES, None).await,

@@ -5,6 +5,7 @@ mod cache;
 mod contents;
 mod copies;
 mod dead_sources;
+mod installation;
 mod kernels;
 mod lists;
 mod lock;
@@ -26,7 +27,6 @@ use rollcall_ident::compare_dpkg_with_epochs;
 
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{ConfigFile, Installed, Lock, Manager, Offer, Scripts};
-use crate::package_log::run_logged;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
 use crate::store::{entries_of, store_text, text_of};
@@ -106,6 +106,7 @@ impl Apt {
             FRESH_STATUS,
             "install",
         ]);
+        command.args(self.status_without_reinstall_marks());
         for pin in &request.install {
             command.arg(shelf.find(&self.file_names(pin)).unwrap_or_else(|| pin.to_string().into()));
         }
@@ -156,11 +157,6 @@ impl Apt {
         let is_entry =
             |file: &PathBuf| file.file_name().is_some_and(|it| it.as_encoded_bytes().iter().all(u8::is_ascii_digit));
         Ok(entries_of(self.admin.join("updates"))?.iter().any(is_entry))
-    }
-
-    /// Makes dpkg write the journal of an interrupted run into its database, which apt reads. It runs no script.
-    fn settle_journal(&self) -> Result<()> {
-        if self.is_interrupted()? { read(&mut locked(tool("dpkg", ["--set-selections"]))).map(drop) } else { Ok(()) }
     }
 }
 
@@ -319,6 +315,11 @@ impl Manager for Apt {
         changes.iter().map(|change| self.scripts_for(change, shelf)).collect()
     }
 
+    fn installed_scripts(&self, names: &[String]) -> Result<String> {
+        let kinds = ["preinst", "postinst", "prerm", "postrm", "config", "conffiles"];
+        names.iter().flat_map(|name| kinds.map(|kind| text_of(self.info_file(name, kind)))).collect()
+    }
+
     fn installed_at(&self, name: &str) -> Result<Option<SystemTime>> {
         contents::modified_at(&self.info_file(name, "list"))
     }
@@ -348,6 +349,14 @@ impl Manager for Apt {
         }
         self.settle_journal()?;
         marks::restore(self)
+    }
+
+    fn settle_journal(&self) -> Result<()> {
+        if self.is_interrupted()? { read(&mut locked(tool("dpkg", ["--set-selections"]))).map(drop) } else { Ok(()) }
+    }
+
+    fn forget_removed(&self, names: &[String]) -> Result<()> {
+        self.purge_without_scripts(names)
     }
 
     fn recorded_by_hooks(&self, pin: &Pin, shelf: &Shelf) -> Result<Vec<Change>> {
@@ -460,37 +469,5 @@ impl Manager for Apt {
         let request = Request { install: pins.to_vec(), remove: Vec::new() };
         marks::save(self, &request, &[], &self.installed()?)?;
         self.run_installation(&request, Some("--reinstall"), shelf, scripts)
-    }
-}
-
-impl Apt {
-    fn run_installation(
-        &self,
-        request: &Request,
-        option: Option<&str>,
-        shelf: &Shelf,
-        scripts: &Scripts<'_>,
-    ) -> Result<()> {
-        let mut command = locked(self.install_command(request, shelf));
-        command.args(option);
-        command.args(WITHOUT_SOURCES).args(["-oDebug::NoLocking=true", "-oDpkg::Use-Pty=0"]);
-        command.args([
-            "-oDpkg::Options::=--force-confdef,confold,downgrade",
-            "-oDpkg::Options::=--force-remove-reinstreq",
-        ]);
-        command.arg(format!("-oDPkg::Path={}:{}", scripts.first_in_path.display(), self.script_path));
-        command.args(request.remove.is_empty().then_some("--no-remove"));
-        scripts.offline.inspect(|offline| offline.apply_to(&mut command));
-        command.envs(scripts.suspends_needrestart.then_some(("NEEDRESTART_SUSPEND", "1")));
-        let ended = run_logged(command, scripts.log)?;
-        let restored = self.settle_journal().and_then(|()| marks::restore(self));
-        if ended.is_ok() {
-            return restored;
-        }
-        let cause = ended.quote(&["E: ", "subprocess", "dpkg: error:", "trying to overwrite"]);
-        // It says nothing beside dpkg's own error.
-        let cause = cause.split(" E: Sub-process /usr/bin/dpkg returned").next().unwrap_or_default();
-        let what = if cause.contains("script") { "a package script failed or asked a question: " } else { "" };
-        Err(Error::Failed(format!("apt can't install {}: {what}{cause}", listed(&request.install))))
     }
 }

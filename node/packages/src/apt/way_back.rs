@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::{Apt, parse};
+use super::{Apt, locked, parse};
 use crate::error::Result;
 use crate::manager::{ConfigFile, Manager as _};
 use crate::plan::{Change, Pin};
 use crate::shelf::Shelf;
-use crate::store::text_of;
+use crate::store::{remove_file, text_of};
 use crate::tool::{read, tool};
 
 impl Apt {
@@ -50,6 +50,21 @@ impl Apt {
             activators.extend(interests.iter().any(is_activated).then(|| name.clone()));
         }
         Ok(activators)
+    }
+
+    /// dpkg takes the missing configuration files of a removed package for deleted by a person, until it is purged.
+    pub(super) fn purge_without_scripts(&self, names: &[String]) -> Result<()> {
+        let files = if names.is_empty() { BTreeMap::new() } else { self.conffiles()? };
+        let root = std::env::var("DPKG_ROOT").unwrap_or_default();
+        for name in names {
+            let mut own = files.iter().filter(|(_, file)| file.package == *name).peekable();
+            let is_gone = |(path, _)| Path::new(&format!("{root}{path}")).symlink_metadata().is_err();
+            if own.peek().is_some() && own.all(is_gone) {
+                remove_file(&self.info_file(name, "postrm"))?;
+                read(&mut locked(tool("dpkg", ["--purge", "--", &self.qualified(name)])))?;
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn conffiles(&self) -> Result<BTreeMap<String, ConfigFile>> {

@@ -5,6 +5,7 @@ mod contents;
 mod copies;
 mod dead_sources;
 mod generation;
+mod installation;
 mod lists;
 mod locks;
 mod parse;
@@ -18,7 +19,7 @@ pub(crate) use architecture::split_name;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::SystemTime;
@@ -27,16 +28,16 @@ use rollcall_ident::compare_rpm_with_epochs;
 
 pub(crate) use self::generation::Generation;
 pub(crate) use self::generation::find_dnf;
+use self::installation::run_with_scripts;
 use self::release_lock::{RELEASE_PACKAGE, ReleaseLock};
 pub(crate) use self::script_failures::passed_script_failures;
 use crate::error::{ABOUT_A_REMOVAL, Error, Result};
 use crate::manager::{Installed, Lock, Manager, Offer, Scripts};
-use crate::package_log::run_logged;
 use crate::patch::Urgency;
 use crate::plan::{Change, Pin, Request, listed};
 use crate::shelf::Shelf;
 use crate::store::{entries_of, text_of};
-use crate::tool::{Ended, SYSTEM_PATH, read, run, tool};
+use crate::tool::{Ended, read, run, tool};
 use crate::updates::{Asker, Newer, NewerRelease, Standing, Updates};
 
 const FILE_NAME_FORMAT: &str = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm";
@@ -307,6 +308,10 @@ impl Manager for Dnf {
         changes.iter().map(|change| contents::scripts_of(change, new_file(change))).collect()
     }
 
+    fn installed_scripts(&self, names: &[String]) -> Result<String> {
+        if names.is_empty() { Ok(String::new()) } else { read(tool("rpm", ["-q", "--scripts", "--"]).args(names)) }
+    }
+
     fn installed_at(&self, name: &str) -> Result<Option<SystemTime>> {
         contents::installed_at(name)
     }
@@ -476,24 +481,4 @@ impl Manager for Dnf {
         }
         Ok(())
     }
-}
-
-/// Runs a command of dnf or rpm that changes `packages`.
-fn run_with_scripts(mut command: Command, packages: &str, scripts: &Scripts<'_>) -> Result<()> {
-    // rpm takes its scripts' PATH from this macro, and reads the file from the home folder.
-    let macros = scripts.first_in_path.join(".rpmmacros");
-    // Debian's rpm has its database in the home folder.
-    let database = read(&mut tool("rpm", ["--eval", "%{_dbpath}"]))?;
-    let path = format!("%_install_script_path {}:{SYSTEM_PATH}\n%_dbpath {database}", scripts.first_in_path.display());
-    let own = std::env::home_dir().map(|home| text_of(home.join(".rpmmacros"))).transpose()?;
-    fs::write(&macros, own.unwrap_or_default() + "\n" + &path).map_err(Error::at(&macros))?;
-    command.env("HOME", scripts.first_in_path);
-    scripts.offline.inspect(|offline| offline.apply_to(&mut command));
-    let _turn = turn::take();
-    let ended = run_logged(command, scripts.log)?;
-    if ended.is_ok() && !script_failures::has_failed_to_finish(&ended.text) {
-        return Ok(());
-    }
-    let cause = ended.quote(&["Error", "error:", "Problem", "scriptlet failed", "Transaction failed"]);
-    Err(Error::Failed(format!("dnf can't install {packages}: {cause}")))
 }

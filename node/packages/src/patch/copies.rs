@@ -1,19 +1,17 @@
-//! The copies of the packages that the last patches have replaced. They share the shelf with the next patch's downloads.
+//! The copies of the packages that the kept patches have replaced. They share the shelf with the next patch's downloads.
 //!
 //! INVARIANT: a copy gives way only to a download that then fits. A plan removes none.
 
 use std::collections::BTreeSet;
 
-use super::kept::KeptPatches;
-use super::one_way::OneWay;
 use super::outcome::PatchPlan;
-use super::usage::Usage;
 use super::warnings::{Matter, Warning};
 use crate::error::{Error, Result};
 use crate::history::History;
 use crate::manager::Installed;
 use crate::plan::{Change, Pin};
 use crate::transaction::Transactions;
+use crate::way_back::{KeptInstallations, OneWay, Usage};
 
 /// BOUND: all copies together.
 const MAX_COPY_BYTES: u64 = 2 << 30;
@@ -43,6 +41,7 @@ impl Transactions {
         let installed = self.manager.installed()?;
         let replaced = replaced_by(&patch.plan.changes, &installed)?;
         patch.usage = Usage::of(replaced.iter().map(|pin| &pin.name), self.manager())?;
+        self.prepare_file_record(&patch.plan.changes, &installed);
         let new: Vec<Pin> = patch.plan.changes.iter().filter_map(Change::new_pin).collect();
         let download_bytes = self.shelf.size_of(&self.names_of(new.iter().cloned()));
         let reserve = LEAST_FREE_BYTES + UNPACKED_RATIO * download_bytes;
@@ -66,6 +65,18 @@ impl Transactions {
         Ok(())
     }
 
+    /// Keeps the present versions for a rollback of several packages. If one refuses its downgrade, the others may have to
+    /// return. A missing copy stops no rollback.
+    pub(super) fn keep_way_forward(&self, changes: &[Change]) -> Result<()> {
+        let installed = self.manager.installed()?;
+        let mut present = replaced_by(changes, &installed)?;
+        present.retain(|pin| changes.len() > 1 && !self.has_copy(pin));
+        if !present.is_empty() && self.shelf.free_bytes() > LEAST_FREE_BYTES {
+            let _ = self.manager.keep_installed(&present, &installed, &self.shelf, LEAST_FREE_BYTES);
+        }
+        Ok(())
+    }
+
     /// Names the packages for which a download will probably find no copy.
     pub(super) fn foresee_missing_copies(&self, changes: &[Change]) -> Result<Vec<Warning>> {
         let mut replaced = replaced_by(changes, &self.manager.installed()?)?;
@@ -77,7 +88,7 @@ impl Transactions {
         Ok(lost.map(|pin| Warning::of_missing_copy(pin, "no source offers it, and it can't be rebuilt")).collect())
     }
 
-    pub(super) fn has_copy(&self, pin: &Pin) -> bool {
+    pub(crate) fn has_copy(&self, pin: &Pin) -> bool {
         self.shelf.find(&self.manager.file_names(pin)).is_some()
     }
 
@@ -141,12 +152,12 @@ impl Transactions {
         let begun = history.unfinished().into_iter().flat_map(|entry| &entry.changes);
         let all = self.names_of(planned.iter().chain(begun).filter_map(Change::new_pin));
         let mut copies: Vec<Pin> = planned.iter().filter_map(Change::old_pin).collect();
-        let kept = KeptPatches::load_or_empty(&self.folders);
-        copies.extend(kept.patches.iter().rev().flat_map(|patch| &patch.changes).filter_map(Change::old_pin));
+        let kept = KeptInstallations::load_or_empty(&self.folders.records);
+        copies.extend(kept.all.iter().rev().flat_map(|patch| &patch.changes).filter_map(Change::old_pin));
         if !self.manager.can_rebuild() {
             let installed = self.manager.installed()?;
             let one_way = OneWay::on(&installed)?;
-            let new = kept.patches.iter().rev().flat_map(|patch| &patch.changes).filter_map(Change::new_pin);
+            let new = kept.all.iter().rev().flat_map(|patch| &patch.changes).filter_map(Change::new_pin);
             copies.extend(new.filter(|pin| one_way.part_of(&pin.name).is_none()));
         }
         let (mut contents, mut copy_bytes) = (ShelfContents { all, copies: Vec::new() }, 0);

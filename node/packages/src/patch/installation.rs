@@ -1,7 +1,6 @@
 //! Installs a prepared patch. Every running unit keeps running, unless a script stops it.
 
 use super::blame::{blamed_in, with_sources};
-use super::kept::KeptPatches;
 use super::outcome::PatchPlan;
 use super::owed::Owed;
 use crate::error::Result;
@@ -13,6 +12,7 @@ use crate::systemd;
 use crate::transaction::Transactions;
 use crate::unit_guard::{GuardedUnits, Notes, StopsAtRisk};
 use crate::units::Units;
+use crate::way_back::{KeptInstallation, KeptInstallations};
 
 impl Transactions {
     /// Installs a prepared patch, or finishes it after a failure or an interruption. The restarts that the scripts ask for
@@ -20,10 +20,12 @@ impl Transactions {
     ///
     /// # Errors
     /// The cause. Nothing was changed if the plan is outdated.
-    pub fn install_patch(&self, patch: &PatchPlan, units: &GuardedUnits, lock: &Lock) -> Result<()> {
+    pub fn install_patch(&self, patch: &PatchPlan, units: &GuardedUnits, _lock: &Lock) -> Result<()> {
         let records = &self.folders.records;
         let history = History::load(records)?;
-        self.folders.note_running_units(patch.repairs.as_ref().unwrap_or(&patch.plan.occasion.rollout))?;
+        let noted_patch = patch.repairs.as_ref().unwrap_or(&patch.plan.occasion.rollout);
+        self.folders.note_running_units(noted_patch)?;
+        self.folders.require_units(noted_patch, &patch.revived_units)?;
         self.folders.note_config_files(&patch.plan.occasion.rollout)?;
         self.folders.note_installation(patch)?;
         let installed = self.manager.installed()?;
@@ -35,23 +37,18 @@ impl Transactions {
             (now, None) => now != change.from.as_ref(),
         };
         let changes = patch.plan.changes.iter().filter(|change| !has_begun || !is_overtaken(change)).cloned().collect();
-        let plan = Plan { changes, ..patch.plan.clone() };
+        let plan = Plan { changes, usage: patch.usage.clone(), ..patch.plan.clone() };
         let mut owed = Owed::load(records)?;
         owed.revive(&patch.revived_units, &plan.occasion.rollout);
         owed.store(records)?;
         if history.unfinished().is_some() || !plan.changes.iter().all(|change| installed.is_done(change)) {
             self.owe_restarts_to(&[&plan.shipped_units[..], &patch.restarted_units].concat())?;
-            if patch.withdrawn.is_none() {
-                let mut kept = KeptPatches::load_or_empty(&self.folders);
-                kept.note(patch, &history, &installed)?;
-                // CRASH: a half-installed patch can be taken back too.
-                kept.store(&self.folders)?;
-            }
-            let install = || self.install(&plan, &self.guard_for_patch(units)?, lock);
-            let outcome = match patch.withdrawn {
-                None => self.noting_config_files(&plan, install),
-                Some(_) => self.with_earlier_config_files(&plan, install),
+            let describe = |kept: &mut KeptInstallation| {
+                kept.repairs.clone_from(&patch.repairs);
+                kept.unrestarted_units.clone_from(&patch.listed_units);
             };
+            let describe = patch.withdrawn.is_none().then_some(describe);
+            let outcome = self.guard_for_patch(units).and_then(|units| self.run_plan(&plan, &units, describe));
             if outcome.is_err() {
                 or_log(self.note_blame(&plan), &self.folders);
             }
@@ -69,8 +66,8 @@ impl Transactions {
 
     /// Records whose script has failed, or else who has activated a trigger that has failed. A script that has failed because it was denied a stop is not at fault.
     fn note_blame(&self, plan: &Plan) -> Result<()> {
-        let mut kept = KeptPatches::load(&self.folders)?;
-        let Some(patch) = kept.patches.iter_mut().find(|patch| patch.rollout == plan.occasion.rollout) else {
+        let mut kept = KeptInstallations::load(&self.folders.records)?;
+        let Some(patch) = kept.all.iter_mut().find(|patch| patch.rollout == plan.occasion.rollout) else {
             return Ok(());
         };
         if Notes::in_records(&self.folders.records).needed()?.is_empty() {
@@ -85,7 +82,7 @@ impl Transactions {
                 }
             }
         }
-        kept.store(&self.folders)
+        kept.store()
     }
 
     /// Of the units that no script may start, only those remain that were down before the patch.

@@ -15,21 +15,18 @@
 //! | `discard_patch()` | `()`. Removes the downloads of a patch that will not be installed. |
 //!
 //! A patch upgrades and adds packages. It removes only obsolete packages and old kernels. A wish with a [`RollbackWish`] takes
-//! one of the last two patches back, through the same calls.
+//! a patch back, through the same calls.
 
 mod basis;
 mod blame;
 mod boot_loader;
 mod config_files;
-mod config_way_back;
 mod copies;
 mod coverage;
 mod installation;
-mod kept;
 mod kernels;
 mod notes;
 mod old_kernels;
-mod one_way;
 mod outcome;
 mod owed;
 mod pending;
@@ -43,7 +40,6 @@ mod snaps;
 mod soak;
 mod updater_block;
 mod updaters;
-mod usage;
 mod warnings;
 mod wish;
 
@@ -53,13 +49,13 @@ pub use outcome::{LeftOut, Omission, PatchCheck, PatchPlan, RebootCause, Urgency
 pub(crate) use owed::Owed;
 pub use pending::{Pending, Update, UpdateStatus, pending, pending_inputs};
 pub use restarts::CANCELLED_REBOOT_FILE;
-pub use running::CheckTime;
-pub(crate) use running::RunningServices;
+pub use running::{CheckTime, dead_among, revive_units};
+pub(crate) use running::{RunningServices, boot_id};
 pub use scan_basis::{Obstacle, ScanBasis, ScanContext, scan_context};
+pub(crate) use selection::{Selection, without_architecture};
 pub use soak::UnitVerdict;
 pub(crate) use soak::{SOAK, STABLE_AFTER};
 pub use updater_block::UpdaterBlock;
 pub use updaters::Updater;
-pub use usage::Breakage;
 pub use warnings::{Matter, Warning};
 pub use wish::{Adopted, PatchWish, RestartRules, RollbackWish};

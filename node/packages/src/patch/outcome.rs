@@ -5,9 +5,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::usage::Usage;
 use super::warnings::Warning;
 use crate::plan::Plan;
+use crate::way_back::{Breakage, Usage};
 
 /// Everything that a patch does to the machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,9 +43,11 @@ pub struct PatchPlan {
     pub dead_sources: Vec<String>,
     /// Present in a rollback: the packages that it takes back for their own sake. Others only follow those.
     pub withdrawn: Option<BTreeSet<String>>,
+    /// What was broken at the first plan of a schedule's rollback.
+    pub(crate) breakage: Breakage,
     /// As in [`PatchWish`](super::PatchWish).
     pub repairs: Option<String>,
-    /// The units that this earlier patch has left dead.
+    /// The units that the patch which it repairs or takes back has left dead.
     pub(crate) revived_units: Vec<String>,
     /// Known after the download.
     pub(crate) usage: Usage,
@@ -118,6 +120,8 @@ pub enum Omission {
     OtherSeries,
     /// A schedule does not take it back, because it has the unit or a program of a database.
     OfDatabase,
+    /// A schedule does not take it back, because it belongs to this unit, which runs.
+    OfRunningService(String),
 }
 
 /// Why a machine needs a reboot.
@@ -165,6 +169,8 @@ pub struct PatchCheck {
     pub failed_scripts: Vec<String>,
     /// The packages' new configuration files that this patch has put beside changed ones.
     pub new_config_files: Vec<String>,
+    /// After a rollback: how the files differ from those before the patch.
+    pub differences: Vec<String>,
 }
 
 impl PatchPlan {
@@ -207,6 +213,7 @@ impl fmt::Display for Omission {
             Self::NoCopy => f.write_str("without a copy"),
             Self::OtherSeries => f.write_str("of another series"),
             Self::OfDatabase => f.write_str("part of a database"),
+            Self::OfRunningService(unit) => write!(f, "part of {unit}, which runs"),
             Self::NotListed => f.write_str("not in the list"),
         }
     }

@@ -9,6 +9,7 @@ use super::old_kernels::OldKernels;
 use super::outcome::{LeftOut, Omission, PatchPlan, Urgency};
 use super::owed::Owed;
 use super::restarts::{Needs, reboot_cause};
+use super::rollback::Decision;
 use super::scan_basis::note_obstacles;
 use super::selection::{Selection, Selector};
 use super::warnings::{Matter, Warning, warnings_for};
@@ -77,6 +78,8 @@ impl Transactions {
         }
         if wish.rollback.is_none() {
             self.keep_copies(&mut patch, self.earlier_plan_for(wish).as_ref())?;
+        } else {
+            self.keep_way_forward(&patch.plan.changes)?;
         }
         store_json(&self.folders.records.join(PLAN_FILE), &patch.plan)?;
         store_json(&self.folders.records.join(PATCH_FILE), &patch)?;
@@ -144,22 +147,26 @@ impl Transactions {
         // Which kernels are old also depends on the boot loader and on apt's marks.
         let is_settled =
             begun.is_empty() && history.doubtful.is_empty() && !wish.removes_old_kernels && has_same_sources;
-        let mut withdrawn = earlier.as_ref().and_then(|earlier| earlier.withdrawn.clone());
+        let mut decision = earlier.as_ref().and_then(Decision::of);
         let (Selection { changes, left_out, kept_kernels }, urgencies) = match (earlier, &wish.rollback) {
             (Some(earlier), _) if is_settled && earlier.basis == basis && earlier.plan.fingerprint == fingerprint => (
                 Selection { changes: earlier.plan.changes, left_out: earlier.left_out, ..Selection::default() },
                 earlier.urgencies,
             ),
             (_, Some(rollback)) => {
-                let way_back = self.choose_way_back(wish, rollback, installed, &history, withdrawn.as_ref())?;
-                withdrawn = Some(way_back.withdrawn);
-                (way_back.selection, BTreeMap::new())
+                let (selection, made) = self.choose_way_back(wish, rollback, installed, &history, decision.as_ref())?;
+                decision = Some(made);
+                (selection, BTreeMap::new())
             }
             (earlier, None) => {
                 self.choose_changes(wish, installed, earlier.as_ref(), &history, &kept_kernels, &dead_sources)?
             }
         };
-        let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, ..Plan::default() };
+        let withdrawn = decision.as_ref().map(|decision| decision.withdrawn.clone());
+        let Decision { breakage, undone, .. } = decision.unwrap_or_default();
+        let plan = Plan { occasion: wish.occasion.clone(), changes, fingerprint, undone, ..Plan::default() };
+        let mut revived_units = wish.repairs.as_ref().map_or(Ok(Vec::new()), |it| self.folders.units_broken_by(it))?;
+        revived_units.extend(wish.rollback.iter().flat_map(|rollback| rollback.dead_units.clone()));
         let mut patch = PatchPlan {
             plan,
             urgencies,
@@ -169,7 +176,8 @@ impl Transactions {
             dead_sources,
             withdrawn,
             repairs: wish.repairs.clone(),
-            revived_units: wish.repairs.as_ref().map_or(Ok(Vec::new()), |it| self.folders.units_broken_by(it))?,
+            breakage,
+            revived_units,
             ..PatchPlan::default()
         };
         self.foresee_reboot(&mut patch, kernels, &advice_on_full_boot(wish, &kept_kernels))?;

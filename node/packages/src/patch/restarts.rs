@@ -142,6 +142,7 @@ impl Transactions {
             passed_over_kernel: notes.kernel.filter(|planned| kernels.passes_over(planned)),
             wanted_kernel: kernels.wanted(notes.earlier_kernel),
             failed_scripts: notes.failed_scripts.into_iter().collect(),
+            differences: rollout.as_deref().map(|it| self.folders.differences(Some(it))).unwrap_or_default(),
             new_config_files: rollout.map(|rollout| self.folders.new_config_files(&rollout)).unwrap_or_default(),
             has_stale_dependency: needs.restarted.iter().chain(&needs.listed).any(is_needed),
             reboot: reboot_cause(self.manager(), &kernels, &[])?.or_else(|| needs.reboot_cause()),

@@ -45,7 +45,7 @@ fn monotonic_now() -> Duration {
     clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
-pub(super) fn boot_id() -> Result<String> {
+pub(crate) fn boot_id() -> Result<String> {
     Ok(text_of("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }
 
@@ -86,6 +86,33 @@ fn finished_services() -> Result<Vec<(String, u32)>> {
     Ok(lasting.map(|unit| (unit.clone(), crash_count(&units, &unit))).collect())
 }
 
+/// Those of the units that have ended, although no person has stopped or removed them.
+///
+/// # Errors
+/// systemd can't be asked.
+pub fn dead_among(names: &[String]) -> Result<Vec<String>> {
+    let units = Units::load_alone(names)?;
+    Ok(names.iter().filter(|unit| is_dead(&units, unit)).cloned().collect())
+}
+
+/// Starts those of the units that are dead. Their states tell the result.
+///
+/// # Errors
+/// systemd can't be asked.
+pub fn revive_units(names: &[String]) -> Result<()> {
+    dead_among(names).map(|dead| systemd::start_and_wait(&dead))
+}
+
+/// A unit that a boot has not started has no run that could have ended.
+fn is_dead(units: &Units, unit: &str) -> bool {
+    units.get(unit, "LoadState") == "loaded"
+        && match units.get(unit, "SubState") {
+            "failed" | "auto-restart" => true,
+            "dead" => !units.has_trigger(unit) && systemd::has_quit_by_itself(unit, None),
+            _ => false,
+        }
+}
+
 impl Folders {
     fn running_journal(&self) -> Result<Option<Journal>> {
         load_json(&self.records.join(FILE), "the list of the services that ran before the installation")
@@ -108,6 +135,19 @@ impl Folders {
         journal.need_not_run.retain(|unit| !steady.contains_key(unit));
         journal.units.extend(steady);
         store_json(&self.records.join(FILE), &Journal { soak: None, ..journal })
+    }
+
+    /// Adds units that are down to the journal of `rollout`, so that its check requires them.
+    ///
+    /// # Errors
+    /// The journal is damaged, or can't be written.
+    pub fn require_units(&self, rollout: &str, units: &[String]) -> Result<()> {
+        if units.is_empty() {
+            return Ok(());
+        }
+        let mut journal = self.journal_of(rollout)?;
+        journal.units.extend(units.iter().map(|unit| (unit.clone(), 0)));
+        store_json(&self.records.join(FILE), &journal)
     }
 
     /// Whether `rollout` has journalled them. A damaged journal counts, so that the check names the damage.

@@ -30,7 +30,7 @@ pub(super) struct Selector<'a> {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Selection {
+pub(crate) struct Selection {
     pub changes: Vec<Change>,
     pub left_out: Vec<LeftOut>,
     /// Why each old kernel stays that the wish would remove.
@@ -354,7 +354,7 @@ impl Selector<'_> {
 }
 
 /// apt calls a foreign package `NAME:ARCHITECTURE`, and dnf `NAME.ARCHITECTURE`.
-pub(super) fn without_architecture(name: &str) -> &str {
+pub(crate) fn without_architecture(name: &str) -> &str {
     name.split_once(':').map_or_else(|| crate::dnf::split_name(name).0, |(short, _)| short)
 }
 

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::usage::Breakage;
 use crate::history::Occasion;
 use crate::plan::Pin;
+use crate::way_back::Breakage;
 
 /// What a patch's plan is made for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,12 +53,15 @@ pub struct RollbackWish {
     pub patch: String,
     /// Shell patterns of its packages or their sources. None stands for all.
     pub packages: Vec<String>,
-    /// A schedule asks. It keeps databases and other series.
+    /// A schedule asks. It keeps databases, other series and the services that run.
     pub is_automatic: bool,
     /// Only what a failed script or the `breakage` names, if they name anything.
     pub follows_evidence: bool,
     /// What is broken now.
     pub breakage: Breakage,
+    /// The units that ran before the patch, and that have ended although no person has stopped them.
+    #[serde(default)]
+    pub dead_units: Vec<String>,
 }
 
 /// A package that a group pins.

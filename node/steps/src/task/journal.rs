@@ -39,6 +39,7 @@ pub struct TaskRecord {
 
 /// How far a job is.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[expect(clippy::large_enum_variant, reason = "a machine has one job at a time")]
 pub enum Progress {
     /// Nothing has started.
     Open,

@@ -4,7 +4,7 @@ use bincode::de::Decoder;
 use bincode::enc::Encoder;
 use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, LeftOutReason};
 
 use super::RebootRule;
 
@@ -44,6 +44,8 @@ pub struct PatchPlan {
     pub failed_scripts: Warnings,
     /// What a person's patch does not do because of a risk or a suspect version, one sentence for each.
     pub put_off: Warnings,
+    /// After a rollback's turn: how the files still differ from those before the patch.
+    pub differences: Warnings,
 }
 
 /// What a plan warns of. FORMAT: a journal stores none, because version 0.4 has fixed the layout of its plans.
@@ -84,8 +86,8 @@ pub struct LeftOutPackage {
     pub name: String,
     /// The version that the sources offer.
     pub version: String,
-    /// The name of the reason, such as `held`.
-    pub reason: String,
+    /// Why.
+    pub reason: LeftOutReason,
     /// Such as the group that has adopted it.
     pub detail: String,
 }

@@ -9,7 +9,7 @@ mod view;
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{GroupName, PackageName, ReleaseIdent, UnitName};
+use rollcall_ident::{Feature, GroupName, PackageName, ReleaseIdent, UnitName, is_database};
 use rollcall_planning::PackRelease;
 use rollcall_proto::v1;
 use rollcall_release::recipes::{GENERIC, Pack, Recipe};
@@ -22,19 +22,21 @@ use self::search::{Found, adoptees, find_services};
 pub(super) use self::view::policy_text;
 use self::view::{AdoptView, NodeView};
 use crate::commands::pack::parse_pack;
+use crate::commands::schedule::OnFailure;
 use crate::display::view::{AssignmentView, GroupView, MemberView};
 use crate::flows::guided::{
     ConsentArgs, SelectorArgs, SettingArgs, assign, await_first_checks, await_members, changes_text, declare_group, say,
 };
-use crate::input::args::{Format, WriteArgs};
+use crate::input::args::{Format, ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::groups;
+use crate::remote::{groups, peers};
 
 /// The setting with the user of a pack's hooks.
 pub(super) const USER_SETTING: &str = "user";
 
 const NEEDED_UNITS: &str = "needed_units";
+pub(super) const SCHEDULED_ROLLBACKS: &str = "scheduled_rollbacks";
 
 /// Make a service that runs as a systemd unit into a group, without restarting it
 #[derive(Debug, clap::Args)]
@@ -76,10 +78,13 @@ pub struct AdoptArgs {
     /// Add other units of the machine that the service needs to the policy key needed_units
     #[arg(long, value_name = "UNIT,…", value_delimiter = ',')]
     needs: Vec<UnitName>,
+    /// What a night does if its upgrade of this group fails; sets the policy key scheduled_rollbacks [default: rollback, but pause for a database]
+    #[arg(long, value_name = "pause|rollback", hide_possible_values = true)]
+    on_failure: Option<OnFailure>,
     #[command(flatten)]
     settings: SettingArgs,
     /// Approve another person's adoption
-    #[arg(long, conflicts_with_all = ["pack", "unit", "needs", "nodes", "label"], conflicts_with_all = SettingArgs::IDS)]
+    #[arg(long, conflicts_with_all = ["pack", "unit", "needs", "on_failure", "nodes", "label"], conflicts_with_all = SettingArgs::IDS)]
     approve: bool,
     #[command(flatten)]
     consent: ConsentArgs,
@@ -164,7 +169,10 @@ async fn adopt(args: &AdoptArgs, group: Option<&GroupView>, view: &mut AdoptView
     let is_needed = AssignmentView::is_changed_by(current, &request);
     view.changed = is_needed && AssignmentView::is_changed_by(proposed, &request);
     view.awaits_approval = is_needed && !view.changed;
-    let policy = policy_changes(args, group, recipe.pack(), earlier.as_ref().filter(|_| target.is_none()));
+    let mut policy = policy_changes(args, group, recipe.pack(), earlier.as_ref().filter(|_| target.is_none()));
+    if let Some(goes_back) = change_of_rollbacks(args, group, recipe.pack(), view, app).await? {
+        policy.insert(SCHEDULED_ROLLBACKS.to_owned(), goes_back.into());
+    }
     if view.changed {
         if !confirm(args, &policy, view, app)? {
             return Ok(Exit::Done);
@@ -212,6 +220,33 @@ fn policy_changes(
         }
     }
     policy
+}
+
+/// The new value of `scheduled_rollbacks`. A first adoption turns it on, except for a database. A database's pack turns it off.
+async fn change_of_rollbacks(
+    args: &AdoptArgs,
+    group: Option<&GroupView>,
+    pack: &Pack,
+    view: &AdoptView,
+    app: &App,
+) -> Result<Option<bool>, Failure> {
+    let names = || view.nodes.iter().flat_map(|node| node.unit.iter().chain(&node.package));
+    let holds_data = pack.adoption_rules().holds_data || names().any(|name| is_database(name));
+    let is_first = group.is_none_or(|group| group.assignment.is_none());
+    let has_package = view.nodes.iter().any(|node| node.package.is_some());
+    let wanted = match args.on_failure {
+        Some(named) => named == OnFailure::Rollback,
+        None if holds_data && args.pack.is_some() && !is_first => false,
+        None if is_first && has_package && !holds_data => {
+            let level = peers::fetch_status(&ReadArgs::default(), app).await?.feature_level;
+            if !Feature::OneWayBack.is_in(level) {
+                return Ok(None);
+            }
+            true
+        }
+        None => return Ok(None),
+    };
+    Ok((wanted != group.and_then(|group| group.policy.scheduled_rollbacks).unwrap_or_default()).then_some(wanted))
 }
 
 /// The group's pack and settings, with those that the options change. Another pack begins with its defaults.

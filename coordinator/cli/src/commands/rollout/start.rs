@@ -145,7 +145,12 @@ pub async fn show_way_back(response: v1::StartRolloutResponse, watch: &WatchArgs
     if let Some(rollout) = response.rollout.as_ref().filter(|_| app.output.format() == Format::Table) {
         app.output.note(&format!("it goes back to {}", rollout.target));
     }
-    show_or_watch(response, watch, app).await
+    let group = response.rollout.as_ref().map(|rollout| rollout.group.clone()).filter(|_| watch.watch);
+    let exit = show_or_watch(response, watch, app).await?;
+    if let Some(group) = group {
+        crate::remote::groups::note_differences(&group, app).await;
+    }
+    Ok(exit)
 }
 
 /// Prints only the id on stdout, for `id=$(rollcall rollout start …)`. Details go to stderr.

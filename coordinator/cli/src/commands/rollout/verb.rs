@@ -14,7 +14,7 @@ use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::when::When;
 use crate::remote::app::App;
 use crate::remote::client::rollouts;
-use crate::remote::rollouts;
+use crate::remote::{groups, rollouts};
 
 /// The arguments of every verb.
 #[derive(Debug, Args)]
@@ -99,10 +99,14 @@ impl Verb {
         note_effects(effects, &[&view.item.rollout_id], app);
         let subject = view.item.rollout_id.parse().map_err(|_| Failure::incomplete_answer("the rollout's id"))?;
         let is_meant_to_go_back = matches!(self, Self::Abort | Self::RollBack) || view.item.is_going_back();
-        match live::watch(&subject, watch.fail_on_pause, app).await {
-            Err(Failure::RolledBack(_)) if is_meant_to_go_back => Ok(Exit::Done),
-            outcome => outcome,
+        let exit = match live::watch(&subject, watch.fail_on_pause, app).await {
+            Err(Failure::RolledBack(_)) if is_meant_to_go_back => Exit::Done,
+            outcome => outcome?,
+        };
+        if is_meant_to_go_back {
+            groups::note_differences(&view.item.group, app).await;
         }
+        Ok(exit)
     }
 
     /// Calls the verb's method.

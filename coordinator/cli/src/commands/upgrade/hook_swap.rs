@@ -12,7 +12,7 @@ use rollcall_proto::v1;
 use rollcall_release::recipes::{PackDraft, Recipe, VERSION};
 
 use super::{UpgradeArgs, pack_change};
-use crate::commands::adopt::{USER_SETTING, policy_text};
+use crate::commands::adopt::{SCHEDULED_ROLLBACKS, USER_SETTING, policy_text};
 use crate::display::view::{GroupView, MemberView};
 use crate::flows::guided::{announce, changes_text, declare_group, say};
 use crate::flows::live::{self, Patience};
@@ -164,7 +164,11 @@ async fn swap(
     if releases.any(|release| config_of(release) != config_of(&plan.item.target)) {
         return without_swap("some members lack its configuration".to_owned());
     }
-    let policy = if is_other_pack { pack.adoption_rules().policy } else { toml::Table::new() };
+    let mut policy = if is_other_pack { pack.adoption_rules().policy } else { toml::Table::new() };
+    let goes_back = group.policy.scheduled_rollbacks;
+    if is_other_pack && pack.adoption_rules().holds_data && goes_back == Some(true) {
+        policy.insert(SCHEDULED_ROLLBACKS.to_owned(), false.into());
+    }
     let heading = match (has_other_code, is_other_pack) {
         (false, _) => "These settings change:".to_owned(),
         (true, true) => format!("The pack {} has other hooks than {name}.", pack.name),

@@ -122,6 +122,7 @@ fn left_out_reason(package: &LeftOutView) -> String {
         "no_copy" => "the machine has no copy of the earlier version, and no source offers it",
         "other_series" => "a schedule goes back only within a series",
         "database" => "a schedule never takes a database back",
+        "running_service" => "a schedule does not take back a service that runs",
         "held" => "held on the machine",
         "excluded" => "excluded",
         "phased" => "phased, and not yet offered to the machine",
@@ -162,6 +163,7 @@ pub fn plan_text(page: &Page, plan: &PatchPlanView) -> String {
             .then(|| format!("failed scripts: {}", some_of(page, &plan.failed_scripts, ", "))),
         (!plan.new_config_files.is_empty())
             .then(|| format!("new configuration to merge: {}", some_of(page, &plan.new_config_files, ", "))),
+        (!plan.differences.is_empty()).then(|| format!("not as before: {}", plan.differences.join(", and "))),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
 }

@@ -35,6 +35,8 @@ pub struct PatchPlanView {
     pub failed_scripts: Vec<String>,
     /// What it does not do because of a risk or a suspect version, one sentence for each.
     pub put_off: Vec<String>,
+    /// After a rollback's turn: how the files still differ from those before the patch.
+    pub differences: Vec<String>,
     #[serde(skip)]
     pub has_work: bool,
 }
@@ -123,6 +125,7 @@ impl From<v1::PatchPlan> for PatchPlanView {
             dead_sources: plan.dead_sources,
             failed_scripts: plan.failed_scripts,
             put_off: plan.put_off,
+            differences: plan.differences,
             has_work,
         }
     }

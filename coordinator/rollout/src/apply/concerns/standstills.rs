@@ -6,7 +6,7 @@ use crate::apply::Transition;
 use crate::model::concern::Standstill;
 use crate::model::policy::Policy;
 use crate::model::state::{DeadlineKey, Rollout, RolloutOf, State};
-use crate::rules::work::pace::Pace;
+use crate::rules::work::pace::{Pace, keeps_machine_broken};
 
 impl Transition<'_> {
     /// Runs for each rollout and task whose concerns may have changed, also if it has ended or is gone.
@@ -39,10 +39,12 @@ fn standstill_of<Of: RolloutOf>(
 ) -> Option<(Standstill, Millis)> {
     let earlier =
         || state.standstills.get(&work.id).copied().filter(|it| it.progress_mark == work.progress_mark(state));
-    let standstill = match work.pace(state) {
+    let is_urgent = keeps_machine_broken(state, work.id);
+    let standstill = match if is_urgent { Pace::Stands } else { work.pace(state) } {
         Pace::Moves => None,
         Pace::Undecided => earlier(),
         Pace::Stands => earlier().or(Some(Standstill { since: state.now, progress_mark: work.progress_mark(state) })),
     }?;
-    Some((standstill, work.patience(state, progress_deadline().unwrap_or_else(|| Policy::default().progress_deadline))))
+    let patience = work.patience(state, progress_deadline().unwrap_or_else(|| Policy::default().progress_deadline));
+    Some((standstill, if is_urgent { Millis(0) } else { patience }))
 }

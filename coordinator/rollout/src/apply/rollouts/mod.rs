@@ -329,6 +329,7 @@ impl Transition<'_> {
         self.drop_resoaks(id);
         self.clear_rollout_timers(id);
         self.end_upgrade_terms(id);
+        self.settle_upgraded_versions(id);
         self.note_needed_machine(id, None);
         self.state.alarms.clear(&AlarmKey::Openness(name.clone()));
         let keeps_config = keeps_pending_config(self.state, &self.state.rollouts[&id]);
@@ -406,7 +407,7 @@ impl Transition<'_> {
             .rollouts_of(group)
             .into_iter()
             .filter(|rollout| !rollout.is_active() && rollout.in_flight.is_empty())
-            .filter(|rollout| rollout.upgrade_terms.is_none() || !self.state.suspects.contains_key(&rollout.id))
+            .filter(|rollout| self.state.suspects.is_empty() || !self.state.suspects.contains_key(&rollout.id))
             .map(|rollout| rollout.id)
             .partition(|id| self.is_restart(*id) || self.state.rollouts[id].has_changed_nothing());
         for id in [restarts, updates].iter().flat_map(|ended| ended.iter().rev().skip(kept)) {

@@ -43,7 +43,7 @@ impl Transition<'_> {
             self.skip_members_that_are_out(id);
             self.sort_lanes(&group);
             self.begin_next_batch(id);
-            self.free_dependencies_after_repair(id);
+            self.free_upgraded_versions_after_repair(id);
             self.follow_upgrade_terms(id);
             self.follow_alert_watches::<OfGroup>(id);
             self.end_if_complete(id);

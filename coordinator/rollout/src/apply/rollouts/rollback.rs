@@ -13,6 +13,7 @@ use crate::model::state::{
 };
 use crate::rules::blame::bad_way_back;
 use crate::rules::gates::waiting::bad_members;
+use crate::rules::schedule::way_back::goes_back_by_itself;
 
 impl Transition<'_> {
     /// Starts the rollback of a rollout. It never moves forward again.
@@ -130,12 +131,13 @@ impl Transition<'_> {
 
     /// Applies the policy's `failure_action`.
     pub(in crate::apply) fn apply_failure_action(&mut self, id: RolloutId, cause: PauseCause, why: Reason) {
-        self.suspect_dependencies(id, &why);
+        self.suspect_upgraded_versions(id, &why);
         let Some(rollout) = self.state.rollouts.get(&id).filter(|rollout| rollout.is_active()) else { return };
         if rollout.going_back.is_some() {
             return self.add_pause_cause(id, PauseCause::RollbackFailed);
         }
-        match self.policy_of(id).failure_action {
+        let by_itself = goes_back_by_itself(self.state, rollout, cause);
+        match if by_itself { FailureAction::Rollback } else { self.policy_of(id).failure_action } {
             FailureAction::Pause => self.add_pause_cause(id, cause),
             FailureAction::Rollback if rollout.kind.is_restart() => self.add_pause_cause(id, cause),
             FailureAction::Rollback => {
@@ -148,6 +150,10 @@ impl Transition<'_> {
                 }
                 let is_release_at_fault = cause != PauseCause::StepFailed || self.has_failed_by_release(rollout);
                 let ban = self.ban_on_target(id, why.clone()).filter(|_| is_release_at_fault);
+                if rollout.upgrade_terms.is_some() && self.state.has(Feature::OneWayBack) {
+                    let failure = rollout.failed.keys().find_map(|node| rollout.steps[node].failure.as_ref());
+                    self.terms_mut(id).went_back_for = Some(failure.map_or(&why, |it| &it.detail).clone());
+                }
                 self.begin_rollback(id, why).expect("it can go back");
                 self.impose_ban(id, ban);
             }

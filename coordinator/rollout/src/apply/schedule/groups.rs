@@ -26,7 +26,7 @@ impl Transition<'_> {
         self.running_mut(name).groups = due.chain(started).map(|part| (part.group.clone(), part)).collect();
     }
 
-    /// INVARIANT I-77: an occurrence starts at most one upgrade of a group, and replaces no rollout.
+    /// INVARIANT I-77: an occurrence starts at most one upgrade of a group, and replaces only one that awaits a fix.
     fn expect_unplanned_group(
         &self,
         name: &UserName,
@@ -49,8 +49,15 @@ impl Transition<'_> {
         self.expect_unplanned_group(name, occurrence, group)?;
         let is_incomplete = verdict.outcome == GroupOutcome::UpToDate
             && self.state.groups.get(group).is_some_and(|group| members_behind(self.state, group).next().is_some());
+        let unfixed = self.state.active_rollout(group).filter(|_| verdict.outcome != GroupOutcome::Planning);
+        let unfixed = unfixed.map(|paused| paused.id);
         let part = self.part_mut(name, group);
-        part.outcome = if is_incomplete { GroupOutcome::Incomplete } else { verdict.outcome };
+        part.outcome = match unfixed {
+            Some(_) => GroupOutcome::Left,
+            None if is_incomplete => GroupOutcome::Incomplete,
+            None => verdict.outcome,
+        };
+        part.other_rollout = unfixed.or(part.other_rollout);
         part.verdict = verdict.clone();
         let change = ScheduleChange::GroupChecked(part.clone());
         self.emit_schedule(name, change);
@@ -71,6 +78,9 @@ impl Transition<'_> {
             return Err(ScheduleRejection::UpgradeNeedsPerson(group.name.clone()).into());
         }
         let keeps_target = is_target(group, &upgrade.target);
+        if keeps_target && group.active_rollout.is_some() {
+            return Err(ScheduleRejection::OccurrenceChanged.into());
+        }
         let is_scheduled = !keeps_target || group.releases.get(&upgrade.target).is_some_and(|known| known.is_scheduled);
         let last_try = self.state.latest_rollout(&group.name).filter(|latest| latest.has_changed_nothing());
         let keeps_skips = keeps_target || last_try.is_some_and(|last| last.target.is_same_release(&upgrade.target));
@@ -109,6 +119,7 @@ impl Transition<'_> {
             dependencies: Default::default(),
             shared_version: None,
             setter_key,
+            went_back_for: None,
         };
         let policy = self.policy_of(id);
         self.state.alarms.put(AlarmKey::UpgradeTime(id), (!is_planted(Planted::UntilIgnored)).then_some(terms.until));
@@ -152,7 +163,9 @@ impl Transition<'_> {
             let outcome = match part.outcome {
                 GroupOutcome::Planning => {
                     let other = self.state.active_rollout(&part.group);
-                    if !is_over && other.is_none_or(|other| other.status != RolloutStatus::Paused) {
+                    let may_go_on = other.is_none_or(|other| other.status != RolloutStatus::Paused)
+                        || self.state.upgrade_awaiting_fix(&part.group).is_some();
+                    if !is_over && may_go_on {
                         continue;
                     }
                     self.part_mut(name, &part.group).other_rollout = other.map(|other| other.id);

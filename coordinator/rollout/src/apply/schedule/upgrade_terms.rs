@@ -105,7 +105,6 @@ impl Transition<'_> {
         };
         self.clear_deadlines_of_terms(id, rollout.steps.keys().chain(rollout.unchanged.keys()).copied().collect());
         self.state.alarms.clear(&AlarmKey::UpgradeTime(id));
-        self.settle_dependencies(id);
     }
 
     /// # Panics

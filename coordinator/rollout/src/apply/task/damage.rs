@@ -95,11 +95,16 @@ impl Transition<'_> {
     /// Follows a step that has succeeded.
     pub(super) fn note_machine_well(&mut self, id: RolloutId, node: NodeId) {
         self.put_damage(id, node, None);
+        self.pass_retries(id, node);
         let Some(broken) = self.patch_repaired_by(id, node) else { return };
         self.settle_broken_step(broken, node, SkipCause::Repaired);
         if self.undecided_suspects(broken).is_some() && self.state.tasks[&broken].machines.broken.is_empty() {
             let step = self.step(id, node).clone();
-            self.free_suspects(broken, |it| !lacks_version(&step, it), Cause::RunsWellAfter { rollout: id }.into());
+            self.free_proven_suspects(
+                broken,
+                |it| !lacks_version(&step, it),
+                Cause::RunsWellAfter { rollout: id }.into(),
+            );
         }
         self.keep_suspects(broken);
         if self.state.tasks[&broken].machines.broken.is_empty() && self.state.tasks[&broken].failed.is_empty() {

@@ -5,6 +5,7 @@ mod damage;
 mod drained;
 mod now;
 mod report;
+mod retries;
 mod rollback;
 mod starter;
 mod step;
@@ -40,6 +41,12 @@ const MAX_ACTIVE_OF_ONE: u32 = 8;
 
 /// BOUND: the ended tasks of each kind that the state keeps. The history has the events of older ones.
 const MAX_ENDED: usize = 30;
+
+/// Beyond that, a patch that has installed something stays for as long as its machines keep their copies.
+const WAY_BACK_TIME: rollcall_ident::Millis = rollcall_ident::Millis::from_secs(14 * 24 * 3_600);
+
+/// BOUND: the ended patches, with those.
+const MAX_RECENT_PATCHES: usize = 128;
 
 /// The tables that the places of queued steps depend on, before an entry. Empty without an open task.
 #[derive(Default)]
@@ -389,7 +396,15 @@ impl Transition<'_> {
             ended.retain(|task| !self.state.is_patch_of_running_occurrence(task.id));
             ended.retain(|task| self.state.rollbacks_of(task.id).next().is_none());
             ended.stable_sort_by_key(|task| std::cmp::Reverse(task.modified_revision));
-            for old in ended.into_iter().skip(MAX_ENDED).map(|task| task.id).collect::<Vec<_>>() {
+            let may_go_back = |(place, task): &(usize, &Task)| {
+                let age = task.ended.as_ref().map(|ended| self.now.cluster_time.since(ended.at.cluster_time));
+                self.state.has(Feature::OneWayBack)
+                    && *place < MAX_RECENT_PATCHES
+                    && age.is_some_and(|age| age < WAY_BACK_TIME)
+                    && task.machines_with_packages().next().is_some()
+            };
+            let surplus = ended.into_iter().enumerate().skip(MAX_ENDED).filter(|it| !may_go_back(it));
+            for old in surplus.map(|(_, task)| task.id).collect::<Vec<_>>() {
                 self.state.tasks.remove(&old);
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{LeftOutReason, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::model::answer::{Cause, Reason, Rejection};
@@ -120,6 +120,9 @@ impl Transition<'_> {
         let is_awaited =
             self.state.tasks[&patch].machines.broken.get(&node).is_some_and(|it| it.remedy == Remedy::RunningRollback);
         let is_first = rollback.follows_evidence || is_planted(Planted::RollbackLoop);
+        if has_not_helped && is_awaited {
+            self.earn_retries(patch, &self.step(patch, node).machine().withdrawn.clone());
+        }
         if has_not_helped && is_first && is_awaited && !task.steps[&node].was_killed {
             self.set_remedy(patch, node, Remedy::DueRollback { follows_evidence: false });
             return self.end_task(id, RolloutStatus::Stopped, Cause::RollbackNotEnough.into());
@@ -168,15 +171,18 @@ impl Transition<'_> {
             let received = self.state.nodes.get(&node).map(|member| versions_received(origin, member));
             suspects.extend(received.into_iter().flatten().filter(|got| !stays(&got.name)));
         }
-        let back = plan.left_out.iter().filter(|package| package.is_already_back());
+        let back = plan.left_out.iter().filter(|package| package.reason == LeftOutReason::AlreadyBack);
         let back = back.map(|package| version(&package.name, &package.version));
         let is_suspect =
             |it: &PatchedVersion| self.state.suspects.get(&patch).is_some_and(|all| all.versions.contains(it));
         let withdrawn: Vec<PatchedVersion> = back.filter(is_suspect).chain(suspects.iter().cloned()).collect();
         let is_well = origin.machines.broken.is_empty() && origin.failed.is_empty();
         let was_concern = self.state.suspects.get(&patch).is_some_and(|known| !known.needs_nobody);
-        self.step_mut(patch, node).machine_mut().withdrawn.extend(withdrawn);
+        self.step_mut(patch, node).machine_mut().withdrawn.extend(withdrawn.iter().cloned());
         self.add_suspects(patch, node, suspects, &Cause::TakenBackBy { rollback: id }.into());
+        if !self.state.tasks[&id].target.is_automatic_rollback() {
+            self.rule_out_retries(&withdrawn);
+        }
         if is_well && !was_concern {
             self.note_that_nobody_is_needed(patch);
         }
@@ -213,7 +219,9 @@ impl Transition<'_> {
         let versions = summary_of(&origin.steps[&node].machine().withdrawn);
         // A second rollback must not hide what had broken.
         let why = origin.machines.taken_back.get(&node).filter(|_| why.is_empty()).map_or(why, |it| it.why.clone());
-        self.task_mut(patch).machines.taken_back.insert(node, TakenBack { node: name, why, rollback: id, versions });
+        let differences = self.step(id, node).machine().plan.iter().flat_map(|it| it.differences.clone()).collect();
+        let taken_back = TakenBack { node: name, why, rollback: id, versions, differences };
+        self.task_mut(patch).machines.taken_back.insert(node, taken_back);
         if self.step(id, node).machine().repair.is_some() {
             self.step_mut(patch, node).machine_mut().missing = self.step(id, node).machine().missing.clone();
         }
@@ -241,7 +249,7 @@ impl Transition<'_> {
             let lacked = lacked_versions(&origin, steps());
             let has_stayed = |it: &PatchedVersion| !withdrawn.contains(&it.name) && !lacked.contains(it);
             let is_freed = |it: &PatchedVersion| has_stayed(it) || is_planted(Planted::RollbackFreesAll);
-            self.free_suspects(patch, is_freed, Cause::RunsWellAfter { rollout: rollback }.into());
+            self.free_proven_suspects(patch, is_freed, Cause::RunsWellAfter { rollout: rollback }.into());
         }
         self.note_that_nobody_is_needed(patch);
     }

@@ -14,16 +14,17 @@ use crate::model::answer::{Cause, Reason, Rejection, Reply};
 use crate::model::history::Event;
 use crate::model::state::{Phase, RolloutStatus, Step};
 use crate::model::task::{
-    Harm, Installation, JobKind, PatchedVersion, Suspects, Task, TaskChange, TaskEvent, TaskRejection, summary_of,
+    Harm, Installation, JobKind, PatchedVersion, Retry, Suspects, Task, TaskChange, TaskEvent, TaskRejection,
+    summary_of,
 };
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::releases::package_order::is_surely_newer;
 use crate::rules::work::suspects::{has_ended_turn_well, lacked_versions, versions_received, versions_under_suspicion};
 
-/// BOUND: the patches with suspect versions. A further one frees those of the oldest.
+/// BOUND: the patches with suspect versions. A further one merges the two oldest records.
 const MAX_RECORDS: usize = 32;
 /// BOUND: the versions of one record.
-const MAX_VERSIONS: usize = 5_000;
+pub(super) const MAX_VERSIONS: usize = 5_000;
 
 impl Transition<'_> {
     /// The task, if it is a patch that records versions.
@@ -118,6 +119,7 @@ impl Transition<'_> {
             broken_nodes: BTreeSet::new(),
             is_undecided: self.state.status_of(id).is_some_and(RolloutStatus::is_active),
             needs_nobody: false,
+            retries: BTreeMap::new(),
         };
         let mut suspects = self.state.suspects.remove(&id).unwrap_or(first);
         let room = MAX_VERSIONS.saturating_sub(suspects.versions.len());
@@ -129,7 +131,11 @@ impl Transition<'_> {
             self.emit_suspects(id, TaskChange::Suspected { versions: summary_of(&added) });
         }
         suspects.groups = suspects.groups.or(&groups);
+        suspects.retries.extend(self.take_used_retries(&added));
         suspects.versions.extend(added);
+        if self.state.suspects.len() >= MAX_RECORDS {
+            self.merge_oldest_records();
+        }
         let oldest = self.state.suspects.keys().next().copied();
         if let Some(oldest) = oldest.filter(|_| self.state.suspects.len() >= MAX_RECORDS) {
             self.free_suspects(oldest, |_| true, Cause::TooManySuspects { max: MAX_RECORDS as u64 }.into());
@@ -160,7 +166,7 @@ impl Transition<'_> {
         heeding.collect::<Vec<RolloutId>>().into_iter().for_each(|other| self.give_back_uncommitted_turns(other));
     }
 
-    fn mark_suspects_modified(&mut self, id: RolloutId) {
+    pub(super) fn mark_suspects_modified(&mut self, id: RolloutId) {
         if let Some(suspects) = self.state.suspects.get_mut(&id) {
             suspects.modified_revision = self.revision;
         }
@@ -172,7 +178,7 @@ impl Transition<'_> {
     }
 
     /// The words of these events name no kind of work, so an upgrade has those of a patch.
-    fn emit_suspects(&mut self, rollout: RolloutId, change: TaskChange) {
+    pub(super) fn emit_suspects(&mut self, rollout: RolloutId, change: TaskChange) {
         self.emit(Event::Task(Box::new(TaskEvent { rollout, kind: JobKind::Patch, change })));
     }
 
@@ -190,11 +196,12 @@ impl Transition<'_> {
     }
 
     /// Notes that the patch's suspect versions need nobody.
-    pub(super) fn note_that_nobody_is_needed(&mut self, id: RolloutId) {
+    pub(in crate::apply) fn note_that_nobody_is_needed(&mut self, id: RolloutId) {
         self.keep_suspects(id);
         if let Some(suspects) = self.state.suspects.get_mut(&id) {
             suspects.needs_nobody = true;
             self.mark_suspects_modified(id);
+            self.open_retries(id);
         }
     }
 
@@ -223,14 +230,16 @@ impl Transition<'_> {
             let is_checked = self.state.has(Feature::PatchRollbacks) && !is_planted(Planted::RetryFreesAll);
             let steps = suspects.broken_nodes.iter().filter(|_| is_checked).map(|node| &task.steps[node]);
             let lacked = lacked_versions(task, steps);
-            self.free_suspects(id, |version| !lacked.contains(version), Cause::MachinesRecovered.into());
+            self.free_proven_suspects(id, |version| !lacked.contains(version), Cause::MachinesRecovered.into());
             self.keep_suspects(id);
+            self.open_retries(id);
         }
     }
 
     /// Keeps what is still suspect in a patch that has ended. One that has succeeded frees the versions that it has replaced.
     pub(super) fn settle_suspects(&mut self, id: RolloutId) {
         self.keep_suspects(id);
+        self.free_passed_retries(id);
         let task = &self.state.tasks[&id];
         if self.state.suspects.is_empty() || task.status != RolloutStatus::Succeeded {
             return;
@@ -246,9 +255,27 @@ impl Transition<'_> {
             let mut of_package = installed.range(lowest..).take_while(|new| new.name == suspect.name);
             of_package.any(|new| new.platform == suspect.platform && is_surely_newer(&new.version, &suspect.version))
         };
-        for other in self.state.suspects.clone().keys() {
+        for (other, before) in self.state.suspects.clone().iter() {
+            let has_broken_machine = |patch: &Task| patch.is_active() && patch.machines_to_repair().next().is_some();
+            if self.state.has(Feature::OneWayBack) && self.state.tasks.get(other).is_some_and(has_broken_machine) {
+                continue;
+            }
             self.free_suspects(*other, is_replaced, Cause::NewerVersionInstalled { rollout: id }.into());
+            if before.versions.iter().any(is_replaced) {
+                self.give_fellows_a_retry(*other, id);
+            }
         }
+    }
+
+    /// Frees versions because the record's own machines run them well.
+    pub(in crate::apply) fn free_proven_suspects(
+        &mut self,
+        id: RolloutId,
+        is_proven: impl Fn(&PatchedVersion) -> bool,
+        why: Reason,
+    ) {
+        let retries = self.state.suspects[&id].retries.clone();
+        self.free_suspects(id, |version| is_proven(version) && retries.get(version) != Some(&Retry::Merged), why);
     }
 
     pub(in crate::apply) fn free_suspects_by_request(
@@ -273,13 +300,25 @@ impl Transition<'_> {
         is_freed: impl Fn(&PatchedVersion) -> bool,
         why: Reason,
     ) {
-        let suspects = self.state.suspects[&id].clone();
-        let (freed, versions): (BTreeSet<_>, BTreeSet<_>) = suspects.versions.into_iter().partition(is_freed);
-        if freed.is_empty() {
-            return;
+        let freed = self.remove_suspects(id, is_freed);
+        if !freed.is_empty() {
+            self.emit_suspects(id, TaskChange::Freed { versions: summary_of(&freed), why });
         }
-        self.state.suspects.put(id, (!versions.is_empty()).then_some(Suspects { versions, ..suspects }));
-        self.mark_suspects_modified(id);
-        self.emit_suspects(id, TaskChange::Freed { versions: summary_of(&freed), why });
+    }
+
+    /// Takes versions out of a record, and returns them.
+    pub(super) fn remove_suspects(
+        &mut self,
+        id: RolloutId,
+        is_removed: impl Fn(&PatchedVersion) -> bool,
+    ) -> BTreeSet<PatchedVersion> {
+        let mut suspects = self.state.suspects[&id].clone();
+        let removed: BTreeSet<PatchedVersion> = suspects.versions.extract_if(.., |it| is_removed(it)).collect();
+        if !removed.is_empty() {
+            suspects.retries.retain(|version, _| !removed.contains(version));
+            self.state.suspects.put(id, (!suspects.versions.is_empty()).then_some(suspects));
+            self.mark_suspects_modified(id);
+        }
+        removed
     }
 }

@@ -1,6 +1,6 @@
 //! What only a patch with `--keep-going` or `--until` decides. `apply/turn` sets its steps back, and leaves them for later.
 
-use rollcall_ident::{NodeId, RolloutId};
+use rollcall_ident::{LeftOutReason, NodeId, RolloutId};
 
 use crate::apply::Transition;
 use crate::apply::rollouts::step::REVOKED;
@@ -99,7 +99,7 @@ impl Transition<'_> {
     pub(super) fn leave_if_not_covered(&mut self, id: RolloutId, node: NodeId) -> bool {
         let machine = self.step(id, node).machine();
         let mut left_out = machine.plan.iter().flat_map(|plan| &plan.left_out);
-        let is_left = machine.was_unplanned && left_out.any(|update| update.reason == "not_in_set");
+        let is_left = machine.was_unplanned && left_out.any(|update| update.reason == LeftOutReason::NotInSet);
         if is_left {
             let wait = PatchWait::Setback { node: self.state.name_of(node), why: Cause::UpdatesNotListed.into() };
             self.leave_for_later(id, node, WaitingOn::Patch(wait));

@@ -96,7 +96,7 @@ impl Transition<'_> {
             Owner::Rollout(id) => {
                 self.enter(id, node, Phase::Stopping);
                 self.commit_to_plan(id, node);
-                self.note_dependencies(id, node);
+                self.note_upgraded_versions(id, node);
                 self.grant_announced_reboot(id, node);
                 self.note_replaced(id, node);
             }

@@ -3,12 +3,13 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use rollcall_ident::{ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
+use rollcall_ident::{Feature, ReleaseIdent, is_machine_daemon, is_only_listed, is_template_instance};
 
 use super::selection::NodeIndex;
 use super::{Context, Findings, Severity, few, of_group};
 use crate::derived::advice::Advice;
 use crate::derived::explain::adoption_advice;
+use crate::derived::schedule::{is_database_group, only_guards, pauses_at_night};
 use crate::model::state::State;
 
 /// The settings of the generic pack that only a person sets. Discovery guesses at most a port.
@@ -89,6 +90,34 @@ pub(super) fn needless_group(context: &Context<'_>, found: &mut Findings) {
         let advice = release()
             .or(Advice::run_line(format!("rollcall upgrade {name} --check COMMAND")).when("to keep the group,"));
         found.add(Severity::Warning, of_group(group), text, advice);
+    }
+}
+
+/// A schedule takes bad updates back, but a failed upgrade of this group would pause, although it is no database. Severity:
+/// note.
+pub(super) fn upgrade_would_pause(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    let going_back = || state.schedules.values().filter(|schedule| schedule.spec.patch.rules.rolls_back_on_failure);
+    let groups = state.groups.values().filter(|group| state.has(Feature::OneWayBack) && pauses_at_night(group));
+    for group in groups.filter(|group| going_back().any(|schedule| schedule.upgrades(state, group))) {
+        if !is_database_group(state, group) && !only_guards(group) {
+            let text = "a night does not take its failed upgrade back, and pauses instead".to_owned();
+            let advice = Advice::run_line(format!("rollcall adopt {} --on-failure rollback", group.name));
+            found.add(Severity::Note, of_group(group), text, advice.when("unless the service migrates its data,"));
+        }
+    }
+}
+
+/// The last rollback of a group has left files on a member different from those before the upgrade. The next upgrade ends
+/// the finding. Severity: note.
+pub(super) fn rollback_differences(context: &Context<'_>, found: &mut Findings) {
+    for group in context.state.groups.values() {
+        let mut members = context.state.members(group).filter(|(_, service)| !service.facts.differences.is_empty());
+        let Some((node, service)) = members.next() else { continue };
+        let others = few(members.map(|(other, _)| other.name.as_str()));
+        let others = others.map(|names| format!("; files also differ on {names}")).unwrap_or_default();
+        let text = format!("after its rollback on {}, {}{others}", node.name, service.facts.differences.join(", and "));
+        found.add(Severity::Note, of_group(group), text, "check these paths".to_owned());
     }
 }
 

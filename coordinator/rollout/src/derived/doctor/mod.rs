@@ -79,7 +79,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 91] = [
+const CHECKS: [(&str, Check); 93] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -124,6 +124,8 @@ const CHECKS: [(&str, Check); 91] = [
     ("assignment_not_taken_up", assignments::not_taken_up),
     ("adoption_awaits_approval", assignments::awaits_approval),
     ("needless_group", assignments::needless_group),
+    ("upgrade_would_pause", assignments::upgrade_would_pause),
+    ("rollback_differences", assignments::rollback_differences),
     ("node_departed", nodes::node_departed),
     ("cloned_node", copies::cloned_node),
     ("node_held", nodes::node_held),

@@ -13,6 +13,7 @@ use super::logs::log_advice;
 use super::member::{away_advice, let_go_advice, quorum_advice, repair};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
+use super::remains::suspects_advice;
 use super::revert::ignored_order_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::model::answer::{WaitingOn, failure_of};
@@ -201,6 +202,9 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::MovedHop { node, group, .. } => stop(rollout)
             .remark(format!(", and choose the version of {group} with `rollcall upgrade {group}`"))
             .or(skip(node)),
+        WaitingOn::Patch(PatchWait::SuspectVersions { rollout: patch }) => {
+            suspects_advice(*patch).or(stop(rollout).remark(", and upgrade again with `--accept suspect-versions`"))
+        }
         WaitingOn::Patch(own) => match own.node() {
             Some(node) => Advice::manual(format!("remove that cause on {node}; the upgrade tries again by itself"))
                 .or(Advice::wait("at the end of its window, the schedule goes on without this member")),

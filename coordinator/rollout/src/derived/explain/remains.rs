@@ -59,7 +59,13 @@ fn rollbacks_in_words(state: &State, task: &Task) -> Vec<(String, Advice)> {
 fn kept_by_rollback<'a>(state: &'a State, task: &'a Task) -> impl Iterator<Item = (String, Advice)> + 'a {
     let steps = task.target.rollback().into_iter().flat_map(|_| task.steps.values());
     steps.filter(|step| step.phase == Phase::Succeeded).filter_map(move |step| {
-        let left_out = step.machine().plan.as_ref()?.left_out.iter().filter(|package| !package.is_already_back());
+        let left_out = step
+            .machine()
+            .plan
+            .as_ref()?
+            .left_out
+            .iter()
+            .filter(|package| package.reason != rollcall_ident::LeftOutReason::AlreadyBack);
         let mut kept = left_out.map(|package| format!("{} {} ({})", package.name, package.version, package.reason));
         let first = kept.next()?;
         let others = Some(kept.count()).filter(|count| *count > 0).map(|count| format!(" and {count} more"));

@@ -1,6 +1,6 @@
 //! What the clients of a group lose in a member's turn, although every budget holds.
 
-use rollcall_ident::{GroupName, is_database};
+use rollcall_ident::{GroupName, has_database_pack};
 
 use crate::model::state::{Group, Node, Service, State};
 use crate::rules::work::needed_units::assigned_unit;
@@ -51,7 +51,7 @@ pub fn losses_by_needed_units(state: &State, node: &Node, units: &[String], grou
 fn unguarded_database(group: &Group, member: &Service) -> Option<String> {
     let name = &group.name;
     let unit = group.assignment.as_ref()?.unit.as_deref()?;
-    (member.facts.pack == "generic" && is_database(unit)).then(|| {
+    (member.facts.pack == "generic" && has_database_pack(unit)).then(|| {
         format!(
             "{name} is a database under the generic pack, so a restart can lose data; \
              `rollcall upgrade {name} --pack auto` changes its pack"

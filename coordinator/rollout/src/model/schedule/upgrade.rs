@@ -8,8 +8,9 @@ use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, KeyId, NodeId, Revision, RolloutId, WallTime};
 
 use super::ScheduleSpec;
+use crate::model::answer::Reason;
 use crate::model::log::Actor;
-use crate::model::state::{Rollout, Upgrade};
+use crate::model::state::{Rollout, RolloutStatus, Upgrade};
 use crate::model::task::PatchedVersion;
 
 /// What a night has done with an adopted group, from worst to best. The names are part of the API.
@@ -108,11 +109,13 @@ pub(crate) struct UpgradeTerms {
     /// No result of an occurrence will tell of its end.
     pub outlasts_occurrence: bool,
     pub has_changed_nothing: bool,
-    /// What its members have got beside the service's own packages.
+    /// Below feature level 11: what its members have got beside the service's own packages.
     pub dependencies: BTreeSet<PatchedVersion>,
     pub shared_version: Option<SharedVersion>,
     /// The key with which the schedule was set. Since feature level 10.
     pub setter_key: Option<KeyId>,
+    /// The failure after which the upgrade has gone back without a person. Since feature level 11.
+    pub went_back_for: Option<Reason>,
 }
 
 /// How an upgrade stands with those that bring the same version to other groups.
@@ -135,7 +138,7 @@ record! { UpgradeTerms {
     required: [spec, until],
     optional: [
         1 requested_by, 2 is_over, 3 left_count, 4 slow_turn_count, 5 outlasts_occurrence, 6 has_changed_nothing, 7 dependencies,
-        8 shared_version, 9 setter_key, 10 slow_nodes,
+        8 shared_version, 9 setter_key, 10 slow_nodes, 11 went_back_for,
     ],
 }}
 
@@ -210,6 +213,12 @@ impl fmt::Display for GroupPart {
 impl Rollout {
     pub(crate) fn requested_by(&self) -> Option<&Actor> {
         self.upgrade_terms.as_ref()?.requested_by.as_ref()
+    }
+
+    /// The failure after which a night has taken this upgrade back, once all members are well again.
+    #[must_use]
+    pub fn taken_back_for(&self) -> Option<&Reason> {
+        self.upgrade_terms.as_ref()?.went_back_for.as_ref().filter(|_| self.status == RolloutStatus::RolledBack)
     }
 
     /// The members that a schedule's upgrade has left for later.

@@ -111,6 +111,7 @@ impl<Of: RolloutOf> Rollout<Of> {
             upgrade_terms: Default::default(),
             queued_since: Default::default(),
             guards: Default::default(),
+            installed_versions: Default::default(),
             pause_origins: Default::default(),
             ended: Default::default(),
             end_request: Default::default(),

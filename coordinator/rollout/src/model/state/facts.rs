@@ -64,6 +64,8 @@ pub struct ServiceFacts {
     pub safeguards: Option<rollcall_ident::Safeguards>,
     /// Its unit is disabled on a machine with Pacemaker, so the agent neither starts nor upgrades it. Since feature level 10.
     pub is_left_to_pacemaker: bool,
+    /// If its last installation was a rollback: how the files still differ from those before the upgrade. Since feature level 11.
+    pub differences: Vec<String>,
 }
 
 impl ServiceFacts {

@@ -112,3 +112,10 @@ impl PlanIndex {
         self.awaited = Map::default();
     }
 }
+
+impl PackageChange {
+    /// The package's name with and without its architecture.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        [self.name.as_str()].into_iter().chain(self.name.split_once(':').map(|(name, _)| name))
+    }
+}

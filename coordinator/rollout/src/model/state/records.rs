@@ -140,7 +140,7 @@ record! { ServiceFacts {
         1 version, 2 drift, 3 sole_primary_of, 4 voters, 5 pack_revision, 6 dependents, 7 dependent_groups, 8 sets,
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
         15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid, 21 cannot_serve,
-        22 forgets, 23 safeguards, 24 degraded, 25 is_left_to_pacemaker,
+        22 forgets, 23 safeguards, 24 degraded, 25 is_left_to_pacemaker, 26 differences,
     ],
 }}
 
@@ -168,6 +168,7 @@ macro_rules! rollout_record {
                 24 accepts_no_way_back, 25 limit, 26 lanes, 27 batch_domain, 28 decisions, 29 watched_groups, 30 plans,
                 31 awaited_groups, 32 approved_groups, 33 has_own_consent, 34 machines, 35 alerts, 36 has_only_swaps,
                 37 pause_origins, 38 is_routine_upgrade, 39 upgrade_terms, 40 queued_since, 41 guards,
+                42 installed_versions,
             ],
         }}
     };

@@ -116,6 +116,8 @@ pub struct Rollout<Of: RolloutOf = OfGroup> {
     pub(crate) pause_origins: BTreeMap<PauseCause, PauseOrigin>,
     /// What a person has accepted. Without it, its turns have the guards of level 10, below which it has begun.
     pub guards: Option<Accepted>,
+    /// The system packages that its members have got, while it is active. Since feature level 11.
+    pub(crate) installed_versions: BTreeSet<crate::model::task::PatchedVersion>,
     /// When it started.
     pub started_at: Stamp,
     /// When it ended.

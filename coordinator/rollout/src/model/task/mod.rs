@@ -39,7 +39,7 @@ pub use report::{TaskFailure, TaskProgress, TaskReport, TaskSupport};
 pub(crate) use rollback::{Damage, Harm, Remedy};
 pub use rollback::{MachineRepair, PatchRollback, TakenBack};
 pub use suspects::{PatchedVersion, Suspects};
-pub(crate) use suspects::{ReceivedVersions, summary_of};
+pub(crate) use suspects::{ReceivedVersions, Retry, summary_of};
 pub use terms::{LeftByPatch, LeftStep, PatchTerms, PatchWait};
 pub(crate) use terms::{PatchTime, Setback};
 pub use units::UnitReport;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, WallTime};
+use rollcall_ident::{GroupName, LeftOutReason, WallTime};
 
 use super::job::quoted;
 use crate::model::state::PackageChange;
@@ -80,6 +80,8 @@ pub struct PatchPlan {
     pub failed_scripts: Vec<String>,
     /// What a person's patch does not do because of a risk or a suspect version, in the agent's words. Since feature level 11.
     pub put_off: Vec<String>,
+    /// After a rollback's turn: how the files still differ from those before the patch. Since feature level 11.
+    pub differences: Vec<String>,
 }
 
 /// One package of a [`PatchPlan`].
@@ -102,8 +104,8 @@ pub struct LeftOutPackage {
     pub name: String,
     /// The version that the sources offer.
     pub version: String,
-    /// The reason's name.
-    pub reason: String,
+    /// Why.
+    pub reason: LeftOutReason,
     /// Such as the group that has adopted it.
     pub detail: String,
 }
@@ -166,7 +168,7 @@ record! { PatchPlan {
     optional: [
         1 platform, 2 changes, 3 more_change_count, 4 left_out, 5 more_left_out_count, 6 groups, 7 restarted_units,
         8 listed_units, 9 reboot, 10 reboot_left_out, 11 removed, 12 warnings, 13 new_config_files, 14 dead_sources,
-        15 failed_scripts, 16 put_off,
+        15 failed_scripts, 16 put_off, 17 differences,
     ],
 }}
 

@@ -13,7 +13,7 @@ use std::fmt;
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{NodeName, RolloutId};
 
-use super::{Job, LeftOutPackage, PatchJob, PatchRules, RebootRule, quoted};
+use super::{Job, PatchJob, PatchRules, RebootRule, quoted};
 use crate::model::answer::Reason;
 
 /// What a rollback takes back.
@@ -78,6 +78,8 @@ pub struct TakenBack {
     pub rollback: RolloutId,
     /// The first versions that have gone back, in words.
     pub versions: String,
+    /// How its files still differ from those before the update. Since feature level 11.
+    pub differences: Vec<String>,
 }
 
 record! { PatchRollback {
@@ -92,7 +94,7 @@ record! { Damage {
 
 record! { TakenBack {
     required: [node, rollback],
-    optional: [1 why, 2 versions],
+    optional: [1 why, 2 versions, 3 differences],
 }}
 
 impl PatchRollback {
@@ -105,13 +107,6 @@ impl PatchRollback {
             Self { patch, .. } if packages.is_empty() => format!("rollback of {patch}"),
             Self { patch, .. } => format!("rollback of {patch}: {packages}"),
         }
-    }
-}
-
-impl LeftOutPackage {
-    /// Whether a rollback leaves it out because it has its earlier version.
-    pub(crate) fn is_already_back(&self) -> bool {
-        self.reason == "already_back"
     }
 }
 
@@ -146,14 +141,16 @@ impl Job {
 
 impl fmt::Display for TakenBack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, why, rollback, versions } = self;
+        let Self { node, why, rollback, versions, differences } = self;
         let versions = if versions.is_empty() { "the patch" } else { versions };
         if why.is_empty() {
-            return write!(f, "{rollback} has taken back {versions} on {node}");
+            write!(f, "{rollback} has taken back {versions} on {node}")?;
+        } else {
+            // The agent's advice for the repair no longer applies.
+            let why = why.to_string();
+            let why = why.split(": see `systemctl status").next().unwrap_or_default();
+            write!(f, "{node} broke ({why}), and is well again after {rollback} has taken back {versions}")?;
         }
-        // The agent's advice for the repair no longer applies.
-        let why = why.to_string();
-        let why = why.split(": see `systemctl status").next().unwrap_or_default();
-        write!(f, "{node} broke ({why}), and is well again after {rollback} has taken back {versions}")
+        if differences.is_empty() { Ok(()) } else { write!(f, ", but there {}", differences.join(", and ")) }
     }
 }

@@ -37,6 +37,28 @@ pub struct Suspects {
     pub(crate) is_undecided: bool,
     /// Rollbacks or newer versions have left no machine broken. Since feature level 10.
     pub needs_nobody: bool,
+    /// What has become of the one retry of each version. One without an entry has had none. Since feature level 11.
+    pub(crate) retries: BTreeMap<PatchedVersion, Retry>,
+}
+
+/// The one further try of a suspect version.
+///
+/// ```text
+/// it has gone back without helping ─┐                                    ┌─well→ passed ─its patch ends→ freed
+///                                   ├→ earned ─the machine is well→ open ┤
+/// a fellow suspect is replaced ─────┘                                    └─broken again→ spent
+/// ```
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub(crate) enum Retry {
+    Earned,
+    /// Only the machines that broke may install the version.
+    Open,
+    /// One of those runs it well, so all others may install it too.
+    Passed,
+    /// It has had its retry, or a person has taken it back.
+    Spent,
+    /// It comes from an older record, so what the machines of this one do says nothing about it.
+    Merged,
 }
 
 /// One version of a package.
@@ -64,15 +86,35 @@ pub(crate) struct ReceivedVersions {
 
 record! { Suspects {
     required: [versions, node, at, modified_revision],
-    optional: [1 groups, 2 why, 3 broken_nodes, 4 is_undecided, 5 needs_nobody],
+    optional: [1 groups, 2 why, 3 broken_nodes, 4 is_undecided, 5 needs_nobody, 6 retries],
 }}
 
 impl Suspects {
     /// Whether it has this version. The same version of another platform has the same source, so it counts too.
     #[must_use]
     pub fn contains(&self, name: &str, version: &str) -> bool {
+        self.entries_of(name, version).next().is_some()
+    }
+
+    fn entries_of(&self, name: &str, version: &str) -> impl Iterator<Item = &PatchedVersion> {
         let first = PatchedVersion { name: name.to_owned(), version: version.to_owned(), platform: String::new() };
-        self.versions.range(first..).next().is_some_and(|found| found.name == name && found.version == version)
+        self.versions.range(first..).take_while(move |found| found.name == name && found.version == version)
+    }
+
+    /// The one verdict on whether a version may go to a machine for which the record counts.
+    #[must_use]
+    pub fn bars(&self, name: &str, version: &str, node: NodeId) -> bool {
+        self.entries_of(name, version).any(|entry| match self.retries.get(entry) {
+            Some(Retry::Passed) => false,
+            Some(Retry::Open) => !self.broken_nodes.contains(&node),
+            None | Some(Retry::Earned | Retry::Spent | Retry::Merged) => true,
+        })
+    }
+
+    /// How many of its versions come from older records, which the cluster had no room for.
+    #[must_use]
+    pub fn merged_count(&self) -> usize {
+        self.retries.values().filter(|retry| **retry == Retry::Merged).count()
     }
 
     /// Its first versions, like `libssl3 3.0.17, openssl 3.0.17 and 2 more`.

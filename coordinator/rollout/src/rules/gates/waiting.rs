@@ -117,6 +117,7 @@ fn is_endless(state: &State, on: &WaitingOn) -> bool {
     match on {
         WaitingOn::Frozen { until, .. } => until.is_none(),
         WaitingOn::Quarantined { .. } => true,
+        WaitingOn::Patch(crate::model::task::PatchWait::SuspectVersions { .. }) => state.has(Feature::OneWayBack),
         WaitingOn::MachineNeeded { on, .. } => is_endless(state, on),
         _ if on.is_about_budget() || matches!(on, WaitingOn::NodeHeld { .. }) => {
             let names = on.nodes();

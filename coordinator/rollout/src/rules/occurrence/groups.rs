@@ -10,6 +10,7 @@ use crate::model::schedule::{
 use crate::model::state::{
     Group, Node, Phase, Rollout, RolloutKind, RolloutOf, RolloutStatus, SkipCause, State, Step, Way,
 };
+use crate::model::task::{Suspects, TakenBack};
 use crate::rules::gates::waiting::bad_members;
 use crate::rules::schedule::OpenMachines;
 
@@ -43,6 +44,30 @@ fn is_upgraded(step: &Step) -> bool {
     step.phase == Phase::Succeeded && step.way == Way::Forward
 }
 
+fn is_back(step: &Step) -> bool {
+    step.phase == Phase::Succeeded && step.way == Way::Back
+}
+
+/// The members that are well again after the night has taken the group's upgrade back.
+pub(crate) fn members_taken_back(state: &State, part: &GroupPart) -> Vec<TakenBack> {
+    let upgrade = part.rollout.and_then(|id| state.rollouts.get(&id));
+    let Some((upgrade, why)) = upgrade.and_then(|it| Some((it, it.taken_back_for()?))) else { return Vec::new() };
+    let suspects = state.suspects.get(&upgrade.id);
+    let members = upgrade.steps.values().filter(|step| is_back(step)).filter_map(|step| state.nodes.get(&step.node));
+    let taken_back = members.map(|node| TakenBack {
+        node: node.name.clone(),
+        why: if suspects.is_none_or(|it| it.broken_nodes.contains(&node.id)) {
+            why.clone()
+        } else {
+            Default::default()
+        },
+        rollback: upgrade.id,
+        versions: suspects.map_or_else(|| part.versions.clone(), Suspects::summary),
+        differences: node.services.get(&part.group).map(|it| it.facts.differences.clone()).unwrap_or_default(),
+    });
+    taken_back.collect()
+}
+
 fn is_unfinished(step: &Step) -> bool {
     !is_upgraded(step) && !matches!(step.skipped, Some(SkipCause::Operator | SkipCause::Out | SkipCause::Left))
 }
@@ -59,6 +84,9 @@ pub(crate) fn members_behind<'a>(state: &'a State, group: &'a Group) -> impl Ite
 
 /// Why the upgrade has not finished with a member, if it has not.
 pub(crate) fn why_not_upgraded(rollout: &Rollout, step: &Step) -> Option<LeftReason> {
+    if rollout.taken_back_for().is_some() {
+        return is_back(step).then_some(LeftReason::Skipped(SkipCause::TakenBack));
+    }
     if step.failure.is_some() && !is_upgraded(step) {
         return Some(LeftReason::Failed);
     }
@@ -75,6 +103,8 @@ pub(crate) fn mark_of_member(state: &State, part: &GroupPart, node: &Node) -> (M
     let is_behind = state.groups.get(&part.group).is_some_and(|group| lacks_target(group, node));
     let outcome = if reason == Some(LeftReason::Failed) || rollout.is_some_and(has_gone_bad) {
         MachineOutcome::Failed
+    } else if reason == Some(LeftReason::Skipped(SkipCause::TakenBack)) {
+        MachineOutcome::TakenBack
     } else if reason.is_some() || is_behind || part.outcome == GroupOutcome::Left {
         MachineOutcome::Left
     } else if step.is_some_and(|(_, step)| is_upgraded(step)) {

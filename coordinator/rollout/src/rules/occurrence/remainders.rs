@@ -52,6 +52,7 @@ impl MachineFacts<'_> {
             found.extend(self.why_unknown(scan).map(|reason| self.remainder(RemainderKind::Unknown, reason)));
         }
         let upgrades = self.left_by_upgrades.iter().map(|(_, reason)| reason);
+        let upgrades = upgrades.filter(|reason| **reason != LeftReason::Skipped(SkipCause::TakenBack));
         // The result tells of a rollback itself.
         let of_patch = self.left_by_patch.iter().filter(|reason| **reason != LeftReason::Skipped(SkipCause::TakenBack));
         for reason in of_patch.chain(upgrades) {

@@ -14,7 +14,7 @@ use crate::model::schedule::{
 use crate::model::state::{Node, Phase, RolloutStatus, SkipCause, State, Step};
 use crate::model::task::{Job, JobKind, Task, summary_of};
 use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
-use crate::rules::occurrence::groups::{halted_by, mark_of_member};
+use crate::rules::occurrence::groups::{halted_by, mark_of_member, members_taken_back};
 use crate::rules::occurrence::remainders::{MachineFacts, sum_up};
 use crate::rules::schedule::OpenMachines;
 use crate::rules::schedule::scans::is_scanned;
@@ -90,6 +90,7 @@ impl<'a> Stock<'a> {
         let waiting = suspects.into_iter().flat_map(|(origin, suspects)| {
             suspects.versions.iter().filter(move |version| self.may_wait_for(*origin, &version.name))
         });
+        let by_upgrades = self.occurrence.groups.values().flat_map(|part| members_taken_back(self.state, part));
         let suspect_versions = waiting.cloned().collect();
         let count = |length: usize| u32::try_from(length).unwrap_or(u32::MAX);
         OccurrenceResult {
@@ -103,7 +104,7 @@ impl<'a> Stock<'a> {
             remainders,
             announces_guards: self.state.has(Feature::MachineGuards) && !self.schedule.knows_guards,
             rebooted: self.names_where(|node| self.has_rebooted(node)),
-            taken_back: taken_back().take(MAX_LEFT).cloned().collect(),
+            taken_back: taken_back().cloned().chain(by_upgrades).take(MAX_LEFT).collect(),
             suspect_versions: summary_of(&suspect_versions),
             with_security_updates: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Pending),
             without_scan: unscanned_where(&|node| self.security_updates_on(node) == SecurityUpdates::Unknown),

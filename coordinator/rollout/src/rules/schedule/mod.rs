@@ -3,6 +3,7 @@
 pub(crate) mod exclusive;
 pub(crate) mod scans;
 pub(crate) mod upgrade_terms;
+pub(crate) mod way_back;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -99,11 +100,12 @@ impl Schedule {
         OpenMachines::during(state, rest, state.freezes.values().collect()).are_open_together(vec![group])
     }
 
-    /// The groups for which the leader must plan an upgrade. One with another rollout waits for its end.
+    /// The groups for which the leader must plan an upgrade. One with another rollout waits for its end, unless that awaits a fix.
     pub fn unplanned_groups<'a>(&'a self, state: &'a State) -> impl Iterator<Item = &'a GroupPart> {
         let running = self.running.iter().filter(|running| running.obstacle.is_none());
         let parts = running.flat_map(|running| running.groups.values());
-        parts.filter(|part| part.outcome == GroupOutcome::Planning && state.active_rollout(&part.group).is_none())
+        let is_free = |group| state.active_rollout(group).is_none() || state.upgrade_awaiting_fix(group).is_some();
+        parts.filter(move |part| part.outcome == GroupOutcome::Planning && is_free(&part.group))
     }
 
     /// Its openings around `now`, as far as they must reach to meet the windows of any group.

@@ -7,12 +7,14 @@ use rollcall_ident::Feature;
 
 use crate::model::answer::{Cause, WaitingOn};
 use crate::model::schedule::{ScheduleSpec, SharedVersion, UpgradeTerms};
-use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State};
+use crate::model::state::{Group, Node, PackagePlan, Phase, RolloutKind, State, Way};
 use crate::model::task::{JobKind, PatchWait};
 use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::releases::hops::{is_one_way_hop, system_package_of};
 use crate::rules::schedule::occurrence_has_opened;
+use crate::rules::schedule::way_back::{awaited_repair, members_broken_earlier};
 use crate::rules::work::candidate::Candidate;
+use crate::rules::work::suspects::record_against_upgrade;
 
 impl ScheduleSpec {
     /// Tells whether the schedule excludes a package. It takes one form of the name.
@@ -35,20 +37,15 @@ impl ScheduleSpec {
             return Some(Cause::PackageHeld { name: name.clone() });
         }
         let is_excluded = self.exclusion_test();
-        if let Some(change) = plan.changes.iter().find(|change| names_of(change).any(&is_excluded)) {
+        if let Some(change) = plan.changes.iter().find(|change| change.names().any(&is_excluded)) {
             return Some(Cause::PackageExcluded { name: change.name.clone() });
         }
         let mut moved_groups = plan.moved_groups.iter().filter_map(|name| state.groups.get(name));
         if let Some(moved) = moved_groups.find(|moved| !self.may_move_along(state, moved, group)) {
             return Some(Cause::MovesOtherGroup { group: moved.name.clone() });
         }
-        let suspected = state.suspects_for(node).find(|(_, suspects)| {
-            plan.changes.iter().any(|change| {
-                change.to.as_ref().is_some_and(|to| names_of(change).any(|name| suspects.contains(name, to)))
-            })
-        });
-        if let Some((rollout, _)) = suspected {
-            return Some(Cause::PlanHasSuspects { rollout: *rollout });
+        if let Some(rollout) = record_against_upgrade(state, (group, node), plan, |_| true) {
+            return Some(Cause::PlanHasSuspects { rollout });
         }
         if plan.more_change_count > 0
             && (!self.patch.rules.excluded.is_empty() || state.suspects_for(node).next().is_some())
@@ -67,11 +64,6 @@ impl ScheduleSpec {
     }
 }
 
-/// The package's name with and without its architecture.
-fn names_of(change: &PackageChange) -> impl Iterator<Item = &str> {
-    [change.name.as_str()].into_iter().chain(change.name.split_once(':').map(|(name, _)| name))
-}
-
 /// An agent of 0.5 only counts its held updates, and an older one does not even do that.
 fn may_hide_holds(node: &Node) -> bool {
     let counts =
@@ -87,12 +79,27 @@ impl UpgradeTerms {
 
 /// The gate of the grant and of both commit points.
 pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    let Some(terms) = candidate.upgrade_terms() else { return Ok(()) };
+    let Some(terms) = candidate.upgrade_terms() else { return heeds_patches(candidate) };
     wait_by_terms(candidate, terms).map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
     occurrence_has_opened(candidate.state, candidate.rollout.id)?;
     match terms.shared_version {
         Some(SharedVersion::Awaits(first)) => Err(WaitingOn::FirstAlone { node: candidate.state.name_of(first) }),
         Some(SharedVersion::GoesFirst | SharedVersion::FailedIn(_)) | None => Ok(()),
+    }
+}
+
+/// A person's upgrade installs no version that has broken a machine in a patch, unless they accept that. The planner has
+/// told them of other groups' failed upgrades.
+fn heeds_patches(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+    let Candidate { state, group, rollout, step, node, .. } = *candidate;
+    let is_bound = !state.suspects.is_empty()
+        && state.has(Feature::OneWayBack)
+        && (rollout.kind, step.way, step.is_disturbed) == (RolloutKind::Update, Way::Forward, false)
+        && rollout.guards.as_ref().is_some_and(|accepted| !accepted.has_suspect_versions());
+    let plan = is_bound.then(|| candidate.plan()).flatten();
+    match plan.and_then(|plan| record_against_upgrade(state, (group, node), plan, |id| state.tasks.contains_key(&id))) {
+        Some(rollout) => Err(WaitingOn::Patch(PatchWait::SuspectVersions { rollout })),
+        None => Ok(()),
     }
 }
 
@@ -114,6 +121,8 @@ fn wait_by_terms(candidate: &Candidate<'_>, terms: &UpgradeTerms) -> Option<Patc
         Some(Cause::FailedInOtherGroup { group: other.clone() })
     } else if let Some(unwell) = unwell_since_earlier_upgrade(candidate) {
         Some(Cause::UpgradedMemberUnwell { node: unwell.name.clone() })
+    } else if let Some(broken) = awaited_repair(candidate) {
+        Some(Cause::BrokenMemberFirst { node: broken.name.clone() })
     } else {
         candidate.plan().and_then(|plan| terms.spec.objection_to(state, group, node, plan))
     };
@@ -146,7 +155,8 @@ fn earlier_fault(candidate: &Candidate<'_>) -> Option<PatchWait> {
     let Candidate { state, group, step, node, service, .. } = *candidate;
     // A drain may itself fail a check.
     let is_in_other_turn = step.phase == Phase::Queued && state.has_running_turn(node.id);
-    if step.phase == Phase::Draining || is_in_other_turn || !candidate.has_own_checks() {
+    let is_repair = members_broken_earlier(state, candidate.rollout).any(|broken| broken == node.id);
+    if step.phase == Phase::Draining || is_in_other_turn || is_repair || !candidate.has_own_checks() {
         return None;
     }
     let mut verified = [(group, service)].into_iter().chain(candidate.other_groups());

@@ -1,12 +1,14 @@
 //! Whether a rollout, a task or a lock moves. Work that stands still for `progress_deadline` is a concern.
 
-use rollcall_ident::{Millis, NodeId, NodeName};
+use rollcall_ident::{Feature, Millis, NodeId, NodeName, RolloutId};
 
 use crate::model::alerts::AlertWait;
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, Phase, Rollout, RolloutOf, State, Step};
+use crate::model::task::Task;
 use crate::rules::cluster::quorum::may_host_a_peer;
+use crate::rules::work::candidate::Candidate;
 
 /// BOUND: the least time that the machines get to plan and download a patch. They report no progress meanwhile.
 const PLANNING_TIME: Millis = Millis::from_secs(3600);
@@ -69,6 +71,39 @@ impl<Of: RolloutOf> Rollout<Of> {
     /// One silence ends by itself, but the next may begin before that.
     fn awaits_end_of_silence(&self) -> bool {
         self.waiting.as_ref().is_some_and(|it| matches!(it.on, WaitingOn::Alerts(AlertWait::AlertWatchSilenced(_))))
+    }
+}
+
+/// Whether the work is a rollback that a broken machine waits for, and that something lasting keeps from its turn.
+pub(crate) fn keeps_machine_broken(state: &State, id: RolloutId) -> bool {
+    fn stands<Of: RolloutOf>(state: &State, work: &Rollout<Of>) -> bool {
+        let waiting = work.waiting.as_ref().filter(|_| work.status.is_moving() && work.in_flight.is_empty());
+        waiting.is_some_and(|waiting| is_lasting_for_a_repair(state, &waiting.on)) && !work.is_blocked(state)
+    }
+    let of_patch = |task: &Task| {
+        let patch = task.target.rollback().and_then(|rollback| state.tasks.get(&rollback.patch));
+        let is_queued = |node: NodeId| task.steps.get(&node).is_some_and(|step| step.phase == Phase::Queued);
+        patch.is_some_and(|patch| stands(state, task) && patch.machines_to_repair().any(is_queued))
+    };
+    let of_group = |rollout: &Rollout| {
+        // A repair has the first place.
+        let first = Candidate::first(state, rollout).filter(|_| rollout.going_back.is_some());
+        first.is_some_and(|first| {
+            stands(state, rollout) && (first.is_repair() || state.disruptions.contains_key(&first.node.id))
+        })
+    };
+    state.has(Feature::OneWayBack)
+        && (state.tasks.get(&id).is_some_and(of_patch) || state.rollouts.get(&id).is_some_and(of_group))
+}
+
+fn is_lasting_for_a_repair(state: &State, on: &WaitingOn) -> bool {
+    match on {
+        WaitingOn::MachineNeeded { on, .. } => is_lasting_for_a_repair(state, on),
+        WaitingOn::OutsideWindow { .. } | WaitingOn::Frozen { .. } => true,
+        WaitingOn::Planning { .. } | WaitingOn::Prefetching { .. } | WaitingOn::Rechecks { .. } | WaitingOn::Next => {
+            false
+        }
+        _ => pace_of_wait(state, on) == Pace::Stands,
     }
 }
 

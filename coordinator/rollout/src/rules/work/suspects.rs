@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Accepted, Feature, NodeId, RolloutId};
 
-use crate::model::state::{Node, Phase, State, Step};
+use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State, Step};
 use crate::model::task::{JobKind, PatchedVersion, Suspects, Task};
 
 /// The versions that an agent must leave out, by package.
@@ -22,7 +22,7 @@ impl State {
     /// What a new patch that keeps going would leave out on the node.
     #[must_use]
     pub fn barred_versions_on(&self, node: &Node) -> BarredVersions {
-        versions_in(self.suspects_for(node))
+        barred_in(self.suspects_for(node), node.id)
     }
 }
 
@@ -36,6 +36,36 @@ fn versions_in<'a>(records: impl Iterator<Item = (&'a RolloutId, &'a Suspects)>)
         barred.entry(name.clone()).or_default().insert(version.clone());
     }
     barred
+}
+
+fn barred_in<'a>(records: impl Iterator<Item = (&'a RolloutId, &'a Suspects)>, node: NodeId) -> BarredVersions {
+    let mut barred = BarredVersions::new();
+    for (_, suspects) in records {
+        for entry in suspects.versions.iter().filter(|entry| suspects.bars(&entry.name, &entry.version, node)) {
+            barred.entry(entry.name.clone()).or_default().insert(entry.version.clone());
+        }
+    }
+    barred
+}
+
+/// The record that keeps a group's upgrade from carrying out this plan on the node, among those that `counts` accepts.
+///
+/// The records of the group's own upgrades don't count. Its history keeps a failed version out, and a fix may need the same
+/// dependencies.
+pub(crate) fn record_against_upgrade(
+    state: &State,
+    (group, node): (&Group, &Node),
+    plan: &PackagePlan,
+    counts: impl Fn(RolloutId) -> bool,
+) -> Option<RolloutId> {
+    let is_own = |id: &RolloutId| {
+        state.has(Feature::OneWayBack) && state.rollouts.get(id).is_some_and(|upgrade| upgrade.group == group.name)
+    };
+    let is_barred = |suspects: &Suspects, change: &PackageChange| {
+        change.to.as_ref().is_some_and(|to| change.names().any(|name| suspects.bars(name, to, node.id)))
+    };
+    let mut records = state.suspects_for(node).filter(|(id, _)| counts(**id) && !is_own(id));
+    records.find(|(_, suspects)| plan.changes.iter().any(|change| is_barred(suspects, change))).map(|(id, _)| *id)
 }
 
 impl Task {
@@ -69,7 +99,7 @@ fn barring_records<'a>(state: &'a State, task: &Task, node: &Node) -> Vec<(&'a R
 }
 
 pub(crate) fn barred_versions(state: &State, task: &Task, node: &Node) -> BarredVersions {
-    versions_in(barring_records(state, task, node).into_iter())
+    barred_in(barring_records(state, task, node).into_iter(), node.id)
 }
 
 /// The patch whose suspect version is in the plan of the node's step. A retry may finish what the step has begun.
@@ -79,7 +109,7 @@ pub(crate) fn suspected_plan(state: &State, task: &Task, node: &Node) -> Option<
     let is_begun = |name: &str| step.failures > 0 && task.versions_received_by(step).iter().any(|got| got.name == name);
     let is_in = |suspects: &Suspects| {
         let mut new = changes.iter().filter(|change| step.machine().repair.is_none() || change.from != change.to);
-        new.any(|change| suspects.contains(&change.name, &change.to) && !is_begun(&change.name))
+        new.any(|change| suspects.bars(&change.name, &change.to, node.id) && !is_begun(&change.name))
     };
     barring_records(state, task, node).into_iter().find(|(_, suspects)| is_in(suspects)).map(|(id, _)| *id)
 }
@@ -107,7 +137,7 @@ pub(crate) fn awaited_decision(state: &State, task: &Task, node: &Node) -> Optio
     let changes = || step.machine().plan.iter().flat_map(|plan| &plan.changes);
     dormant.retain(|got| !changes().any(|change| change.name == got.name && change.to != got.version));
     let mut records = barring_records(state, task, node).into_iter();
-    let found = records.find(|(_, suspects)| dormant.iter().any(|got| suspects.contains(&got.name, &got.version)));
+    let found = records.find(|(_, suspects)| dormant.iter().any(|got| suspects.bars(&got.name, &got.version, node.id)));
     found.map(|(id, _)| *id).or(in_plan)
 }
 

@@ -146,7 +146,7 @@ async fn limits_of(
 fn warnings_of_suspects(state: &State, node: &Node, plan: &v1::PatchPlan) -> Vec<String> {
     let records = state.suspects_for(node);
     records
-        .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.contains(&change.name, &change.to)))
+        .filter(|(_, suspects)| plan.changes.iter().any(|change| suspects.bars(&change.name, &change.to, node.id)))
         .map(|(id, suspects)| {
             format!("the plan has suspect versions, with which {} broke in {id}: {}", suspects.node, suspects.summary())
         })

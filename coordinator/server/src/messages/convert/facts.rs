@@ -52,6 +52,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         switches_in_place,
         planned_stop_pid,
         left_to_pacemaker,
+        differences,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -84,6 +85,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         switches_in_place,
         planned_stop_pid,
         is_left_to_pacemaker: left_to_pacemaker,
+        differences: super::patch::sentences(&differences),
     })
 }
 
@@ -174,6 +176,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         switches_in_place: facts.switches_in_place,
         planned_stop_pid: facts.planned_stop_pid,
         left_to_pacemaker: facts.is_left_to_pacemaker,
+        differences: facts.differences.clone(),
     })
 }
 

@@ -234,6 +234,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         dead_sources,
         failed_scripts,
         put_off,
+        differences,
     } = plan;
     at_most("groups", groups.len(), MAX_SERVICES)?;
     let groups = groups.iter().map(|name| required("groups", name)).collect::<Result<BTreeSet<GroupName>, _>>()?;
@@ -253,6 +254,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
         new_config_files: first_units(new_config_files),
         dead_sources: sentences(&dead_sources),
         put_off: sentences(&put_off),
+        differences: sentences(&differences),
         warnings: warnings
             .into_iter()
             .take(MAX_PENDING_ITEMS)
@@ -261,7 +263,7 @@ pub fn parse_plan(plan: v1::PatchPlan) -> Result<PatchPlan, FieldError> {
     })
 }
 
-fn sentences(texts: &[String]) -> Vec<String> {
+pub(super) fn sentences(texts: &[String]) -> Vec<String> {
     texts.iter().take(MAX_PENDING_ITEMS).map(|text| masked(text, MAX_DETAIL_BYTES, Keep::Begin)).collect()
 }
 
@@ -271,7 +273,7 @@ fn parse_change(v1::PatchChange { name, from, to, class }: v1::PatchChange) -> P
 
 fn parse_left_out(v1::LeftOutPackage { name, version, reason, detail }: v1::LeftOutPackage) -> LeftOutPackage {
     let detail = masked(&detail, MAX_NAME_BYTES, Keep::Begin);
-    LeftOutPackage { name: cut(name), version: cut(version), reason: cut(reason), detail }
+    LeftOutPackage { name: cut(name), version: cut(version), reason: cut(reason).as_str().into(), detail }
 }
 
 pub(super) fn cut(text: String) -> String {
@@ -281,8 +283,12 @@ pub(super) fn cut(text: String) -> String {
 pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
     let plan = plan.clone();
     let change = |PatchChange { name, from, to, class }| v1::PatchChange { name, from, to, class };
-    let left_out =
-        |LeftOutPackage { name, version, reason, detail }| v1::LeftOutPackage { name, version, reason, detail };
+    let left_out = |LeftOutPackage { name, version, reason, detail }| v1::LeftOutPackage {
+        name,
+        version,
+        reason: reason.to_string(),
+        detail,
+    };
     v1::PatchPlan {
         platform: plan.platform,
         changes: plan.changes.into_iter().map(change).collect(),
@@ -300,6 +306,7 @@ pub(super) fn plan(plan: &PatchPlan) -> v1::PatchPlan {
         dead_sources: plan.dead_sources,
         failed_scripts: plan.failed_scripts,
         put_off: plan.put_off,
+        differences: plan.differences,
     }
 }
 

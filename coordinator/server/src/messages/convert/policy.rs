@@ -174,6 +174,7 @@ mod tests {
             upgrade_min_age: Millis(11),
             finalize_after: Millis(12),
             scheduled_upgrades: false,
+            scheduled_rollbacks: true,
             ..Policy::default_at(1)
         }
     }

@@ -29,7 +29,10 @@ pub fn suspects(rollout: RolloutId, suspects: &Suspects) -> v1::Suspects {
         rollout_id: rollout.to_string(),
         versions,
         node_name: suspects.node.to_string(),
-        reason: suspects.why.to_string(),
+        reason: match suspects.merged_count() {
+            0 => suspects.why.to_string(),
+            count => format!("{}; {count} of these versions have broken machines in earlier patches", suspects.why),
+        },
         since: Some(moment(suspects.at)),
         modified_revision: suspects.modified_revision.0,
         groups: suspects.groups.0.iter().map(ToString::to_string).collect(),

@@ -12,7 +12,10 @@ use rollcall_steps::{Failure, FailureReason, Reason, order_for};
 
 use super::engine::{Engine, failure};
 use crate::service::risks::Disturbance;
-use crate::service::served::{Leeway, MachineCheck, forget_accepted_losses, note_machine};
+use crate::service::served::{
+    Leeway, MachineCheck, begin_unverified_work, end_unverified_work, forget_accepted_losses, note_machine,
+    revive_required_units,
+};
 use crate::tools::releases::Release;
 use crate::tools::unit_check::UnitsFailure;
 
@@ -58,10 +61,19 @@ impl Engine {
         refusal.map_or(Ok(()), |why| Err(failure(FailureReason::Risk, why)))
     }
 
-    /// A rollback answers for what the machine serves before it, and not for what its update has broken.
     fn name_of_note(&self) -> String {
         let opened = self.step().opened;
         format!("{}{}", opened.rollout, if opened.reason == Reason::Rollback { " back" } else { "" })
+    }
+
+    /// The work whose note counts too: the one that the step takes back, or else an upgrade that has left the machine broken.
+    fn earlier_work(&self, is_upgrade: bool) -> Result<Option<String>, String> {
+        let opened = self.step().opened;
+        let undone = self.package_plan().and_then(|plan| plan.undone_rollout().map(str::to_owned));
+        match undone.or((opened.reason == Reason::Rollback).then(|| opened.rollout.to_string())) {
+            None if is_upgrade => begin_unverified_work(&self.context.package_folders(), &self.name_of_note()),
+            taken_back => Ok(taken_back),
+        }
     }
 
     /// Notes what the machine serves, if the step is to compare it. Call it after the drains.
@@ -84,6 +96,8 @@ impl Engine {
             excuses_stops: opened.reason == Reason::Rollback,
             is_own_release,
             accepted,
+            has_way_back: matches!(opened.reason, Reason::Update | Reason::CatchUp),
+            earlier_work: self.earlier_work(is_upgrade).map_err(|why| failure(FailureReason::UnitFailed, why))?,
         };
         let noted = note_machine(&context.node, &context.package_folders(), self.name_of_note(), &leeway).await;
         for unknown in noted.map_err(|why| failure(FailureReason::UnitFailed, why))? {
@@ -110,6 +124,11 @@ impl Engine {
             accepting_command: Some(format!("rollcall rollout retry {}", opened.rollout)),
         };
         let reason = FailureReason::UnitFailed;
-        check.end_turn().await.map_err(|UnitsFailure { detail, output, .. }| Failure { reason, detail, output })
+        revive_required_units(&check).await;
+        check.end_turn().await.map_err(|UnitsFailure { detail, output, .. }| Failure { reason, detail, output })?;
+        if self.package_plan().is_some() {
+            end_unverified_work(&check.folders);
+        }
+        Ok(())
     }
 }

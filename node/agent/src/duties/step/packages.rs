@@ -175,7 +175,10 @@ impl Engine {
         let end = self.await_way_back(run.run()).await;
         Some(match (release.manifest.rollback, &end.exit) {
             (false, _) => "the packages stay as they are, because the release has rollback = false".to_owned(),
-            (true, Exit::Code(0)) => "the previous packages are restored".to_owned(),
+            (true, Exit::Code(0)) => match self.context.package_folders().differences(Some(&plan.occasion.rollout)) {
+                differences if differences.is_empty() => "the previous packages are restored".to_owned(),
+                differences => format!("the previous packages are restored, but {}", differences.join(", and ")),
+            },
             (true, exit) => {
                 let cause = end.last_line().map_or_else(|| exit.to_string(), str::to_owned);
                 tracing::error!(group = %self.context.group, cause, "can't restore the previous packages");

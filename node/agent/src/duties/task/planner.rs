@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::{Accepted, GroupName, RolloutId};
+use rollcall_ident::{Accepted, GroupName, LeftOutReason, RolloutId};
 use rollcall_packages::{
     Adopted, Breakage, Folders, LeftOut, Matter, Occasion, Omission, PatchCheck, PatchWish, Pin, RestartRules,
     RollbackWish, Urgency, Warning, platform,
@@ -18,6 +18,7 @@ use crate::duties::roster::Services;
 use crate::host::systemd::{self, Bus};
 use crate::service::discovery::{Discovered, discover, may_hold_data};
 use crate::service::risks::PutOff;
+use crate::service::served::dead_since;
 use crate::tools::package_worker::{Question, ask, pins_of};
 
 /// BOUND: the time for a plan with a refresh, and for a look at the machine. The peer waits a little longer.
@@ -114,6 +115,12 @@ impl Planner {
             let pins = release.map(|release| pins_of(&release)).unwrap_or_default();
             adopted.extend(pins.into_iter().map(|pin| Adopted { group: group.to_string(), names: pin.names }));
         }
+        let mut dead_units = Vec::new();
+        if let Some(rollback) = &rules.rollback {
+            let excused = [self.units(), self.started_units()].concat();
+            let accepted = rules.guards.clone().unwrap_or_default();
+            dead_units = dead_since(&self.folders, &rollback.patch.to_string(), &excused, &accepted).await?;
+        }
         Ok(PatchWish {
             is_security_only: rules.is_security_only,
             exclude: rules.exclude.clone(),
@@ -132,6 +139,7 @@ impl Planner {
                 is_automatic: rollback.is_automatic,
                 follows_evidence: rollback.follows_evidence,
                 breakage: Breakage::default(),
+                dead_units,
             }),
             repairs: rules.repairs.map(|patch| patch.to_string()),
             ..PatchWish::default()
@@ -354,25 +362,28 @@ pub(crate) fn class_of(urgency: Option<&Urgency>) -> &'static str {
 
 fn left_out(update: &LeftOut) -> LeftOutPackage {
     let (reason, detail) = match &update.reason {
-        Omission::Held => ("held", String::new()),
-        Omission::Excluded => ("excluded", String::new()),
-        Omission::Phased => ("phased", String::new()),
-        Omission::Blocked(cause) => ("blocked", cause.clone()),
-        Omission::Removes(names) => ("removes", names.join(" ")),
-        Omission::Adopted(group) => ("adopted", group.clone()),
-        Omission::NotSecurity if update.urgency == Urgency::Unclassified => ("not_security", "unclassified".to_owned()),
-        Omission::NotSecurity => ("not_security", String::new()),
-        Omission::NotOffered => ("not_offered", String::new()),
-        Omission::Suspect => ("suspect", String::new()),
-        Omission::DeadSource => ("dead_source", String::new()),
-        Omission::PutOff => ("put_off", String::new()),
-        Omission::NeverGoesBack(what) => ("one_way", what.clone()),
-        Omission::ChangedSince(state) => ("changed_since", state.clone()),
-        Omission::AlreadyBack => ("already_back", String::new()),
-        Omission::NoCopy => ("no_copy", String::new()),
-        Omission::OtherSeries => ("other_series", String::new()),
-        Omission::OfDatabase => ("database", String::new()),
-        Omission::NotListed => ("not_in_set", String::new()),
+        Omission::Held => (LeftOutReason::Held, String::new()),
+        Omission::Excluded => (LeftOutReason::Excluded, String::new()),
+        Omission::Phased => (LeftOutReason::Phased, String::new()),
+        Omission::Blocked(cause) => (LeftOutReason::Blocked, cause.clone()),
+        Omission::Removes(names) => (LeftOutReason::Removes, names.join(" ")),
+        Omission::Adopted(group) => (LeftOutReason::Adopted, group.clone()),
+        Omission::NotSecurity if update.urgency == Urgency::Unclassified => {
+            (LeftOutReason::NotSecurity, "unclassified".to_owned())
+        }
+        Omission::NotSecurity => (LeftOutReason::NotSecurity, String::new()),
+        Omission::NotOffered => (LeftOutReason::NotOffered, String::new()),
+        Omission::Suspect => (LeftOutReason::Suspect, String::new()),
+        Omission::DeadSource => (LeftOutReason::DeadSource, String::new()),
+        Omission::PutOff => (LeftOutReason::PutOff, String::new()),
+        Omission::NeverGoesBack(what) => (LeftOutReason::OneWay, what.clone()),
+        Omission::ChangedSince(state) => (LeftOutReason::ChangedSince, state.clone()),
+        Omission::AlreadyBack => (LeftOutReason::AlreadyBack, String::new()),
+        Omission::NoCopy => (LeftOutReason::NoCopy, String::new()),
+        Omission::OtherSeries => (LeftOutReason::OtherSeries, String::new()),
+        Omission::OfDatabase => (LeftOutReason::Database, String::new()),
+        Omission::OfRunningService(unit) => (LeftOutReason::RunningService, unit.clone()),
+        Omission::NotListed => (LeftOutReason::NotInSet, String::new()),
     };
-    LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason: reason.to_owned(), detail }
+    LeftOutPackage { name: update.name.clone(), version: update.to.clone(), reason, detail }
 }

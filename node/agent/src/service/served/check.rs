@@ -237,7 +237,7 @@ impl MachineCheck<'_> {
             let text = format!("{unit} listened on {listener} before the turn, and now nothing does");
             missing.push(Missing { name: unit, unit: Some(unit), text });
         }
-        let mut bus = Bus::default();
+        let (mut bus, first_site) = (Bus::default(), missing.len());
         let mut failed_sites = sites.find_failures().await;
         for (unit, problems) in &mut failed_sites {
             if let Some(program) = open.valid_configs.get(unit).filter(|_| open.excuses_stops)
@@ -266,7 +266,8 @@ impl MachineCheck<'_> {
                 _ => {
                     required.push(text);
                     found.lost.insert(name.clone());
-                    found.breakage.units.extend(unit.cloned());
+                    let Breakage { units, proxies, .. } = &mut found.breakage;
+                    if index < first_site { units } else { proxies }.extend(unit.cloned());
                     found.breakage.has_container |= index < container_count;
                 }
             }

@@ -61,6 +61,13 @@ impl NotedListeners {
         noted
     }
 
+    pub fn retain_units(&mut self, is_kept: impl Fn(&String) -> bool) {
+        self.ports.retain(|unit, _| is_kept(unit));
+        self.udp_ports.retain(|unit, _| is_kept(unit));
+        self.unix_sockets.retain(|unit, _| is_kept(unit));
+        self.started_by_boot.retain(is_kept);
+    }
+
     pub fn extend(&mut self, others: Self) {
         others.ports.into_iter().for_each(|(unit, ports)| self.ports.entry(unit).or_default().extend(ports));
         others.udp_ports.into_iter().for_each(|(unit, ports)| self.udp_ports.entry(unit).or_default().extend(ports));

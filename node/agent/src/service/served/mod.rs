@@ -7,6 +7,7 @@
 //! - Nothing connects to a port, unless a proxy's configuration declares it as HTTP.
 
 mod check;
+mod earlier;
 mod folders;
 mod listeners;
 mod losses;
@@ -31,6 +32,7 @@ use crate::host::systemd::{Bus, is_running};
 use crate::host::task::spawn_blocking;
 use crate::tools::package_worker::{Question, ask};
 pub(crate) use check::MachineCheck;
+pub(crate) use earlier::{begin_unverified_work, dead_since, end_unverified_work, revive_required_units};
 pub(crate) use folders::{discard_note, folders_of_command};
 use listeners::NotedListeners;
 pub(crate) use losses::{note_loss_of_lock, note_restarts, report_losses};
@@ -51,6 +53,10 @@ pub(crate) struct Leeway {
     /// It brings a user's own release, which may answer with an error below 500 where a page was.
     pub is_own_release: bool,
     pub accepted: Accepted,
+    /// A rollback may follow, so the note is kept.
+    pub has_way_back: bool,
+    /// What ran before this work must run afterwards too.
+    pub earlier_work: Option<String>,
 }
 
 /// Forgets what is lost and now accepted. Every turn calls it, also one that compares nothing.
@@ -95,6 +101,13 @@ pub(crate) async fn note_served(
     served.containers = containers.kept;
     served.containers.retain(|it| it.unit.as_ref().is_none_or(|unit| !leeway.unchecked_units.contains(unit)));
     let replaced_work = earlier.rollout.clone();
+    if let Some(other) = leeway.earlier_work.as_ref().filter(|other| **other != work) {
+        let is_open = earlier.is_open_for(other);
+        earlier::require_earlier(node, folders, (other, is_open), leeway, &mut served).await.map_err(failed)?;
+    }
+    if leeway.has_way_back {
+        earlier::keep_note(node, folders, &served).map_err(failed)?;
+    }
     served.inherit(earlier);
     served.store(&file).map_err(failed)?;
     if replaced_work != work {
@@ -118,11 +131,15 @@ pub(crate) async fn note_machine(
     if is_compared {
         create_dir(&folders.records).map_err(|error| format!("can't note what the machine serves: {error}"))?;
     }
-    let (own_folders, own_rollout) = (folders.clone(), rollout.clone());
+    let (own_folders, own_rollout, work) = (folders.clone(), rollout.clone(), rollout.clone());
     let units = spawn_blocking(move || if is_compared { own_folders.note_running_units(&own_rollout) } else { Ok(()) });
     let (units, unknown) = tokio::join!(units, note_served(node, folders, rollout, leeway));
     let noted = units.map_err(|error| error.to_string()).and_then(|noted| noted.map_err(|error| error.to_string()));
-    noted.map_err(|why| format!("can't note the running units: {why}")).and(unknown)
+    let require_revived = |()| {
+        let served = Served::load(&file_in(folders)).ok().flatten().filter(|it| is_compared && it.rollout == work);
+        folders.require_units(&work, &Vec::from_iter(served.unwrap_or_default().revived)).map_err(|it| it.to_string())
+    };
+    noted.and_then(require_revived).map_err(|why| format!("can't note the running units: {why}")).and(unknown)
 }
 
 /// Adds the units' configurations and listeners to the note, and stores the answers of their sites. Returns what stays unknown.
@@ -141,6 +158,7 @@ async fn note_units(
     let mut programs: BTreeMap<_, _> = units.iter().map(|unit| (unit.name.clone(), unit.program.clone())).collect();
     let (tests, unknown) = tokio::join!(test_configs(node, programs.clone()), note_sites(node, &units, turn));
     let steady = units.iter().filter(|unit| unit.is_steady);
+    served.not_enabled = steady.clone().filter(|it| it.is_left_off_by_boot).map(|it| it.name.clone()).collect();
     served.invocations = steady.map(|unit| (unit.name.clone(), unit.invocation.clone())).collect();
     programs.retain(|unit, _| tests.get(unit) == Some(&ConfigTest::Passed));
     served.valid_configs = programs;

@@ -1,6 +1,6 @@
 //! The file `served.json` among the records of one piece of work: what must be back at the end of its turn.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use rollcall_packages::{Container, Folders};
@@ -23,13 +23,19 @@ pub(super) struct Served {
     pub containers: Vec<Container>,
     #[serde(flatten)]
     pub listeners: NotedListeners,
-    /// FORMAT: only a note of 0.7 has any. See [`Self::move_sites_to_their_record`].
+    /// Only a note that is kept for a rollback has any, and one of 0.7. See [`Self::move_sites_to_their_record`].
     pub proxies: BTreeMap<String, Proxy>,
     /// The id of each unit's run at the time of the note.
     pub invocations: BTreeMap<String, String>,
     /// The work may stop or remove a unit on purpose.
     #[serde(default)]
     pub excuses_stops: bool,
+    /// The steady units that no boot starts.
+    #[serde(default)]
+    pub not_enabled: BTreeSet<String>,
+    /// The units that were dead at the note, and that must run again, because they ran before earlier work.
+    #[serde(default)]
+    pub revived: BTreeSet<String>,
 }
 
 pub(super) fn file_in(folders: &Folders) -> PathBuf {
@@ -80,6 +86,7 @@ impl Served {
         self.boot = earlier.boot;
         self.valid_configs.extend(earlier.valid_configs);
         self.invocations.extend(earlier.invocations);
+        self.revived.extend(earlier.revived);
     }
 }
 

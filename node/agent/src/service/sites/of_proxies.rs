@@ -60,6 +60,40 @@ pub(crate) async fn note_proxies(
     SiteRecord::update(&file_of(node), note).map_err(|error| error.to_string())
 }
 
+/// The first answers of this work, by unit.
+pub(crate) fn proxies_of(node: &NodeContext, work: &str) -> BTreeMap<String, Proxy> {
+    AwaitedSites::of_work(node, work).unwrap_or_default().0
+}
+
+/// Gives `work` the first answers of earlier work. A site that its proxy no longer declares is left out, and so is a proxy
+/// that is down, unless it `is_required`.
+///
+/// # Errors
+/// They can't be stored.
+pub(crate) fn require_earlier_answers(
+    node: &NodeContext,
+    work: &str,
+    earlier: BTreeMap<String, Proxy>,
+    is_required: impl Fn(&String) -> bool,
+) -> Result<(), String> {
+    if earlier.is_empty() {
+        return Ok(());
+    }
+    let require = |record: &mut SiteRecord| {
+        let proxies = record.proxies.entry(work.to_owned()).or_default();
+        for (unit, mut before) in earlier {
+            if let Some(present) = proxies.get_mut(&unit) {
+                before.first_answers.retain(|first| present.sites.contains(&first.site));
+                present.first_answers.retain(|own| !before.first_answers.iter().any(|first| first.site == own.site));
+                present.first_answers.extend(before.first_answers);
+            } else if is_required(&unit) {
+                proxies.insert(unit, before);
+            }
+        }
+    };
+    SiteRecord::update(&file_of(node), require).map_err(|error| error.to_string())
+}
+
 /// Drops the first answers of work whose note is gone.
 pub(crate) fn forget_proxies(node: &NodeContext, work: &str) {
     let file = file_of(node);

@@ -48,7 +48,8 @@ impl ServiceContext {
         }
         let instance = self.process.borrow().instance.clone();
         let found = ask(Question::Stale(packages, instance.as_ref().map(|instance| instance.pid)), LIMIT).await?;
-        let view = StaleView { instance, found };
+        let differences = self.node.reportable_differences(self.package_folders().differences(None));
+        let view = StaleView { instance, found, differences };
         self.packages.stale.send_replace(view.clone());
         Ok(Some(view))
     }

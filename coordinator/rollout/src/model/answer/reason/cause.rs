@@ -321,6 +321,7 @@ causes! {
 
     // The guards of a turn
     200 VersionsGone { versions: String } => "the machine no longer has {versions}, which the turn has installed";
+    201 BrokenMemberFirst { node: NodeName } => "{node} gets the fix first, because an earlier upgrade has broken it";
 }
 
 fn except(skipped: u64) -> String {

@@ -134,7 +134,7 @@ impl Host {
         let left_out = |reason: &str| LeftOutPackage {
             name: "curl".to_owned(),
             version: "2.0".to_owned(),
-            reason: reason.to_owned(),
+            reason: reason.into(),
             detail: String::new(),
         };
         if self.goes("unlisted") {

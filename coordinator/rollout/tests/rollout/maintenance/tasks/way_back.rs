@@ -78,7 +78,7 @@ impl Host {
                     continue;
                 }
             };
-            plan.left_out.push(LeftOutPackage { name, version: to, reason: reason.to_owned(), detail: String::new() });
+            plan.left_out.push(LeftOutPackage { name, version: to, reason: reason.into(), detail: String::new() });
         }
         let plan = Some(Arc::new(plan)).filter(|plan| !rollback.is_automatic || !plan.changes.is_empty())?;
         self.packages.chosen.insert(order.rollout, plan.clone());

@@ -84,6 +84,12 @@ impl ScheduledUpgrade<'_> {
             Err(PlanError::Refused(Refusal::NothingToTake(why))) => {
                 return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
             }
+            Err(PlanError::Refused(Refusal::VersionFailed { version, rollout, .. }))
+                if self.was_taken_back(&rollout) =>
+            {
+                let why = format!("{rollout} has taken {version} back, so it waits for a newer version");
+                return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
+            }
             Err(error) => error,
         };
         let may_pass = match &error {
@@ -99,6 +105,11 @@ impl ScheduledUpgrade<'_> {
             ),
         };
         if may_pass { Err(error.into()) } else { Ok(self.after_refusal(error)) }
+    }
+
+    fn was_taken_back(&self, rollout: &str) -> bool {
+        let upgrade = rollout.parse().ok().and_then(|id| self.state.rollouts().get(&id));
+        upgrade.is_some_and(|upgrade| upgrade.taken_back_for().is_some())
     }
 
     fn after_refusal(&self, error: PlanError) -> Finding {
@@ -130,7 +141,9 @@ impl ScheduledUpgrade<'_> {
         }
         host.caller.authorize_routine_upgrade(self.state, self.group)?;
         let related_groups = self.state.trusted_groups_with_same_system_package(&self.state.groups()[self.group]);
-        let intent = Intent { is_scheduled: true, only_catches_up, related_groups, ..Intent::default() };
+        let replaced_rollout = self.state.upgrade_awaiting_fix(self.group).map(|paused| paused.id.to_string());
+        let intent =
+            Intent { is_scheduled: true, only_catches_up, related_groups, replaced_rollout, ..Intent::default() };
         let lists = if only_catches_up { Lists::Present } else { Lists::Refreshed };
         let Planned { plan, ready } =
             plan::make(host, self.group, &intent, lists, host.caller.wall_time()).boxed().await?;
@@ -139,6 +152,9 @@ impl ScheduledUpgrade<'_> {
                 UpgradeVerdict::UpToDate => no_upgrade(GroupOutcome::UpToDate, ""),
                 UpgradeVerdict::Waiting => {
                     no_upgrade(GroupOutcome::Waiting, "the members that lack its versions are out")
+                }
+                _ if intent.replaced_rollout.is_some() => {
+                    no_upgrade(GroupOutcome::Left, "no newer version has appeared")
                 }
                 _ => Err(Status::aborted("another rollout has started").into()),
             };

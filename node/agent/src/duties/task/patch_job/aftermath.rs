@@ -103,7 +103,7 @@ impl TaskRunner {
         Ok(self.success(order, PatchPlan { listed_units, ..plan }, &check))
     }
 
-    /// Adds the new configuration files and the failed scripts to what the patch has done.
+    /// Adds the new configuration files, the failed scripts and the differences after a rollback to what the patch has done.
     fn success(&self, order: &TaskOrder, plan: PatchPlan, check: &PatchCheck) -> TaskEvent {
         let files = check.new_config_files.clone();
         if !files.is_empty() {
@@ -116,7 +116,10 @@ impl TaskRunner {
                 &format!("the packages are installed, but these scripts failed: {}", scripts.join(", ")),
             );
         }
-        let done = PatchPlan { new_config_files: Warnings(files), failed_scripts: Warnings(scripts), ..plan };
+        check.differences.iter().for_each(|sentence| self.say(order.id, &format!("after the rollback, {sentence}")));
+        let differences = Warnings(self.node.reportable_differences(check.differences.clone()));
+        let (new_config_files, failed_scripts) = (Warnings(files), Warnings(scripts));
+        let done = PatchPlan { new_config_files, failed_scripts, differences, ..plan };
         TaskEvent::Ended(TaskOutcome::Done(Some(done)))
     }
 

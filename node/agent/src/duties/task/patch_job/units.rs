@@ -57,11 +57,19 @@ impl TaskRunner {
     /// What the patch that the order repairs has broken.
     pub(super) async fn breakage(&self, order: &TaskOrder) -> Breakage {
         let mut breakage = self.machine_check(order, CheckTime::InTurn).breakage().await;
-        let unwell: Vec<_> = self.node.sequencer.read(|sequence| {
+        let members: Vec<_> = self.node.sequencer.read(|sequence| {
             let unwell = sequence.members.iter().filter(|member| !member.is_up || member.health != Health::Healthy);
-            unwell.map(|member| member.group.clone()).collect()
+            unwell.map(|member| (member.group.clone(), member.is_up)).collect()
         });
-        breakage.units.extend(self.planner().units_of(|group| unwell.contains(group)));
+        let planner = self.planner();
+        for (group, is_up) in members {
+            let units = match is_up {
+                false => &mut breakage.units,
+                true if self.node.sites.of(&group).is_some() => &mut breakage.proxies,
+                true => &mut breakage.unhealthy_units,
+            };
+            units.extend(planner.units_of(|other| *other == group));
+        }
         breakage
     }
 
@@ -75,8 +83,14 @@ impl TaskRunner {
         if order.noted_patch() != order.id.rollout {
             require_served_again(&planner.folders)?;
         }
-        let leeway =
-            Leeway { unchecked_units: planner.started_units(), accepted: accepted_for(order), ..Leeway::default() };
+        let taken_back = if let Job::Patch(job) = &order.job { job.rules.rollback.as_ref() } else { None };
+        let leeway = Leeway {
+            unchecked_units: planner.started_units(),
+            accepted: accepted_for(order),
+            has_way_back: taken_back.is_none(),
+            earlier_work: taken_back.map(|rollback| rollback.patch.to_string()),
+            ..Leeway::default()
+        };
         for unknown in note_served(&self.node, &planner.folders, rollout, &leeway).await? {
             self.say(order.id, &unknown);
         }

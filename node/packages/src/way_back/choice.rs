@@ -1,31 +1,37 @@
-//! Decides which packages of a patch go back. It runs no program: the solver is a function that the caller passes.
+//! Decides which packages of an installation go back. It runs no program: the solver is a function that the caller passes.
 //!
 //! The packages of one source go back together, or stay together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{is_database, series_of};
+use rollcall_ident::is_same_series;
 
+use super::{Breakage, KeptInstallation, OneWay};
 use crate::error::{Error, Result};
 use crate::manager::Installed;
-use crate::patch::kept::KeptPatch;
-use crate::patch::one_way::OneWay;
-use crate::patch::outcome::{LeftOut, Omission, Urgency};
-use crate::patch::selection::Selection;
-use crate::patch::usage::Breakage;
-use crate::patch::wish::Adopted;
+use crate::patch::{Adopted, LeftOut, Omission, Selection, Urgency};
 use crate::plan::{Change, Pin, Request, listed};
 
 /// BOUND: the packages whose obstacles a failure names.
 const MAX_DESCRIBED: usize = 5;
 
-pub(super) struct Choice<'a> {
-    pub patch: &'a KeptPatch,
+/// Who takes an installation back. A downgrade restores no data, so each may take back something else.
+#[derive(Clone, Copy)]
+pub(crate) enum Asker<'a> {
+    /// A person, for a patch. They have seen the plan.
+    Person,
+    /// A schedule, for a patch. It keeps databases, other series, and the services that run.
+    Schedule { breakage: &'a Breakage, running_units: &'a [String] },
+    /// A group, for its upgrade. It keeps only the databases that it has pulled in.
+    Group { own_sources: &'a BTreeSet<&'a str> },
+}
+
+pub(crate) struct Choice<'a> {
+    pub kept: &'a KeptInstallation,
     pub installed: &'a Installed,
     pub one_way: OneWay<'a>,
     pub adopted: &'a [Adopted],
-    /// A downgrade restores no data, so a schedule takes less back than a person may.
-    pub is_automatic: bool,
+    pub asker: Asker<'a>,
     /// The earlier versions that the machine can get.
     pub obtainable: &'a BTreeSet<Pin>,
     /// The half-installed packages. Those that don't go back must be finished.
@@ -37,38 +43,39 @@ pub(super) struct Choice<'a> {
 type Sources<'a> = BTreeMap<&'a str, Vec<Change>>;
 
 impl<'a> Choice<'a> {
-    /// All that the patch has replaced. The packages that it has added go once nothing needs them.
+    /// All that the installation has replaced. The packages that it has added go once nothing needs them.
     pub fn all(&self) -> BTreeSet<String> {
-        let changes = self.patch.changes.iter();
-        let named = changes.filter(|change| change.from.is_some() || self.patch.blamed.contains(&change.name));
+        let changes = self.kept.changes.iter();
+        let named = changes.filter(|change| change.from.is_some() || self.kept.blamed.contains(&change.name));
         named.map(|change| change.name.clone()).collect()
     }
 
     pub fn with_siblings(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
         let sources: BTreeSet<&str> = names.iter().map(|name| self.installed.source_of(name)).collect();
-        let siblings = self.patch.changes.iter().filter(|it| sources.contains(self.installed.source_of(&it.name)));
+        let siblings = self.kept.changes.iter().filter(|it| sources.contains(self.installed.source_of(&it.name)));
         siblings.map(|change| change.name.clone()).collect()
     }
 
     /// What a schedule takes back: the failed script's source, or what the broken services use, or else all.
     pub fn by_evidence(&self, breakage: &Breakage, follows_evidence: bool) -> Result<BTreeSet<String>> {
-        let blamed = || self.patch.changes.iter().filter(|change| self.patch.blamed.contains(&change.name));
+        let blamed = || self.kept.changes.iter().filter(|change| self.kept.blamed.contains(&change.name));
         let mut obstacles = blamed().filter_map(|change| Some((change, self.obstacle_to(change)?)));
         if let Some((change, obstacle)) = obstacles.find(|(_, obstacle)| *obstacle != Omission::AlreadyBack) {
             return Err(Error::Failed(format!("the script of {} has failed, but it is {obstacle}", change.name)));
         }
+        self.expect_way_back_of(breakage)?;
         if follows_evidence && blamed().next().is_some() {
-            return Ok(self.patch.blamed.clone());
+            return Ok(self.kept.blamed.clone());
         }
         let can_go_back = |names: &BTreeSet<String>| {
-            self.patch.changes.iter().any(|change| names.contains(&change.name) && self.obstacle_to(change).is_none())
+            self.kept.changes.iter().any(|change| names.contains(&change.name) && self.obstacle_to(change).is_none())
         };
-        let used = self.with_siblings(&self.patch.usage.packages_behind(breakage));
+        let used = self.with_siblings(&self.kept.usage.packages_behind(breakage));
         match [used, self.all()].into_iter().skip(usize::from(!follows_evidence)).find(can_go_back) {
             Some(names) => Ok(names),
             None => {
                 let described = |change: &Change| Some(format!("{} is {}", change.name, self.obstacle_to(change)?));
-                let obstacles = Vec::from_iter(self.patch.changes.iter().filter_map(described).take(MAX_DESCRIBED));
+                let obstacles = Vec::from_iter(self.kept.changes.iter().filter_map(described).take(MAX_DESCRIBED));
                 let further = if follows_evidence { "" } else { " further" };
                 let reasons =
                     if obstacles.is_empty() { "it has replaced none".to_owned() } else { obstacles.join("; ") };
@@ -77,17 +84,31 @@ impl<'a> Choice<'a> {
         }
     }
 
+    /// Fails if a broken service's own package must stay. Nothing suggests that other downgrades would help then.
+    fn expect_way_back_of(&self, breakage: &Breakage) -> Result<()> {
+        let (own, units): (BTreeSet<String>, BTreeSet<&String>) =
+            self.kept.usage.of_broken_services(breakage).map(|(name, unit)| (name.clone(), unit)).unzip();
+        let left_out = if own.is_empty() { Vec::new() } else { self.select(&own)?.left_out };
+        match left_out.into_iter().find(|package| package.reason != Omission::AlreadyBack) {
+            Some(LeftOut { name, reason, .. }) => Err(Error::Failed(format!(
+                "nothing goes back, because {} is broken, and its package {name} is {reason}",
+                listed(units)
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// Takes back the `withdrawn` packages that can go, and those that can't stay without them.
     pub fn select(&self, withdrawn: &BTreeSet<String>) -> Result<Selection> {
         let mut sources = Sources::new();
-        for change in self.patch.changes.iter().filter(|change| self.obstacle_to(change).is_none()) {
+        for change in self.kept.changes.iter().filter(|change| self.obstacle_to(change).is_none()) {
             let back = Change { from: self.installed.version_of(&change.name).cloned(), ..change.reversed() };
             sources.entry(self.installed.source_of(&change.name)).or_default().push(back);
         }
         let taken = self.taken_sources(&sources, withdrawn)?;
         let changes = self.changes_of(&sources, &taken);
         let mut left_out = Vec::new();
-        for change in self.patch.changes.iter().filter(|change| withdrawn.contains(&change.name)) {
+        for change in self.kept.changes.iter().filter(|change| withdrawn.contains(&change.name)) {
             let source = self.installed.source_of(&change.name);
             let reason = match self.obstacle_to(change) {
                 Some(obstacle) => obstacle,
@@ -117,7 +138,7 @@ impl<'a> Choice<'a> {
                 return Err(Error::Failed(cause));
             }
         }
-        // The patch has added them as dependencies.
+        // The installation has added them as dependencies.
         let is_added = |source: &&str| !taken.contains(source) && sources[source].iter().all(|it| it.to.is_none());
         // An added package may instead be the successor of one that does not come back.
         let stays_removed = |change: &Change| {
@@ -126,7 +147,8 @@ impl<'a> Choice<'a> {
                 && !self.installed.0.contains_key(&change.name)
                 && !taken.contains(&self.installed.source_of(&change.name))
         };
-        let may_remove = !taken.is_empty() && !self.patch.changes.iter().any(stays_removed);
+        let takes_all_back = matches!(self.asker, Asker::Group { .. });
+        let may_remove = (takes_all_back || !taken.is_empty()) && !self.kept.changes.iter().any(stays_removed);
         let added: Vec<&str> = others.into_iter().filter(is_added).filter(|_| may_remove).collect();
         let unneeded = most_that_fit(&added, &|removed| fits(&[&taken[..], removed].concat()))?;
         Ok([taken, unneeded].concat())
@@ -159,23 +181,24 @@ impl<'a> Choice<'a> {
         }
     }
 
-    /// Why this change of the patch is not taken back.
+    /// Why this change is not taken back.
     fn obstacle_to(&self, change: &Change) -> Option<Omission> {
         let source = self.installed.source_of(&change.name);
-        let mut siblings = self.patch.changes.iter().filter(|other| self.installed.source_of(&other.name) == source);
+        let mut siblings = self.kept.changes.iter().filter(|other| self.installed.source_of(&other.name) == source);
         let of_source = || siblings.find_map(|it| self.own_state_of(it).is_none().then(|| self.ban_on(it)).flatten());
         self.own_state_of(change).or_else(|| self.ban_on(change)).or_else(of_source)
     }
 
-    /// Present unless the package is as the patch has left it.
+    /// Present unless the package is as the installation has left it.
     fn own_state_of(&self, change: &Change) -> Option<Omission> {
         let now = self.installed.0.get(&change.name);
         if self.installed.is_done(&change.reversed()) {
             return Some(Omission::AlreadyBack);
         }
+        let may_be_held = self.kept.held.contains(&change.name) || self.is_own(&change.name);
         let is_untouched = match now {
             Some(package) if !package.is_complete => true,
-            Some(package) => Some(&package.version) == change.to.as_ref() && !package.is_held,
+            Some(package) => Some(&package.version) == change.to.as_ref() && (!package.is_held || may_be_held),
             None => change.to.is_none(),
         };
         let state = || match now {
@@ -186,32 +209,43 @@ impl<'a> Choice<'a> {
         (!is_untouched).then(|| Omission::ChangedSince(state()))
     }
 
+    fn is_own(&self, name: &str) -> bool {
+        matches!(self.asker, Asker::Group { own_sources } if own_sources.contains(self.installed.source_of(name)))
+    }
+
     fn ban_on(&self, change: &Change) -> Option<Omission> {
         let name = &change.name;
         let is_of_source = |own: &String| self.installed.source_of(own) == self.installed.source_of(name);
-        let is_other_series = change
-            .from
-            .as_ref()
-            .zip(change.to.as_ref())
-            .is_some_and(|(from, to)| upstream_series(from) != upstream_series(to));
-        if let Some(what) = self.one_way.part_of(name) {
-            Some(Omission::NeverGoesBack(what.to_owned()))
-        } else if let Some(owner) = self.adopted.iter().find(|owner| owner.names.iter().any(is_of_source)) {
-            Some(Omission::Adopted(owner.group.clone()))
-        } else if self.is_automatic && (self.patch.usage.is_of_database(name) || is_database(name)) {
-            Some(Omission::OfDatabase)
-        } else if self.is_automatic && is_other_series {
-            Some(Omission::OtherSeries)
-        } else {
-            change.old_pin().filter(|pin| !self.obtainable.contains(pin)).map(|_| Omission::NoCopy)
+        let owner = self.adopted.iter().find(|owner| owner.names.iter().any(is_of_source) && !self.is_own(name));
+        let one_way = self.one_way.part_of(name).map(|what| Omission::NeverGoesBack(what.to_owned()));
+        one_way
+            .or_else(|| owner.map(|owner| Omission::Adopted(owner.group.clone())))
+            .or_else(|| self.ban_of_asker(change))
+            .or_else(|| change.old_pin().filter(|pin| !self.obtainable.contains(pin)).map(|_| Omission::NoCopy))
+    }
+
+    fn ban_of_asker(&self, Change { name, from, to }: &Change) -> Option<Omission> {
+        let usage = &self.kept.usage;
+        match self.asker {
+            Asker::Person => None,
+            Asker::Group { .. } => {
+                // The dependencies of a database are parts of it.
+                let is_own_database = |change: &Change| self.is_own(&change.name) && usage.is_of_database(&change.name);
+                let stays = from.is_some() && usage.is_of_database(name) && !self.is_own(name);
+                (stays && !self.kept.changes.iter().any(is_own_database)).then_some(Omission::OfDatabase)
+            }
+            Asker::Schedule { .. } if usage.is_of_database(name) => Some(Omission::OfDatabase),
+            Asker::Schedule { .. }
+                if from.as_ref().zip(to.as_ref()).is_some_and(|(from, to)| !is_same_series(from, to)) =>
+            {
+                Some(Omission::OtherSeries)
+            }
+            Asker::Schedule { .. } if self.kept.blamed.contains(name) => None,
+            Asker::Schedule { breakage, running_units } => {
+                usage.running_owner(name, running_units, breakage).cloned().map(Omission::OfRunningService)
+            }
         }
     }
-}
-
-/// The distribution's revision is no part of it, even if the version has only one number.
-fn upstream_series(version: &str) -> String {
-    let upstream = version.rsplit_once('-').map_or(version, |(upstream, _)| upstream);
-    series_of(upstream).trim_end_matches('.').to_owned()
 }
 
 /// Halves the items until a part fits beside the accepted ones. An item may fit only after a later one, so it repeats that.

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::selection::without_architecture;
 use crate::error::Result;
 use crate::manager::Installed;
+use crate::patch::without_architecture;
 use crate::patterns::Patterns;
 
 /// What each row is, and the names of its packages in Debian's and Red Hat's families.
@@ -26,7 +26,7 @@ const NEVER_GOES_BACK: [(&str, &str); 9] = [
 ];
 
 /// The table, for the packages of one machine.
-pub(super) struct OneWay<'a> {
+pub(crate) struct OneWay<'a> {
     installed: &'a Installed,
     rows: Vec<(&'static str, Patterns)>,
     /// The sources of the installed packages that the table names.

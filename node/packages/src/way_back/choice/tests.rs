@@ -4,18 +4,23 @@ use crate::manager::Package;
 /// A machine after a patch from version 1.0.1 to 1.0.2, unless a row says otherwise.
 #[derive(Default)]
 struct Machine {
-    patch: KeptPatch,
+    patch: KeptInstallation,
     installed: Installed,
     /// The new version of the first package needs that of the second.
     needs: Vec<(&'static str, &'static str)>,
     lost_copies: Vec<&'static str>,
     is_automatic: bool,
+    breakage: Breakage,
+    running_units: Vec<String>,
+    /// With any, a group asks.
+    own_sources: BTreeSet<&'static str>,
 }
 
 impl Machine {
     /// Each word is `NAME` or `NAME/SOURCE`.
     fn patched(packages: &str) -> Self {
-        let mut machine = Self::default();
+        let breakage = Breakage { units: ["shop.service".to_owned()].into(), ..Breakage::default() };
+        let mut machine = Self { breakage, ..Self::default() };
         for word in packages.split(' ') {
             let (name, source) = word.split_once('/').unwrap_or((word, word));
             let version = "1.0.2".to_owned();
@@ -52,11 +57,15 @@ impl Machine {
         let copies = self.patch.changes.iter().filter_map(Change::old_pin);
         let incomplete = self.installed.0.iter().filter(|(_, package)| !package.is_complete);
         let choice = Choice {
-            patch: &self.patch,
+            kept: &self.patch,
             installed: &self.installed,
             one_way: OneWay::on(&self.installed).unwrap(),
             adopted: &[],
-            is_automatic: self.is_automatic,
+            asker: match self.is_automatic {
+                true => Asker::Schedule { breakage: &self.breakage, running_units: &self.running_units },
+                false if self.own_sources.is_empty() => Asker::Person,
+                false => Asker::Group { own_sources: &self.own_sources },
+            },
             obtainable: &copies.filter(|pin| !self.lost_copies.contains(&pin.name.as_str())).collect(),
             unfinished: incomplete.map(|(name, package)| Pin::new(name, &package.version)).collect(),
             solve: &solve,
@@ -79,8 +88,7 @@ impl Machine {
     }
 
     fn by_evidence(&self, is_first_try: bool) -> String {
-        let breakage = Breakage { units: ["shop.service".to_owned()].into(), has_container: false };
-        self.plan(|choice| choice.by_evidence(&breakage, is_first_try))
+        self.plan(|choice| choice.by_evidence(&self.breakage, is_first_try))
     }
 }
 
@@ -173,11 +181,53 @@ fn successor_stays_unless_the_package_that_it_has_replaced_comes_back() {
     assert!(machine.all().contains("old=1.0.1") && machine.all().contains("new"), "{}", machine.all());
 }
 
+/// `shop` is broken, and `queue` and `proxy` run. Each has a package with its name.
+fn machine_with_services() -> Machine {
+    let mut machine = Machine { is_automatic: true, ..Machine::patched("lib proxy queue shop") };
+    let own = r#"{"shop.service": ["shop"], "queue.service": ["queue"], "proxy.service": ["proxy"]}"#;
+    machine.patch.usage = serde_json::from_str(&format!(r#"{{"by_unit": {own}, "of_services": {own}}}"#)).unwrap();
+    machine.running_units = vec!["proxy.service".to_owned(), "queue.service".to_owned()];
+    machine
+}
+
 #[test]
-fn new_revision_is_of_the_same_series() {
-    for (from, to) in [("590-3.el9", "590-4.el9"), ("20230311", "20230311+deb12u1"), ("1:1.4.2-1", "1:1.4.3-2")] {
-        assert_eq!(upstream_series(from), upstream_series(to));
+fn schedule_keeps_a_running_service_unless_its_script_has_failed() {
+    let mut machine = machine_with_services();
+    machine.breakage.proxies = ["proxy.service".to_owned()].into();
+    assert_eq!(machine.by_evidence(true), "shop=1.0.1");
+    assert_eq!(
+        machine.by_evidence(false),
+        "lib=1.0.1 shop=1.0.1; proxy: part of proxy.service, which runs; queue: part of queue.service, which runs"
+    );
+    machine.patch.blamed = ["queue".to_owned()].into();
+    assert_eq!(machine.by_evidence(true), "queue=1.0.1");
+}
+
+#[test]
+fn broken_site_takes_running_services_back_if_all_units_run() {
+    let mut machine = machine_with_services();
+    machine.breakage = Breakage { proxies: ["proxy.service".to_owned()].into(), ..Breakage::default() };
+    assert_eq!(machine.by_evidence(true), "proxy=1.0.1");
+    assert_eq!(machine.by_evidence(false), "lib=1.0.1 proxy=1.0.1 queue=1.0.1 shop=1.0.1");
+}
+
+#[test]
+fn nothing_goes_back_if_the_broken_service_cannot() {
+    let mut machine = Machine { lost_copies: vec!["shop"], ..machine_with_services() };
+    let refusal = "nothing goes back, because shop.service is broken, and its package shop is";
+    for is_first_try in [true, false] {
+        assert_eq!(machine.by_evidence(is_first_try), format!("{refusal} without a copy"));
     }
-    assert_ne!(upstream_series("590-3.el9"), upstream_series("591-3.el9"));
-    assert_ne!(upstream_series("1.4.2-1"), upstream_series("1.5.0-1"));
+    (machine.lost_copies, machine.needs) = (Vec::new(), vec![("queue", "shop")]);
+    assert_eq!(machine.by_evidence(true), format!("{refusal} blocked: queue needs it"));
+}
+
+#[test]
+fn group_takes_its_own_database_back_but_no_libc_and_no_other_database() {
+    let mut machine = Machine { own_sources: ["app"].into(), ..Machine::patched("app lib libc6/glibc mysql-server") };
+    machine.change("lib").from = Some("0.9".to_owned());
+    machine.package("app").is_held = true;
+    assert_eq!(machine.all(), "app=1.0.1 lib=0.9; libc6: part of libc; mysql-server: part of a database");
+    machine.own_sources = ["app", "mysql-server"].into();
+    assert_eq!(machine.all(), "app=1.0.1 lib=0.9 mysql-server=1.0.1; libc6: part of libc");
 }
