@@ -48,6 +48,8 @@ rollcall() {
     on m1 env ROLLCALL_TIMEOUT=3m rollcall "$@"
 }
 
+last_rollout() { rollcall rollout list -o json | jq -er '.items[0].rollout_id'; }
+
 # property MACHINE UNIT NAME
 property() {
     on "$1" systemctl show --value -p "$3" "$2"

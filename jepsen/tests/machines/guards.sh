@@ -38,7 +38,6 @@ repair() {
 }
 
 arm() { touch "$SITE/shared/armed"; }
-last_rollout() { rollcall rollout list -o json | jq -er '.items[0].rollout_id'; }
 WATCH=(--watch --fail-on-pause --timeout 4m)
 
 # fails_and_stops PATTERN ARGUMENT…

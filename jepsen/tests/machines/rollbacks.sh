@@ -63,7 +63,6 @@ alarms() { jq -r 'select(.type != "rollcall.finished").type' "$SITE/messages" | 
 rollback_needs_no_source() {
     local machine
     start_with_library back "$MEMBERS"
-    answers 0 "a failed upgrade of back.default still pauses" schedule set nightly --start 03:00 --length 1h --on-failure rollback --dry-run
     offer libback 2
     answers 0 succeeded patch --yes
     offer libback 3
@@ -247,7 +246,6 @@ failed_script_goes_back_alone() {
     begin_with libscript libbystander
     offer libscript 1.0.2 'exit 1'
     offer libbystander 1.0.2
-    set_schedule --on-failure rollback
     night incomplete '*has taken an update back on m?*m? broke*is well again*libscript 1.0.2*'
     expect_versions libscript 1.0.1 1.0.1
     expect_versions libbystander 1.0.2 1.0.2
@@ -264,7 +262,6 @@ crashing_library_goes_back_alone() {
     add_fragile_unit crasher libcrash
     offer_crashing libcrash 1.0.2
     offer libinnocent 1.0.2
-    set_schedule --on-failure rollback
     night incomplete '*m? broke*crasher.service*is well again*libcrash 1.0.2*'
     on_each "$MEMBERS" systemctl --quiet is-active crasher
     expect_versions libcrash 1.0.1 1.0.1
@@ -312,7 +309,7 @@ other_series_pauses_until_its_fix() {
     begin_with libseries
     add_fragile_unit migrated libseries
     offer_crashing libseries 1.1.0
-    run_paused_night --on-failure rollback
+    run_paused_night
     expect_package $broken libseries 1.1.0
     expect_package $spared libseries 1.0.1
     answers 1 "migrated.service" status
@@ -329,6 +326,7 @@ downgrade_and_retry_free_nothing() {
     add_fragile_unit holder libheld
     cp "$SITE"/apt/libheld_1.0.1_* "$SITE/shared/earlier.deb"
     offer_crashing libheld 1.0.2
+    set_schedule --on-failure pause
     start_patch --keep-going
     answers 1 "holder.service" rollout status "$patch" --watch --fail-on-pause
     find_broken_machine
@@ -348,7 +346,7 @@ failed_script_suspects_its_source_and_takes_its_fix() {
     begin_with libfailing libsecure
     offer libfailing 1.0.2 'exit 1'
     offer libsecure 1.0.2
-    run_paused_night
+    run_paused_night --on-failure pause
     expect 'libfailing 1.0.2' suspects
     expect '*libfailing*' on $broken dpkg --audit
     offer libfailing 1.0.3
@@ -378,7 +376,6 @@ history_credits_the_patch_that_a_person_has_finished() {
 expect_night_to_go_back() {
     ship
     index_packages
-    set_schedule --on-failure rollback
     night incomplete "*m? broke*is well again*$1*"
 }
 
@@ -412,12 +409,6 @@ failed_trigger_goes_back() {
     expect_night_to_go_back 'libplugin 1.0.2'
     expect_versions libbeside 1.0.2 1.0.2
     expect '' on_each "$MEMBERS" dpkg --audit
-}
-
-# with_conffile PATH TEXT
-with_conffile() {
-    echo "$2" | with_file "$1"
-    echo "$1" | with_file /DEBIAN/conffiles
 }
 
 added_conffile_goes_and_returns_with_the_fix() {
@@ -466,7 +457,7 @@ advised_rollback_passes_a_bad_fix() {
     install_shipped "$MEMBERS" libtwice
     add_fragile_unit twice libtwice
     offer_crashing libtwice 1.0.2
-    run_paused_night
+    run_paused_night --on-failure pause
     offer_crashing libtwice 1.0.3
     run_occurrence '@(incomplete|paused)'
     expect_package $broken libtwice 1.0.3

@@ -4,11 +4,6 @@
 # shellcheck source=/dev/null
 . schedules.sh
 
-# set_policy GROUP LINE…
-set_policy() {
-    printf '%s\n' '[group]' "name = \"$1.default\"" '[policy]' "${@:2}" | rollcall group apply -f - >/dev/null
-}
-
 # expect_groups PATTERN: the groups of the last occurrence, each as `NAME STATUS: DETAIL`.
 expect_groups() {
     local query='.items[0].occurrences[0].groups[] | "\(.group) \(.status): \(.detail)"'

@@ -14,6 +14,11 @@ set_schedule() {
     rollcall schedule set nightly --start "$(date -ud '12 hours' +%H:%M)" --length 1h --yes "$@" >/dev/null
 }
 
+# set_policy GROUP LINE…
+set_policy() {
+    printf '%s\n' '[group]' "name = \"$1.default\"" '[policy]' "${@:2}" | rollcall group apply -f - >/dev/null
+}
+
 # run_occurrence STATUS
 run_occurrence() {
     rollcall schedule start nightly

@@ -54,7 +54,6 @@ fails_at_deadline() {
     set_policy "$1" 'healthy_deadline = "5m"'
 }
 
-last_rollout() { rollcall rollout list -o json | jq -er '.items[0].rollout_id'; }
 stop_last_rollout() { rollcall rollout stop "$(last_rollout)"; }
 await_health() { eventually expect_not '*.default+( )@(critical|unknown)*' rollcall node list; }
 

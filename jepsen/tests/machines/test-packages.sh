@@ -15,6 +15,12 @@ with_file() {
     install -D -m "${2:-644}" /dev/stdin "$files$1"
 }
 
+# with_conffile PATH TEXT
+with_conffile() {
+    echo "$2" | with_file "$1"
+    mkdir -p "$files/DEBIAN" && echo "$1" >>"$files/DEBIAN/conffiles"
+}
+
 # with_daemon [UNIT]: its process writes the version with which it started to /run/UNIT.version.
 with_daemon() {
     printf '#!/bin/sh\necho %s >"/run/$1.version"\nexec sleep infinity\n' "$version" | with_file "/usr/sbin/$name" 755
@@ -42,13 +48,20 @@ ship_for_apt() {
     dpkg-deb -Znone --build "$files" "$SITE/apt/${name}_${version}_$architecture.deb" >/dev/null
 }
 
+list_files_of_rpm() {
+    local path
+    find "$files" -type f -not -path "$files/DEBIAN/*" -printf '/%P\n' | while read -r path; do
+        if grep -qsxF "$path" "$files/DEBIAN/conffiles"; then echo "%config(noreplace) $path"; else echo "$path"; fi
+    done
+}
+
 # rpm runs the old version's scripts last, so `before_removal` is the new version's first script.
 ship_for_dnf() {
     printf '%s\n' "Name: $name" "Version: $version" "Release: 1" "Summary: test" "License: none" "BuildArch: ${architecture/all/noarch}" "AutoReqProv: no" \
         "Provides: /bin/sh $provides" "$further_fields" ${obsoletes:+"Obsoletes: $obsoletes"} "$(for needed in "${dependencies[@]}"; do echo "Requires: $needed >= $version"; done)" \
-        %description %install "cp -a $files/. %{buildroot}" %pre "${before_install:-:} || exit 1" \
+        %description %install "cp -a $files/. %{buildroot} && rm -rf %{buildroot}/DEBIAN" %pre "${before_install:-:} || exit 1" \
         "[ \$1 = 1 ] || { ${before_removal:-:}; }" %post "set -e" "$after_install" "$further_scripts" \
-        %files "$(find "$files" -type f -printf '/%P\n')" >"$SITE/package.spec"
+        %files "$(list_files_of_rpm)" >"$SITE/package.spec"
     rpmbuild --quiet -bb --define "_topdir $SITE/rpmbuild" --define "_rpmdir $SITE/shared/rpms" --define "__os_install_post %{nil}" \
         --define "_binaries_in_noarch_packages_terminate_build 0" --define "_build_id_links none" "$SITE/package.spec" 2>/dev/null
 }

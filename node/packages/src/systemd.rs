@@ -17,6 +17,7 @@ const ENDED_BADLY: &str = "d9b373ed55a64feb8242e02dbe79a49c";
 /// Those about the end of a start job and of a stop job.
 const STARTED: &str = "39f53479d3a045ac8e11786248231fbf";
 const STOPPED: &str = "9d1aaa27d60140bd96365438aad20286";
+const FAILED_TO_START: &str = "be02cf6855d2428ba40df7e9d022f03d";
 
 /// systemd's message when `RuntimeMaxSec=` ends a run. It has no id, and the run's result is `timeout`, as for a start that hangs.
 const EXPIRED: &str = "Service reached runtime time limit";
@@ -195,8 +196,13 @@ pub fn was_killed_at_end_of_boot(boot_id: &str, unit: &str) -> Option<bool> {
 /// `excused_run`. False if the journal can't tell.
 #[must_use]
 pub fn has_quit_by_itself(unit: &str, excused_run: Option<&str>) -> bool {
-    let entry = last_entry(unit, "--boot", [STARTED, STOPPED]);
+    let entry = last_entry(unit, "--boot", &[STARTED, STOPPED]);
     entry.is_ok_and(|entry| entry.contains(STARTED) && !excused_run.is_some_and(|run| entry.contains(run)))
+}
+
+/// For a unit that has failed: whether it has done so in a stop that somebody has asked for, as a JVM does.
+pub(crate) fn was_stopped(unit: &str) -> bool {
+    last_entry(unit, "--boot", &[STARTED, STOPPED, FAILED_TO_START]).is_ok_and(|entry| entry.contains(STOPPED))
 }
 
 fn is_kill(entry: &str) -> Option<bool> {
@@ -206,11 +212,11 @@ fn is_kill(entry: &str) -> Option<bool> {
 
 /// The journal's last entry about the end of a run, within the boot that this argument selects.
 fn last_end(unit: &str, boot: &str) -> Result<String> {
-    last_entry(unit, boot, [ENDED_CLEANLY, ENDED_BADLY])
+    last_entry(unit, boot, &[ENDED_CLEANLY, ENDED_BADLY])
 }
 
-fn last_entry(unit: &str, boot: &str, message_ids: [&str; 2]) -> Result<String> {
-    let matches = [format!("UNIT={unit}")].into_iter().chain(message_ids.map(|id| format!("MESSAGE_ID={id}")));
+fn last_entry(unit: &str, boot: &str, message_ids: &[&str]) -> Result<String> {
+    let matches = [format!("UNIT={unit}")].into_iter().chain(message_ids.iter().map(|id| format!("MESSAGE_ID={id}")));
     read(&mut tool("journalctl", ["--sync"]))?;
     read(tool("journalctl", [boot, "--quiet", "--lines=1", "--output=export"]).args(matches))
 }

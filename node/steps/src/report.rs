@@ -168,6 +168,8 @@ pub struct ServiceFacts {
     pub is_left_to_pacemaker: bool,
     /// If its last installation was a rollback: how the files still differ from those before the upgrade.
     pub differences: Vec<String>,
+    /// The versions of that upgrade which have not gone back, as `NAME=VERSION`.
+    pub staying_versions: Vec<String>,
 }
 
 impl ServiceFacts {

@@ -94,6 +94,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         safeguards,
         is_left_to_pacemaker,
         differences,
+        staying_versions,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -125,6 +126,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         drains: safeguards.is_some_and(|known| known.drains),
         left_to_pacemaker: is_left_to_pacemaker,
         differences,
+        staying_versions,
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use rollcall_ident::{Length, Risk, UserName};
+use rollcall_ident::{Feature, Length, Risk, UserName};
 use rollcall_proto::v1;
 
 use crate::commands::notify::settings::read_if_named;
@@ -18,6 +18,7 @@ use crate::input::failure::{Exit, Failure, Outcome};
 use crate::input::maintenance::time_zone_warning;
 use crate::remote::app::App;
 use crate::remote::client::{SlowRead, schedules};
+use crate::remote::peers;
 
 /// The further time for a preview, in which the peer asks the machines for their risks.
 const RISKS_PATIENCE: Duration = Duration::from_secs(10);
@@ -154,6 +155,13 @@ async fn set(args: SetArgs, app: &App) -> Result<(), Failure> {
     let on_failure = match (args.on_failure, &stored) {
         (None, Some(stored)) => rules_of(stored).on_failure,
         (Some(OnFailure::Pause), _) => String::new(),
+        // Below this level, the peers would also let an agent of 0.7 go back, which may downgrade a database.
+        (None, None)
+            if !Feature::OneWayBack.is_in(peers::fetch_status(&ReadArgs::default(), app).await?.feature_level) =>
+        {
+            app.output.note("a failed night pauses, because the cluster has not yet been upgraded to 0.8");
+            String::new()
+        }
         (Some(OnFailure::Rollback) | None, _) => "rollback".to_owned(),
     };
     patch.rules.get_or_insert_default().on_failure = on_failure;

@@ -26,6 +26,7 @@ mod tasks;
 mod transactions;
 mod trials;
 mod twins;
+mod way_back;
 mod week;
 
 use rollcall_harness::machines::Suite;

@@ -25,6 +25,7 @@ pub struct StaleView {
     pub(crate) found: Staleness,
     /// What the service's last rollback has left different.
     pub(crate) differences: Vec<String>,
+    pub(crate) staying_versions: Vec<String>,
 }
 
 impl StaleView {
@@ -45,6 +46,7 @@ impl StaleView {
     pub fn added_to(&self, facts: ServiceFacts, instance: Option<&Instance>) -> ServiceFacts {
         let outdated = self.outdated(instance).filter(|_| facts.drift.is_empty());
         let (drift, differences) = (outdated.cloned().unwrap_or(facts.drift), self.differences.clone());
-        ServiceFacts { drift, stale_units: self.units(), differences, ..facts }
+        let staying_versions = self.staying_versions.clone();
+        ServiceFacts { drift, stale_units: self.units(), differences, staying_versions, ..facts }
     }
 }

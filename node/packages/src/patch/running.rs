@@ -107,7 +107,8 @@ pub fn revive_units(names: &[String]) -> Result<()> {
 fn is_dead(units: &Units, unit: &str) -> bool {
     units.get(unit, "LoadState") == "loaded"
         && match units.get(unit, "SubState") {
-            "failed" | "auto-restart" => true,
+            "auto-restart" => true,
+            "failed" => !systemd::was_stopped(unit),
             "dead" => !units.has_trigger(unit) && systemd::has_quit_by_itself(unit, None),
             _ => false,
         }

@@ -102,12 +102,35 @@ impl Transition<'_> {
         rollout.installed_versions.clear();
         rollout.upgrade_terms.iter_mut().for_each(|terms| terms.dependencies.clear());
         self.keep_suspects(id);
+        if self.state.has(Feature::OneWayBack) && status == RolloutStatus::RolledBack {
+            self.settle_versions_after_rollback(id);
+        }
         if self.state.has(Feature::OneWayBack) && (status == RolloutStatus::RolledBack || !is_scheduled) {
             self.note_that_nobody_is_needed(id);
         }
         if is_proof && !self.state.suspects.is_empty() {
             self.free_versions_of_earlier_upgrades(id, &installed);
             self.free_replaced_suspects(id, &installed);
+        }
+    }
+
+    /// Frees the versions with which all broken members are well again. What a person has taken back gets no retry.
+    fn settle_versions_after_rollback(&mut self, id: RolloutId) {
+        let before = self.state.clone();
+        let Some(suspects) = before.suspects.get(&id) else { return };
+        let upgrade = &before.rollouts[&id];
+        let keeps = |node: &NodeId, version: &String| {
+            let is_back = upgrade.steps.get(node).is_some_and(|step| step.phase == Phase::Succeeded);
+            let service = before.nodes.get(node).and_then(|node| node.services.get(&upgrade.group));
+            is_back && service.is_some_and(|service| service.facts.staying_versions.contains(version))
+        };
+        let has_stayed = |it: &PatchedVersion| {
+            let version = format!("{}={}", it.name, it.version);
+            suspects.broken_nodes.iter().all(|node| keeps(node, &version))
+        };
+        self.free_proven_suspects(id, has_stayed, Cause::RunsWellAfter { rollout: id }.into());
+        if upgrade.end_request.is_some() {
+            self.rule_out_retries(&Vec::from_iter(suspects.versions.iter().filter(|it| !has_stayed(it)).cloned()));
         }
     }
 

@@ -54,7 +54,7 @@ impl Transition<'_> {
     }
 
     /// A person has taken these versions back.
-    pub(super) fn rule_out_retries(&mut self, versions: &[PatchedVersion]) {
+    pub(in crate::apply) fn rule_out_retries(&mut self, versions: &[PatchedVersion]) {
         for id in self.record_ids() {
             self.change_retries(id, |version, retry| {
                 (retry != Some(Retry::Merged) && versions.contains(version)).then_some(Retry::Spent)
@@ -70,12 +70,16 @@ impl Transition<'_> {
         if tried.is_empty() {
             return;
         }
-        let step = self.step(patch, node);
-        let received = self.state.tasks[&patch].versions_received_by(step).into_iter();
-        let running = BTreeSet::from_iter(received.filter(|version| !lacks_version(step, version)));
+        let step = self.step(patch, node).clone();
+        let received = BTreeSet::from_iter(self.state.tasks[&patch].versions_received_by(&step));
+        let confirms_versions = self.state.nodes.get(&node).is_some_and(|node| node.knows(Feature::OneWayBack));
         for id in tried {
+            // The turn's check has then asked for them, so those count too that the machine has had all along.
+            let opened = self.state.suspects[&id].modified_revision;
+            let was_asked = confirms_versions && step.fence.is_some_and(|grant| opened.0 < grant.0);
             self.change_retries(id, |it, retry| {
-                (retry == Some(Retry::Open) && running.contains(it)).then_some(Retry::Passed)
+                let runs = (was_asked || received.contains(it)) && !lacks_version(&step, it);
+                (retry == Some(Retry::Open) && runs).then_some(Retry::Passed)
             });
         }
     }
@@ -103,14 +107,17 @@ impl Transition<'_> {
         used.into_iter().map(|version| (version, Retry::Spent)).collect()
     }
 
-    /// Moves the versions of the oldest record that no patch can free any more into the next such record, if they fit.
+    /// Moves the versions of the oldest record that no patch can free any more into a later such record, if they fit.
     pub(super) fn merge_oldest_records(&mut self) {
         let records = self.state.suspects.clone();
         let decided = Vec::from_iter(records.iter().filter(|(_, suspects)| !suspects.is_undecided));
-        let pairs = decided.iter().zip(decided.iter().skip(1));
-        let mut fitting =
+        let pairs =
+            decided.iter().enumerate().flat_map(|(age, older)| decided[age + 1..].iter().map(move |it| (older, it)));
+        let fitting =
             pairs.filter(|((_, older), (_, newer))| older.versions.len() + newer.versions.len() <= MAX_VERSIONS);
-        let Some(((from, older), (into, _))) = fitting.next().filter(|_| self.state.has(Feature::OneWayBack)) else {
+        // The record of an upgrade does not count for its own group, and ends with that group.
+        let best = fitting.min_by_key(|(_, (into, _))| !self.state.tasks.contains_key(into));
+        let Some(((from, older), (into, _))) = best.filter(|_| self.state.has(Feature::OneWayBack)) else {
             return;
         };
         let moved = self.remove_suspects(**from, |_| true);
@@ -118,6 +125,7 @@ impl Transition<'_> {
         merged.retries.extend(moved.iter().map(|version| (version.clone(), Retry::Merged)));
         merged.versions.extend(moved.iter().cloned());
         merged.groups = merged.groups.or(&older.groups);
+        merged.needs_nobody &= older.needs_nobody;
         self.mark_suspects_modified(**into);
         self.emit_suspects(**into, TaskChange::Suspected { versions: summary_of(&moved) });
     }

@@ -66,6 +66,8 @@ pub struct ServiceFacts {
     pub is_left_to_pacemaker: bool,
     /// If its last installation was a rollback: how the files still differ from those before the upgrade. Since feature level 11.
     pub differences: Vec<String>,
+    /// The versions of that upgrade which have not gone back, as `NAME=VERSION`. Since feature level 11.
+    pub staying_versions: Vec<String>,
 }
 
 impl ServiceFacts {

@@ -141,6 +141,7 @@ record! { ServiceFacts {
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
         15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid, 21 cannot_serve,
         22 forgets, 23 safeguards, 24 degraded, 25 is_left_to_pacemaker, 26 differences,
+        27 staying_versions,
     ],
 }}
 

@@ -321,6 +321,7 @@ fn has_stuck_group(schedule: &Schedule, result: &OccurrenceResult) -> bool {
         GroupOutcome::Left | GroupOutcome::Incomplete => {
             schedule.group_left_counts.get(&part.group).is_some_and(|count| *count > 1)
         }
+        GroupOutcome::Failed if result.taken_back.iter().any(|machine| Some(machine.rollback) == part.rollout) => false,
         outcome => outcome.is_trouble(),
     })
 }

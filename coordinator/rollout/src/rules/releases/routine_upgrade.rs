@@ -31,7 +31,8 @@ impl State {
         let is_one_way = hop.is_some_and(|(rules, from)| rules.is_one_way(from, version));
         // Replacing a rollout needs the rights to steer it.
         let may_replace = self.active_rollout(&group.name).is_none_or(|active| {
-            active.going_back.is_none() && (active.is_routine_upgrade || active.kind == RolloutKind::CatchUp)
+            (active.going_back.is_none() || self.upgrade_awaiting_fix(&group.name).is_some())
+                && (active.is_routine_upgrade || active.kind == RolloutKind::CatchUp)
         });
         let is_routine = is_own && may_replace && !is_one_way && only_raises(self, group, upgrade);
         running_config(self, group).filter(|_| is_routine)

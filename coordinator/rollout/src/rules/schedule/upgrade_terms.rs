@@ -44,7 +44,7 @@ impl ScheduleSpec {
         if let Some(moved) = moved_groups.find(|moved| !self.may_move_along(state, moved, group)) {
             return Some(Cause::MovesOtherGroup { group: moved.name.clone() });
         }
-        if let Some(rollout) = record_against_upgrade(state, (group, node), plan, |_| true) {
+        if let Some(rollout) = record_against_upgrade(state, (group, node), plan) {
             return Some(Cause::PlanHasSuspects { rollout });
         }
         if plan.more_change_count > 0
@@ -79,7 +79,7 @@ impl UpgradeTerms {
 
 /// The gate of the grant and of both commit points.
 pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
-    let Some(terms) = candidate.upgrade_terms() else { return heeds_patches(candidate) };
+    let Some(terms) = candidate.upgrade_terms() else { return heeds_suspects(candidate) };
     wait_by_terms(candidate, terms).map_or(Ok(()), |wait| Err(WaitingOn::Patch(wait)))?;
     occurrence_has_opened(candidate.state, candidate.rollout.id)?;
     match terms.shared_version {
@@ -88,16 +88,15 @@ pub(crate) fn allows(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     }
 }
 
-/// A person's upgrade installs no version that has broken a machine in a patch, unless they accept that. The planner has
-/// told them of other groups' failed upgrades.
-fn heeds_patches(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
+/// A person's upgrade installs no version that has broken a machine in other work, unless they accept that.
+fn heeds_suspects(candidate: &Candidate<'_>) -> Result<(), WaitingOn> {
     let Candidate { state, group, rollout, step, node, .. } = *candidate;
     let is_bound = !state.suspects.is_empty()
         && state.has(Feature::OneWayBack)
         && (rollout.kind, step.way, step.is_disturbed) == (RolloutKind::Update, Way::Forward, false)
         && rollout.guards.as_ref().is_some_and(|accepted| !accepted.has_suspect_versions());
     let plan = is_bound.then(|| candidate.plan()).flatten();
-    match plan.and_then(|plan| record_against_upgrade(state, (group, node), plan, |id| state.tasks.contains_key(&id))) {
+    match plan.and_then(|plan| record_against_upgrade(state, (group, node), plan)) {
         Some(rollout) => Err(WaitingOn::Patch(PatchWait::SuspectVersions { rollout })),
         None => Ok(()),
     }

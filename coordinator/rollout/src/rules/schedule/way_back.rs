@@ -50,10 +50,10 @@ impl State {
     #[must_use]
     pub fn upgrade_awaiting_fix(&self, group: &GroupName) -> Option<&Rollout> {
         let upgrade = self.active_rollout(group).filter(|_| self.has(Feature::OneWayBack))?;
+        let has_failed_to_go_back = |cause| cause == PauseCause::RollbackFailed && upgrade.end_request.is_none();
         let is_paused_by_damage = upgrade.status == RolloutStatus::Paused
             && upgrade.upgrade_terms.as_ref().is_some_and(|terms| terms.outlasts_occurrence)
-            && upgrade.pause_causes.iter().all(|cause| is_for_damage(*cause))
-            && upgrade.going_back.is_none()
+            && upgrade.pause_causes.iter().all(|cause| is_for_damage(*cause) || has_failed_to_go_back(*cause))
             && upgrade.in_flight.is_empty();
         let can_take_fix = |id: &NodeId| {
             self.nodes.get(id).is_some_and(|node| node.session().is_some() && node.hold.is_none() && node.out.is_none())

@@ -78,7 +78,7 @@ pub(crate) fn first_remedy(state: &State, patch: &Task, node: &Node, harm: Harm)
         && patch.target.rolls_back_on_failure()
         && patch.is_active()
         && state.is_patch_of_running_occurrence(patch.id)
-        && node.knows(Feature::PatchRollbacks)
+        && node.knows(if state.has(Feature::OneWayBack) { Feature::OneWayBack } else { Feature::PatchRollbacks })
         && node.session().is_some()
         && !step.was_killed
         && step.machine().repair.is_none()

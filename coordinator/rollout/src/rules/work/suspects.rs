@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{Accepted, Feature, NodeId, RolloutId};
 
 use crate::model::state::{Group, Node, PackageChange, PackagePlan, Phase, State, Step};
-use crate::model::task::{JobKind, PatchedVersion, Suspects, Task};
+use crate::model::task::{JobKind, PatchedVersion, Retry, Suspects, Task};
 
 /// The versions that an agent must leave out, by package.
 pub type BarredVersions = BTreeMap<String, BTreeSet<String>>;
@@ -48,7 +48,7 @@ fn barred_in<'a>(records: impl Iterator<Item = (&'a RolloutId, &'a Suspects)>, n
     barred
 }
 
-/// The record that keeps a group's upgrade from carrying out this plan on the node, among those that `counts` accepts.
+/// The record that keeps a group's upgrade from carrying out this plan on the node.
 ///
 /// The records of the group's own upgrades don't count. Its history keeps a failed version out, and a fix may need the same
 /// dependencies.
@@ -56,7 +56,6 @@ pub(crate) fn record_against_upgrade(
     state: &State,
     (group, node): (&Group, &Node),
     plan: &PackagePlan,
-    counts: impl Fn(RolloutId) -> bool,
 ) -> Option<RolloutId> {
     let is_own = |id: &RolloutId| {
         state.has(Feature::OneWayBack) && state.rollouts.get(id).is_some_and(|upgrade| upgrade.group == group.name)
@@ -64,7 +63,7 @@ pub(crate) fn record_against_upgrade(
     let is_barred = |suspects: &Suspects, change: &PackageChange| {
         change.to.as_ref().is_some_and(|to| change.names().any(|name| suspects.bars(name, to, node.id)))
     };
-    let mut records = state.suspects_for(node).filter(|(id, _)| counts(**id) && !is_own(id));
+    let mut records = state.suspects_for(node).filter(|(id, _)| !is_own(id));
     records.find(|(_, suspects)| plan.changes.iter().any(|change| is_barred(suspects, change))).map(|(id, _)| *id)
 }
 
@@ -187,7 +186,8 @@ pub(crate) fn lost_versions(state: &State, task: &Task, node: &Node, missing: &[
     planned.into_iter().filter(is_lost).map(|(name, version)| format!("{name}={version}")).collect()
 }
 
-/// The suspect versions that a check of the step's machine can free: those of the patch that has broken it.
+/// The suspect versions that a check of the step's machine can free: those of the patch that has broken it, and those
+/// whose retry is due there.
 pub(crate) fn versions_to_confirm(state: &State, task: &Task, node: &Node) -> BarredVersions {
     let repaired = task.steps[&node.id].machine().repair.map(|repair| repair.patch);
     let taken_back = task.target.rollback().map(|rollback| rollback.patch);
@@ -201,7 +201,12 @@ pub(crate) fn versions_to_confirm(state: &State, task: &Task, node: &Node) -> Ba
             && state.has(Feature::PatchRollbacks)
     };
     let asked: Vec<(RolloutId, &Suspects)> = records.filter(|(_, suspects)| is_asked(suspects)).collect();
-    versions_in(asked.iter().map(|(id, suspects)| (id, *suspects)))
+    let mut versions = versions_in(asked.iter().map(|(id, suspects)| (id, *suspects)));
+    let own_records = state.suspects.values().filter(|suspects| suspects.broken_nodes.contains(&node.id));
+    for (due, _) in own_records.flat_map(|suspects| &suspects.retries).filter(|(_, retry)| **retry == Retry::Open) {
+        versions.entry(due.name.clone()).or_insert_with(|| [due.version.clone()].into());
+    }
+    versions
 }
 
 /// The versions of the patch that any of these steps' machines has got, and has lacked at its last check.

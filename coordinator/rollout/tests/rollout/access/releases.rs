@@ -26,7 +26,7 @@ fn archive_of(version: &str) -> Archive {
 
 /// Words like `package=ceph-mon` are further settings.
 fn settings_of(version: &str, words: &[&str]) -> BTreeMap<String, String> {
-    let settings = words.iter().filter_map(|word| word.split_once('=')).chain([("version", version)]);
+    let settings = [("version", version)].into_iter().chain(words.iter().filter_map(|word| word.split_once('=')));
     settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 

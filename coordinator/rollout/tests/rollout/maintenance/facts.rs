@@ -30,6 +30,7 @@ impl Fleet {
             "unreadable" => facts.sets = SetReport::Unreadable(value),
             "cannot_drain" => facts.cannot_drain = value,
             "stale" => facts.stale_units = value.split_whitespace().map(str::to_owned).collect(),
+            "staying" => facts.staying_versions = vec![value],
             "borrowed_hooks" => facts.has_borrowed_hooks = true,
             "can_finalize" => facts.can_finalize = true,
             "progress" => facts.progress = value,

@@ -24,7 +24,7 @@ struct Kind {
     begin: &'static str,
 }
 
-const KINDS: [Kind; 16] = [
+const KINDS: [Kind; 17] = [
     Kind { name: "update", preparation: "", begin: "start 3" },
     Kind { name: "rollback", preparation: "start 3; settle", begin: "undo" },
     Kind { name: "catch-up", preparation: "", begin: "runs a 0; act a; runs b 0; act b" },
@@ -44,6 +44,11 @@ const KINDS: [Kind; 16] = [
         name: "keep-going",
         preparation: "needs abcd redis.default",
         begin: "task patch abcd --keep-going --until=9h",
+    },
+    Kind {
+        name: "patch-back",
+        preparation: "needs abcd redis.default; task patch abcd; settle",
+        begin: "task rollback abcd",
     },
     Kind { name: "run", preparation: "", begin: "task run abcd" },
     Kind { name: "run-restart", preparation: "", begin: "task run abcd --group --restart" },
@@ -84,7 +89,7 @@ fn column_of_rollout(kind: RolloutKind) -> &'static str {
 /// The same for a kind of job.
 fn columns_of_job(kind: JobKind) -> &'static [&'static str] {
     match kind {
-        JobKind::Patch => &["patch", "keep-going"],
+        JobKind::Patch => &["patch", "keep-going", "patch-back"],
         JobKind::Run => &["run", "run-restart"],
         JobKind::Drain => &["drain"],
         JobKind::RunNow => &["run-now"],
@@ -141,8 +146,8 @@ fn read_matrix() -> (Vec<Guard>, Vec<String>) {
 fn expanded(name: &str) -> Vec<String> {
     let names = match name {
         "rollouts" => "update rollback catch-up restart reboot reload",
-        "jobs" => "patch keep-going run run-restart",
-        "plain-jobs" => "patch run run-restart",
+        "jobs" => "patch keep-going patch-back run run-restart",
+        "plain-jobs" => "patch patch-back run run-restart",
         single => single,
     };
     names.split(' ').map(str::to_owned).collect()
@@ -328,6 +333,7 @@ columns! {
     lock_meets_every_guard: "lock",
     patch_meets_every_guard: "patch",
     patch_that_keeps_going_meets_every_guard: "keep-going",
+    rollback_of_a_patch_meets_every_guard: "patch-back",
     run_meets_every_guard: "run",
     run_with_restart_meets_every_guard: "run-restart",
     drain_meets_every_guard: "drain",

@@ -53,6 +53,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         planned_stop_pid,
         left_to_pacemaker,
         differences,
+        staying_versions,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -86,6 +87,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         planned_stop_pid,
         is_left_to_pacemaker: left_to_pacemaker,
         differences: super::patch::sentences(&differences),
+        staying_versions: super::patch::sentences(&staying_versions),
     })
 }
 
@@ -177,6 +179,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         planned_stop_pid: facts.planned_stop_pid,
         left_to_pacemaker: facts.is_left_to_pacemaker,
         differences: facts.differences.clone(),
+        staying_versions: facts.staying_versions.clone(),
     })
 }
 

@@ -90,11 +90,12 @@ pub(super) async fn require_earlier(
         before.listeners.retain_units(is_dead);
         before.invocations.retain(|unit, _| is_dead(unit));
         before.valid_configs.clear();
-        if !before.containers.is_empty() {
-            let question = Question::CheckContainers(before.containers.clone(), CheckTime::Later);
-            let mut problems = ask::<Vec<Option<String>>>(question, LOOK_LIMIT).await?.into_iter();
-            before.containers.retain(|_| problems.next().flatten().is_some());
-        }
+    }
+    // A container that a person has removed has no problem.
+    if !before.containers.is_empty() {
+        let question = Question::CheckContainers(before.containers.clone(), CheckTime::Later);
+        let mut problems = ask::<Vec<Option<String>>>(question, LOOK_LIMIT).await?.into_iter();
+        before.containers.retain(|_| problems.next().flatten().is_some());
     }
     served.inherit(Served { rollout: served.rollout.clone(), boot: served.boot.clone(), was_back: false, ..before });
     Ok(())

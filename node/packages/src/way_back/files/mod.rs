@@ -56,6 +56,8 @@ const REMOVED_CONFIG: &str = "removed-config";
 struct Differences {
     rollout: String,
     sentences: Vec<String>,
+    /// The new versions that have not gone back, as `NAME=VERSION`.
+    staying_versions: Vec<String>,
 }
 
 impl Folders {
@@ -68,6 +70,13 @@ impl Folders {
             Err(error) => Some(vec![error.to_string()]),
         }
         .unwrap_or_default()
+    }
+
+    /// The versions of an update that the last installation, its rollback, has left in place, as `NAME=VERSION`.
+    #[must_use]
+    pub fn staying_versions(&self) -> Vec<String> {
+        let found = load_json::<Differences>(&self.records.join(DIFFERENCES_FILE), "the list of the differences");
+        found.unwrap_or_default().map(|it| it.staying_versions).unwrap_or_default()
     }
 }
 
@@ -146,14 +155,19 @@ impl Transactions {
                 undo.finish((&back, returned), (&refused, &self.claim_of(disk, &staying, &installed)?))?;
             let removed = Vec::from_iter(back.into_iter().filter(|name| !installed.0.contains_key(name)));
             self.manager.forget_removed(&removed)?;
-            Ok(differences)
+            let kept = changes.iter().filter(|change| installed.is_done(change) && !refused.contains(&change.name));
+            let versions = kept.filter_map(|change| Some(format!("{}={}", change.name, change.to.as_ref()?)));
+            Ok((differences, versions.collect()))
         };
-        match begun.and_then(finish) {
-            Ok(differences) => remarks.extend(differences),
-            Err(error) => remarks.push(format!("its files may differ, because they could not be restored: {error}")),
-        }
-        let stored = self.store_differences(&plan.occasion, remarks);
-        outcome.and(stored).and_then(|()| disk.map_or(Ok(()), |disk| disk.end_going_back()))
+        let finished = begun.and_then(finish);
+        // After a refused downgrade, a person may edit the files before the next try.
+        let ended = disk.iter().filter(|_| outcome.is_ok() || finished.is_ok()).try_for_each(Disk::end_going_back);
+        let (differences, staying_versions) = finished.unwrap_or_else(|error| {
+            (vec![format!("its files may differ, because they could not be restored: {error}")], Vec::new())
+        });
+        remarks.extend(differences);
+        let stored = self.store_differences(&plan.occasion, remarks, staying_versions);
+        outcome.and(stored).and(ended)
     }
 
     /// Also returns the changes of the installations that go back, each from its first version.
@@ -232,14 +246,19 @@ impl Transactions {
         Ok(all.join(if occasion.rollout.is_empty() { "without-rollout" } else { &occasion.rollout }))
     }
 
-    fn store_differences(&self, occasion: &Occasion, mut sentences: Vec<String>) -> Result<()> {
+    fn store_differences(
+        &self,
+        occasion: &Occasion,
+        mut sentences: Vec<String>,
+        staying_versions: Vec<String>,
+    ) -> Result<()> {
         let log = self.folders.log();
         append_lines(&log, sentences.iter().map(|sentence| format!("after the rollback, {sentence}")))?;
         if sentences.len() > MAX_NAMED {
             let more_count = sentences.drain(MAX_NAMED - 1..).count();
             sentences.push(format!("{more_count} more paths differ, which {} names", log.display()));
         }
-        let differences = Differences { rollout: occasion.rollout.clone(), sentences };
+        let differences = Differences { rollout: occasion.rollout.clone(), sentences, staying_versions };
         store_json(&self.folders.records.join(DIFFERENCES_FILE), &differences)
     }
 }

@@ -52,6 +52,17 @@ fn scenarios_with_suspect_versions_hold() {
 }
 
 #[test]
+fn thirty_third_bad_patch_frees_no_version() {
+    let mut fleet = Fleet::new();
+    fleet.expect(UPGRADE);
+    for number in 0..34 {
+        fleet.expect(&format!("needs a +lib{number}; job a fails; task patch a; settle; task stop; settle"));
+    }
+    fleet.expect("needs b +lib0 +lib1 +lib33 +curl; task patch b; settle; ? task installed => b [curl=2.0]");
+    assert_eq!(fleet.world.state.suspects().len(), 32);
+}
+
+#[test]
 fn level_8_refuses_the_options_and_suspects_nothing() {
     let mut fleet = Fleet::at_level(8);
     fleet.expect(UPGRADE);

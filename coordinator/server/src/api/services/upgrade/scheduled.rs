@@ -141,13 +141,18 @@ impl ScheduledUpgrade<'_> {
         }
         host.caller.authorize_routine_upgrade(self.state, self.group)?;
         let related_groups = self.state.trusted_groups_with_same_system_package(&self.state.groups()[self.group]);
-        let replaced_rollout = self.state.upgrade_awaiting_fix(self.group).map(|paused| paused.id.to_string());
+        let paused = self.state.upgrade_awaiting_fix(self.group);
+        let replaced_rollout = paused.map(|paused| paused.id.to_string());
         let intent =
             Intent { is_scheduled: true, only_catches_up, related_groups, replaced_rollout, ..Intent::default() };
         let lists = if only_catches_up { Lists::Present } else { Lists::Refreshed };
         let Planned { plan, ready } =
             plan::make(host, self.group, &intent, lists, host.caller.wall_time()).boxed().await?;
-        let Some(ready) = ready else {
+        let is_new = |ready: &Ready| {
+            let target = &ready.upgrade.target;
+            paused.is_none_or(|paused| target.version() != paused.target.version())
+        };
+        let Some(ready) = ready.filter(is_new) else {
             return match plan.verdict() {
                 UpgradeVerdict::UpToDate => no_upgrade(GroupOutcome::UpToDate, ""),
                 UpgradeVerdict::Waiting => {
