@@ -34,6 +34,7 @@ configure_agent() {
 
 shorten_deadline() {
     local machine
+    index_packages
     for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
 }
 

@@ -6,17 +6,21 @@ use crate::manager::{Manager as _, Scripts};
 use crate::package_log::run_logged;
 use crate::plan::{Request, listed};
 use crate::shelf::Shelf;
-use crate::store::{store_text, text_of};
+use crate::store::{remove_file, store_text, text_of};
 
 impl Apt {
     /// An option that hides from apt which packages a power cut has left half unpacked, if there are any. apt refuses all
     /// work unless it can download such a package in the same or a newer version, which a rollback can't offer.
     pub(super) fn status_without_reinstall_marks(&self) -> Option<String> {
         const MARK: &str = " reinstreq ";
-        let status = text_of(self.admin.join("status")).ok().filter(|status| status.contains(MARK))?;
+        // apt tells dpkg to use the database in the folder of this file.
+        let copy = self.admin.join("status-for-rollcall");
+        let Some(status) = text_of(self.admin.join("status")).ok().filter(|status| status.contains(MARK)) else {
+            let _ = remove_file(&copy);
+            return None;
+        };
         let is_state = |line: &str| line.starts_with("Status: ");
         let unmarked = |line: &str| if is_state(line) { line.replace(MARK, " ok ") } else { line.to_owned() };
-        let copy = self.shelves().join(".status");
         store_text(&copy, &String::from_iter(status.split_inclusive('\n').map(unmarked))).ok()?;
         Some(format!("-oDir::State::status={}", copy.display()))
     }

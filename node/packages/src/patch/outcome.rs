@@ -108,7 +108,7 @@ pub enum Omission {
     DeadSource,
     /// It belongs to a service that must not restart now.
     PutOff,
-    /// No rollback takes it back, because it is a part of a kernel, of libc or of the base system.
+    /// `one_way`: No rollback takes it back, because it is a part of a kernel, of libc or of the base system.
     NeverGoesBack(String),
     /// A rollback leaves it, because somebody has changed it since the patch.
     ChangedSince(String),
@@ -118,9 +118,9 @@ pub enum Omission {
     NoCopy,
     /// A schedule does not take it back, because its earlier version is of another series.
     OtherSeries,
-    /// A schedule does not take it back, because it has the unit or a program of a database.
+    /// `database`: A schedule does not take it back, because it has the unit or a program of a database.
     OfDatabase,
-    /// A schedule does not take it back, because it belongs to this unit, which runs.
+    /// `running_service`: A schedule does not take it back, because it belongs to a service that runs.
     OfRunningService(String),
 }
 

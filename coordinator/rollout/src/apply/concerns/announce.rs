@@ -146,6 +146,11 @@ impl Transition<'_> {
         if own.clone().any(is_of_alert) {
             return Some(RolloutFacts { detail: rollout.alerts.failure.clone(), ..rollout_facts(rollout) });
         }
+        // The night's result tells of it, as it does of a patch that has gone back.
+        let terms = rollout.upgrade_terms.as_ref().filter(|_| turns_back);
+        if terms.is_some_and(|terms| terms.went_back_for.is_some() && !terms.outlasts_occurrence) {
+            return None;
+        }
         let (name, detail) = own.find_map(|event| match event {
             Event::StepFailed { reason, .. } if matches!(reason.as_str(), "turned_back" | "superseded") => None,
             Event::StepFailed { node, name, reason, detail, output, .. }

@@ -1,6 +1,6 @@
 //! Gives a suspect version its one further try, and merges records for which the cluster has no room. Since feature level 11.
 //!
-//! INVARIANT I-92: a retry goes to a machine that the version's patch has broken before it goes to any other, and only once
+//! INVARIANT I-93: a retry goes to a machine that the version's patch has broken before it goes to any other, and only once
 //! those machines are well. A version gets one retry, and none if a person has taken it back.
 
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! When a night takes its own upgrade back, and when a later night may replace one that is paused.
 //!
-//! INVARIANT I-91: by `scheduled_rollbacks`, an upgrade goes back only within a series, and only while no member runs its
+//! INVARIANT I-92: by `scheduled_rollbacks`, an upgrade goes back only within a series, and only while no member runs its
 //! version well. A night replaces no pause but that of an earlier night's damage.
 
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, is_same_series};

@@ -10,7 +10,7 @@ use rollcall_rollout::{
 use crate::support::{World, release};
 
 pub fn digest(number: &str) -> Digest {
-    let [high, low] = number.parse::<u16>().unwrap().to_be_bytes();
+    let [high, low] = number.replace('.', "").parse::<u16>().unwrap().to_be_bytes();
     let mut bytes = [low; 32];
     bytes[0] ^= high;
     Digest(bytes)

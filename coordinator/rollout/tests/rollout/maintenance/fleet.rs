@@ -134,6 +134,10 @@ impl Fleet {
                 agent::of(&mut self.world, name).version = Some("0.4.0");
                 self.world.connect(name);
             }
+            ["version-0.7", name] => {
+                agent::of(&mut self.world, name).is_of_0_7 = true;
+                return agent::report(&mut self.world, name);
+            }
             ["claim", name] => return self.report_claim(name),
             ["old-report", name] => return self.world.report(name, Report::Machine(None)),
             ["connect", name] => return self.world.connect(name).outcome.map(drop),

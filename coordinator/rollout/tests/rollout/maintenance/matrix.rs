@@ -47,7 +47,7 @@ const KINDS: [Kind; 17] = [
     },
     Kind {
         name: "patch-back",
-        preparation: "needs abcd redis.default; task patch abcd; settle",
+        preparation: "schedule scanning abcd; needs abcd redis.default; task patch abcd; settle",
         begin: "task rollback abcd",
     },
     Kind { name: "run", preparation: "", begin: "task run abcd" },
@@ -289,7 +289,10 @@ fn assert_column_holds(name: &str) -> Vec<Log> {
         }
         Cell::SecureScenario(lines) => {
             let mut scenario = Scenario::run(SECURE_CLUSTER);
-            scenario.expect(&lines.join("\n").replace("BEGIN", kind.begin));
+            if kind.name == "patch-back" {
+                scenario.expect("newest-agent a\nada task patch a\ninstallation-fails a");
+            }
+            scenario.expect(&lines.join("\n").replace("BEGIN", &kind.begin.replace("rollback abcd", "rollback a")));
             Some(scenario.world.log)
         }
         Cell::Reason => None,

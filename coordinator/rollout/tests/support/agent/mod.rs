@@ -37,6 +37,8 @@ pub struct Agent {
     pub is_silent: bool,
     /// It has the level with which an occurrence asks for a scan.
     pub scans: bool,
+    /// It scans, but has not the way back of feature level 11.
+    pub is_of_0_7: bool,
     pub caller: Option<Caller>,
     /// The step that has run the reboot command in this boot.
     pub pending_reboot: Option<Fence>,
@@ -128,7 +130,11 @@ fn current_report(world: &World, name: &str) -> SequenceReport {
     let agent = world.machines[name].agent.as_ref().unwrap();
     let (fence, services) = hooks::progress(world, name);
     let is_read = agent.version.is_none() && world.confirms && world.state.has(Feature::DrainFacts);
-    let newest = if agent.scans { Feature::Remainders } else { Feature::DrainFacts };
+    let newest = match agent.scans {
+        true if world.state.has(Feature::OneWayBack) && !agent.is_of_0_7 => Feature::OneWayBack,
+        true => Feature::Remainders,
+        false => Feature::DrainFacts,
+    };
     SequenceReport {
         agent_level: if is_read { newest.level() } else { 0 },
         unrecorded_drain: hooks::unrecorded_drain(world, name),

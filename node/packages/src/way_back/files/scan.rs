@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use rustix::fs::OFlags;
+use rustix::fs::{OFlags, lgetxattr, lgetxattr_query, llistxattr, llistxattr_query};
 
 use super::state::{Class, Kind, PathState, ROOTS, Tree, class_of, is_in_roots};
 use crate::error::{Error, Result};
@@ -231,16 +231,17 @@ fn state_of(kind: Kind, metadata: &Metadata, place: &Path) -> PathState {
 
 /// Empty on a file system without any.
 pub(super) fn attributes_of(place: &Path) -> BTreeMap<String, Vec<u8>> {
-    let read = |ask: &dyn Fn(&mut [u8]) -> rustix::io::Result<usize>| {
-        let mut bytes = vec![0; ask(&mut []).ok()?];
+    let read = |size: rustix::io::Result<usize>, ask: &dyn Fn(&mut [u8]) -> rustix::io::Result<usize>| {
+        let mut bytes = vec![0; size.ok()?];
         let length = if bytes.is_empty() { 0 } else { ask(&mut bytes).ok()? };
         bytes.truncate(length);
         Some(bytes)
     };
-    let names = read(&|bytes| rustix::fs::llistxattr(place, bytes)).unwrap_or_default();
+    let names = read(llistxattr_query(place), &|bytes| llistxattr(place, bytes)).unwrap_or_default();
+    let value_of = |name: &str| read(lgetxattr_query(place, name), &|bytes| lgetxattr(place, name, bytes));
     let names = names.split(|byte| *byte == 0).filter_map(|name| str::from_utf8(name).ok());
     let own = names.filter(|name| !name.is_empty() && !DERIVED_ATTRIBUTES.contains(name));
-    own.filter_map(|name| Some((name.to_owned(), read(&|bytes| rustix::fs::lgetxattr(place, name, bytes))?))).collect()
+    own.filter_map(|name| Some((name.to_owned(), value_of(name)?))).collect()
 }
 
 pub(super) fn open_without_link(place: &Path) -> io::Result<File> {

@@ -207,13 +207,17 @@ impl Host {
             agent::boot(world, name);
         }
         if !reboots && (is_patch || matches!(&*order.job, Job::Run(run) if run.restarts)) {
-            let services = world.machines[name].services.iter();
-            let killed = services.filter(|(group, service)| service.stops_slowly && stopped.contains(group));
-            self.killed.entry((order.rollout, order.retries)).or_default().extend(killed.map(|it| it.0.clone()));
+            self.note_kills(world, name, order, &stopped);
         }
         let outcome = self.end_job(world, name, is_patch);
         self.begun = Some((turn.fence, stopped, Some(outcome.clone())));
         Some(outcome)
+    }
+
+    pub(super) fn note_kills(&mut self, world: &World, name: &str, order: &TaskOrder, stopped: &Scope) {
+        let services = world.machines[name].services.iter();
+        let killed = services.filter(|(group, service)| service.stops_slowly && stopped.contains(group));
+        self.killed.entry((order.rollout, order.retries)).or_default().extend(killed.map(|it| it.0.clone()));
     }
 
     fn end_job(&mut self, world: &mut World, name: &str, is_patch: bool) -> TaskProgress {

@@ -75,7 +75,9 @@ pub fn command(world: &World, words: &[&str]) -> Command {
             Job::Patch(job)
         }
         "rollback" => {
+            let is_patch = |task: &&Task| matches!(*task.target, Job::Patch(_)) && task.target.rollback().is_none();
             let patch = world.state.tasks().values().rfind(|task| task.target.rollback().is_none());
+            let patch = world.state.tasks().values().rfind(is_patch).or(patch);
             let packages = words[2..].iter().map(|name| (*name).to_owned()).collect();
             let patch = patch.map(|task| task.id).unwrap_or_default();
             Job::Patch(PatchJob::default().taken_back_by(PatchRollback { patch, packages, ..PatchRollback::default() }))

@@ -109,7 +109,8 @@ fn scenarios_with_scheduled_upgrades_hold() {
 fn scenarios_with_the_way_back_of_a_nights_upgrade_hold() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/upgrade_way_back.txt");
     let evening = EVENING.replace("store 1", "store 1 version=1.0.1").replace("03:00 3h", "03:00 3h rollback");
-    let start = format!("{SUBSCRIBED}; {evening}; group scheduled_rollbacks=true; schedule no-work");
+    let start =
+        format!("{SUBSCRIBED}; schedule scanning abcd; {evening}; group scheduled_rollbacks=true; schedule no-work");
     run(&start, &std::fs::read_to_string(path).unwrap());
 }
 

@@ -113,6 +113,8 @@ impl Host {
         self.follow_packages(world, name);
         if reboots {
             agent::boot(world, name);
+        } else {
+            self.note_kills(world, name, order, &stopped);
         }
         let outcome = TaskProgress::Done(Some(plan));
         self.begun = Some((turn.fence, stopped, Some(outcome.clone())));
