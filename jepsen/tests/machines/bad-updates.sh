@@ -137,6 +137,12 @@ run_rows() {
 
 # Prints the rows for $MANAGER.
 all_rows() { if [ "$MANAGER" = apt ]; then echo $APT_ROWS; else echo $ROWS; fi; }
-table_as_patches() { run_rows patch "$(all_rows)"; }
+
+table_as_patches() {
+    offer libfirst 1
+    shorten_deadline
+    run_rows patch "$(all_rows)"
+}
+
 table_as_upgrades() { run_rows upgrade "$(all_rows)"; }
 one_row() { run_rows upgrade private_folder; }

@@ -30,11 +30,12 @@ running_service_keeps_its_update_and_the_innocent_get_one_more_try() {
     expect_not '*store*' grep -h ^Downgrade: "$SITE"/m[12]/var/log/apt/history.log
     expect_versions libguilty 1.0.1 1.0.1
     expect_versions libsuspected 1.0.1 1.0.1
-    run_occurrence '@(complete|incomplete)'
+    run_occurrence incomplete
+    expect 'libguilty 1.0.2' suspects
+    run_occurrence incomplete
     expect_versions store 1.0.2 1.0.2
     expect_versions libsuspected 1.0.2 1.0.2
     expect_versions libguilty 1.0.1 1.0.1
-    expect 'libguilty 1.0.2' suspects
     withdraw libguilty 1.0.2
 }
 
@@ -186,6 +187,8 @@ power_cut_at_each_stage_of_a_rollback() {
         touch "$SITE/shared/cut-at-$stage"
         rollback=$(rollcall rollback "$patch" --yes --no-watch -o json | jq -r .rollout.rollout_id)
         eventually test -e "$SITE/shared/reached"
+        # A container's systemd dies before its other processes, which a real cut would not let see that.
+        on m2 pkill -STOP -x rollcall-node
         cut_power m2
         rm "$SITE"/shared/{reached,cut-at-$stage}
         boot m2

@@ -34,7 +34,6 @@ configure_agent() {
 
 shorten_deadline() {
     local machine
-    index_packages
     for machine in $MEMBERS; do configure_agent $machine 'serving_deadline = "20s"'; done
 }
 

@@ -7,19 +7,21 @@ use std::path::Path;
 use crate::{source_files, text_of};
 
 /// The gates of the product's code by folder. A file counts for the first row that has it, and no other file has any.
-const GATES: [(&str, usize); 8] = [
-    ("coordinator/rollout/src/apply", 118),
+const GATES: [(&str, usize); 9] = [
+    ("coordinator/rollout/src/apply", 130),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
-    ("coordinator/rollout/src/rules", 123),
+    ("coordinator/rollout/src/rules", 132),
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it. Two
     // say which guards new work gets.
     ("coordinator/server/src", 6),
-    ("coordinator/cli/src", 1),
-    // A peer of the previous release can't read the report of a machine's losses, or that it lacks systemd.
-    ("node/agent/src", 2),
+    // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on.
+    ("coordinator/cli/src", 3),
+    ("coordinator/rollout/src/derived", 1),
+    // A peer of the previous release can't read the report of a machine's losses or differences, or that it lacks systemd.
+    ("node/agent/src", 3),
 ];
 
 fn is_test(file: &Path) -> bool {

@@ -13,29 +13,25 @@ fn night_takes_a_bad_upgrade_back_exactly() {
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn bad_patches_go_back_exactly_with_apt() {
-    SystemdMachines::start()
-        .run(". bad-updates.sh; run_cases apt 'm1 m2' begin_listening shorten_deadline table_as_patches");
+    SystemdMachines::start().run(". bad-updates.sh; run_cases apt 'm1 m2' begin_listening table_as_patches");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn bad_upgrades_go_back_exactly_with_apt() {
-    SystemdMachines::start()
-        .run(". bad-updates.sh; run_cases apt 'm1 m2' begin_listening shorten_deadline table_as_upgrades");
+    SystemdMachines::start().run(". bad-updates.sh; run_cases apt 'm1 m2' begin_listening table_as_upgrades");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn bad_patches_go_back_exactly_with_dnf() {
-    machines_offering(&DNF_4)
-        .run(". bad-updates.sh; run_cases dnf 'm1 m2' begin_listening shorten_deadline table_as_patches");
+    machines_offering(&DNF_4).run(". bad-updates.sh; run_cases dnf 'm1 m2' begin_listening table_as_patches");
 }
 
 #[test]
 #[ignore = "needs root and machines with systemd"]
 fn bad_upgrades_go_back_exactly_with_dnf() {
-    machines_offering(&DNF_4)
-        .run(". bad-updates.sh; run_cases dnf 'm1 m2' begin_listening shorten_deadline table_as_upgrades");
+    machines_offering(&DNF_4).run(". bad-updates.sh; run_cases dnf 'm1 m2' begin_listening table_as_upgrades");
 }
 
 #[test]

@@ -6,8 +6,7 @@
 use rollcall_ident::{Feature, GroupName, NodeId, RolloutId, is_same_series};
 
 use crate::model::policy::FailureAction;
-use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutStatus, State, Step};
-use crate::rules::gates::waiting::bad_members;
+use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutStatus, State, Step, StepSet};
 use crate::rules::releases::hops::package_version_of;
 use crate::rules::work::candidate::Candidate;
 use crate::rules::work::repairs::is_for_damage;
@@ -58,7 +57,7 @@ impl State {
         let can_take_fix = |id: &NodeId| {
             self.nodes.get(id).is_some_and(|node| node.session().is_some() && node.hold.is_none() && node.out.is_none())
         };
-        let are_able = || upgrade.failed.keys().chain(bad_members(self, upgrade.id).keys()).all(can_take_fix);
+        let are_able = || upgrade.failed.keys().chain(StepSet::WentBad.members(self, upgrade).keys()).all(can_take_fix);
         (is_paused_by_damage && are_able()).then_some(upgrade)
     }
 }
