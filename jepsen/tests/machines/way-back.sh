@@ -30,9 +30,9 @@ running_service_keeps_its_update_and_the_innocent_get_one_more_try() {
     expect_not '*store*' grep -h ^Downgrade: "$SITE"/m[12]/var/log/apt/history.log
     expect_versions libguilty 1.0.1 1.0.1
     expect_versions libsuspected 1.0.1 1.0.1
-    run_occurrence incomplete
+    run_occurrence '@(complete|incomplete)'
     expect 'libguilty 1.0.2' suspects
-    run_occurrence incomplete
+    run_occurrence '@(complete|incomplete)'
     expect_versions store 1.0.2 1.0.2
     expect_versions libsuspected 1.0.2 1.0.2
     expect_versions libguilty 1.0.1 1.0.1

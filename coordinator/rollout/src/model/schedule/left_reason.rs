@@ -44,7 +44,7 @@ pub enum LeftReason {
     Adopted { group: GroupName, outcome: Option<GroupOutcome> },
     /// The schedule has `--security`, and the update's source does not mark security updates.
     Unmarked,
-    /// The update has appeared after the patch was planned.
+    /// The update has become available after the patch was planned.
     Unplanned,
     /// The machine's scan has failed, or has not ended within five minutes.
     NoScan(Option<String>),
@@ -124,7 +124,7 @@ impl fmt::Display for LeftReason {
             Self::Phased => "their phased rollout has not reached the machine",
             Self::Suspect => "their versions are suspect",
             Self::Unmarked => "their sources mark no security updates, and the schedule installs only those",
-            Self::Unplanned => "they have appeared after the patch was planned",
+            Self::Unplanned => "they have become available after the patch was planned",
             Self::NoScan(None) => "its agent has not answered with a scan",
             Self::DeadSources(_) => "a source could not be read",
             Self::NoSecuritySource => "none of its sources marks security updates",

@@ -13,7 +13,7 @@ use super::claims::{Claim, Claims};
 use super::record::{FileRecord, WITH_COPIES};
 use super::restore::{Restorer, Targets};
 use super::scan::{Depth, Disk};
-use super::state::{Class, Kind, PathState, Tree, class_of, difference, differing_paths};
+use super::state::{Class, Kind, PathState, Tree, class_of, difference, differing_paths, is_within};
 use crate::error::Result;
 use crate::store::{load_json, remove_file, store_json};
 
@@ -152,13 +152,20 @@ impl<'a> Undo<'a> {
             self.is_claimed(path, now, claims) && (is_lost || !self.edited.contains(*path))
         };
         let mut paths = BTreeSet::from_iter(differing_paths(&self.earlier, now).into_iter().filter(is_due).cloned());
-        let returning = Vec::from_iter(paths.iter().filter(|path| self.earlier.contains_key(*path)).cloned());
-        let folders = returning.iter().flat_map(|path| Path::new(path).ancestors().skip(1)).filter_map(Path::to_str);
-        let was_removed = |folder: &&str| {
-            self.earlier.contains_key(*folder)
-                && !(self.start.present.contains_key(*folder) && now.contains_key(*folder))
+        let (returning, going): (Vec<String>, Vec<String>) =
+            paths.iter().cloned().partition(|path| self.earlier.contains_key(path));
+        let was_removed = |folder: &String| {
+            self.earlier.contains_key(folder) && !(self.start.present.contains_key(folder) && now.contains_key(folder))
         };
-        paths.extend(folders.filter(was_removed).map(str::to_owned));
+        paths.extend(folders_of(&returning).filter(was_removed));
+        // rpm makes the folders of a package's files, and leaves those that no package owns.
+        let was_added = |folder: &String| {
+            !self.earlier.contains_key(folder)
+                && !self.edited.contains(folder)
+                && !claims.is_staying(folder, &self.states_of(folder, now))
+                && now.keys().filter(|path| *path != folder && is_within(path, folder)).all(|path| going.contains(path))
+        };
+        paths.extend(folders_of(&going).filter(|folder| class_of(folder) == Class::Configuration).filter(was_added));
         paths.into_iter().map(|path| (path.clone(), self.earlier.get(&path).cloned())).collect()
     }
 
@@ -193,6 +200,11 @@ fn scan(disk: &Disk, records: &[FileRecord], depth: Depth<'_>) -> Result<Tree> {
     let none = Tree::new();
     let known = records.first().map_or(&none, |record| &record.before);
     disk.scan(records.iter().flat_map(|record| record.before.keys()), known, depth)
+}
+
+fn folders_of(paths: &[String]) -> impl Iterator<Item = String> {
+    let folders = paths.iter().flat_map(|path| Path::new(path).ancestors().skip(1)).filter_map(Path::to_str);
+    BTreeSet::from_iter(folders.map(str::to_owned)).into_iter()
 }
 
 fn put(tree: &mut Tree, path: &str, state: Option<&PathState>) {
