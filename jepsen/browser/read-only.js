@@ -29,7 +29,7 @@ await rollcall(["group", "apply", "-f", "-"], env, group);
 // The view stays live behind a proxy that replaces `Host` and removes a prefix.
 await nginx(`location /peer/ { proxy_pass http://${setting.http}/; }`);
 await page.goto(`http://${setting.proxy}/peer/rollout?group=web.default`);
-await sees(page, "It has never had a rollout");
+await sees(page, "It has no target");
 await inspect(page, "rollout-empty");
 await rollcall(["rollout", "start", "web.default", "--to", "acme/web/1.0/20260101000000"], env);
 await sees(page, "needs an approval");

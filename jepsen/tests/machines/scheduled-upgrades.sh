@@ -80,24 +80,18 @@ member_in_trouble_is_left_and_waits_for_the_next_occurrence() {
     expect_installed shop 4 4
 }
 
-failed_version_is_tried_once_and_then_is_a_concern() {
+failed_version_is_tried_once_and_waits_for_its_fix() {
     local process
     set_policy shop 'failure_action = "rollback"'
     set_schedule
     run_occurrence incomplete
     expect_groups 'shop.default failed: *'
     process=$(process_of shop m1 m2)
-    run_occurrence incomplete
-    expect_groups 'shop.default left: *5 is the newest version*rolled back*'
+    run_occurrence complete
+    expect_groups 'shop.default waiting: *newer version, because 5 of r* was taken back'
     expect "$process" process_of shop m1 m2
     expect_installed shop 4 4
-    eventually answers 1 "in a row have not updated all members of shop.default" status
-    expect_groups 'shop.default left: *exclude the package from the schedule'
-    set_schedule --exclude shop
-    run_occurrence complete
-    expect_groups 'shop.default withheld: *the schedule excludes shop'
-    eventually expect_not '*in a row have not updated*' rollcall status
-    set_schedule
+    eventually answers 0 "no concerns" status
     daemon shop 6
     run_occurrence complete
     expect_installed shop 6 6
@@ -127,8 +121,9 @@ version_that_has_failed_in_one_group_reaches_no_other() {
     daemon blog 4 'test "$(hostname)" != m2'
     run_occurrence incomplete
     set_policy live 'scheduled_upgrades = true'
-    run_occurrence incomplete
-    expect_groups 'live.default left: *4 is the newest version*in trial.default*'
+    run_occurrence complete
+    expect_groups '*live.default waiting: *because 4 of r* was taken back*'
+    answers 1 'in trial.default*--to 4 --accept suspect-versions' upgrade live --yes
     expect_installed blog 3 3
 }
 
@@ -147,5 +142,5 @@ patch_leaves_out_the_dependency_of_a_failed_upgrade() {
 
 SCHEDULED_UPGRADE_CASES="patchers_schedule_upgrades_a_group_beside_its_patch
     group_is_left_for_a_hold_an_exclusion_or_a_lack_of_security_updates member_in_trouble_is_left_and_waits_for_the_next_occurrence
-    failed_version_is_tried_once_and_then_is_a_concern follower_takes_only_what_its_source_has_run
+    failed_version_is_tried_once_and_waits_for_its_fix follower_takes_only_what_its_source_has_run
     version_that_has_failed_in_one_group_reaches_no_other patch_leaves_out_the_dependency_of_a_failed_upgrade"

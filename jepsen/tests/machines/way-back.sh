@@ -107,17 +107,24 @@ way_back_outlasts_other_patches() {
     withdraw libfriday 1.0.2
 }
 
+# dpkg overwrites these, whoever has changed them.
+with_plain_files() {
+    echo shipped | with_file /etc/account.yml
+    echo shipped | with_file /var/lib/account.db
+}
+
 rollback_names_what_it_may_not_restore() {
     offer libaccount 1.0.1
-    with_conffile /etc/account.conf shipped && ship
+    with_conffile /etc/account.conf shipped && with_plain_files && ship
     install_shipped m2 libaccount
     offer libaccount 1.0.2 'useradd --system newcomer; echo migrated >/etc/account.conf; echo token >/etc/account.token'
-    with_conffile /etc/account.conf shipped && ship && index_packages
+    with_conffile /etc/account.conf shipped && with_plain_files && ship && index_packages
     start_patch
     finishes "$patch"
-    on m2 sh -c 'echo mine >/etc/account.conf'
-    answers 0 "not as before*/etc/account.conf was changed after the update*/etc/passwd" rollback "$patch" --yes
-    expect mine cat "$SITE/m2/etc/account.conf"
+    on m2 sh -c 'echo mine | tee /etc/account.conf /etc/account.yml /var/lib/account.db'
+    answers 0 "not as before*/etc/account.conf was changed after the update*/etc/passwd*/var/lib/account.db was changed" rollback "$patch" --yes
+    expect $'mine\nmine' cat "$SITE"/m2/etc/account.{conf,yml}
+    expect mine on m2 find /var/lib -name '*account.db' -path '*/overwritten/*' -exec cat {} +
     on m2 id newcomer
     is_false test -e "$SITE/m2/etc/account.token"
     expect token on m2 find /var/lib -name '*account.token' -path '*/overwritten/*' -perm 600 -exec cat {} +

@@ -83,7 +83,7 @@ impl Planning {
         let mut entries = cluster.quarantine().await?;
         entries.retain(|entry| bare_release(&entry.ident).as_ref() == Some(target) && covers(&entry.groups, &group));
         let quarantined = entries.into_iter().map(|entry| entry.ident).collect();
-        Ok(Retry { group, version: self.choice.pins.own.version.clone(), quarantined })
+        Ok(Retry { group, version: self.choice.pins.own.version.clone(), quarantined, is_suspect: false })
     }
 
     async fn check_history_of_other_groups<C: Cluster>(

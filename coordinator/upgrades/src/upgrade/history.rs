@@ -94,12 +94,15 @@ pub struct Retry {
     pub version: String,
     /// The entries of the quarantine that bar its release.
     pub quarantined: Vec<String>,
+    /// The version has failed in another group, so it is suspect.
+    pub is_suspect: bool,
 }
 
 impl fmt::Display for Retry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let removals = self.quarantined.iter().map(|release| format!("rollcall quarantine remove {release} && "));
-        write!(f, "`{}rollcall upgrade {} --to {}`", removals.collect::<String>(), self.group, self.version)
+        let accept = if self.is_suspect { " --accept suspect-versions" } else { "" };
+        write!(f, "`{}rollcall upgrade {} --to {}{accept}`", removals.collect::<String>(), self.group, self.version)
     }
 }
 
@@ -159,7 +162,7 @@ impl History {
                 let rollout = record.id.clone();
                 return Err(Refusal::VersionFailed {
                     is_scheduled: group.is_scheduled,
-                    retry,
+                    retry: Box::new(Retry { is_suspect: other_group.is_some(), ..*retry }),
                     version: moved.version.clone(),
                     rollout,
                     other_group,
@@ -218,12 +221,12 @@ impl History {
         let Some((version, (record, fate))) = moves.iter().find_map(failure) else { return Ok(()) };
         if let (Status::Active(status), false) = (&record.status, record.has_failed) {
             let Record { id, group, .. } = record.clone();
-            let retry = Box::new(Retry { group: group.clone(), version, quarantined: Vec::new() });
+            let retry = Box::new(Retry { group: group.clone(), version, quarantined: Vec::new(), is_suspect: false });
             return Err(Refusal::RolloutActive { group, rollout: id, status: status.clone(), retry });
         }
         let other_group = Some(record.group.as_str().into());
         Err(Refusal::VersionFailed {
-            retry: Box::new(retry.clone()),
+            retry: Box::new(Retry { is_suspect: true, ..retry.clone() }),
             version,
             rollout: record.id.clone(),
             other_group,

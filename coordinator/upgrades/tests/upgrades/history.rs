@@ -53,7 +53,7 @@ fn history(lines: &[&str]) -> History {
 
 /// The first line of the refusal, or nothing.
 fn retry(group: &str) -> Retry {
-    Retry { group: group.to_owned(), version: "2".to_owned(), quarantined: Vec::new() }
+    Retry { group: group.to_owned(), version: "2".to_owned(), quarantined: Vec::new(), is_suspect: false }
 }
 
 fn refusal(case: &Case, history: &History, target: &ReleaseIdent) -> String {

@@ -19,7 +19,7 @@ fn suspects_block(page: &Page, suspects: &SuspectsView) -> String {
     let versions: Vec<String> =
         suspects.versions.iter().map(|entry| format!("{} {}", entry.name, entry.version)).collect();
     let rows = [
-        ("patch", with_groups(id, &suspects.groups)),
+        ("rollout", with_groups(id, &suspects.groups)),
         ("suspect", versions.join(", ")),
         ("since (UTC)", short_minute(suspects.since_at.as_deref()).to_string()),
         ("why", format!("{} broke: {}", suspects.node_name, suspects.reason)),

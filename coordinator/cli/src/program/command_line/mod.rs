@@ -67,7 +67,7 @@ group to the release that all members ran before. It goes back only once; to go 
 and ignores restarts and reboots.
 
 A patch must be paused or have ended. A paused one stops once none of its machines is broken. Each
-machine keeps its last two patches that have installed anything.")]
+machine keeps the patches of two weeks. A downgrade restores no data.")]
     Rollback(rollback::RollbackArgs),
     /// Declare service groups: the nodes that run one package under one policy
     #[command(subcommand)]

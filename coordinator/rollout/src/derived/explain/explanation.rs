@@ -14,7 +14,7 @@ pub struct Explanation {
     /// - `drift`: These members differ from their release.
     /// - `settled`: The group is on its target, except for the named nodes.
     /// - `not_settled`: The last rollout ended early. Nodes may differ, and nothing moves automatically.
-    /// - `no_target`: The group has never had a rollout.
+    /// - `no_target`: No rollout has given the group a target, or its first one has gone back.
     /// - `going_back`: The rollout is rolling back.
     /// - `present`: The agent is connected.
     /// - `away`: The agent is not connected.

@@ -175,13 +175,13 @@ impl Chain<'_> {
                 self.link(0, subject, "no_members", text, now, by);
             }
             (None, _) if group.channel.is_none() && !group.members.is_empty() && group.unprovisioned.is_empty() => {
-                let text = "it has never had a rollout, and its members run what they have installed".to_owned();
+                let text = "it has no target, and its members run what they have installed".to_owned();
                 self.link(0, subject, "no_target", text, now, Advice::none());
             }
             (None, _) => {
                 let promote = |channel| Advice::run_line(format!("rollcall package promote IDENT {channel}"));
                 let by = AdviceList::from(group.channel.as_ref().map(promote)).or(start);
-                self.link(0, subject, "no_target", "it has never had a rollout".to_owned(), now, by);
+                self.link(0, subject, "no_target", "it has no target".to_owned(), now, by);
             }
             (Some(target), true) => {
                 let left_out: Vec<&NodeId> = group.left_out.keys().collect();

@@ -324,7 +324,9 @@ impl OccurrenceResult {
         if !self.rebooted.named().is_empty() {
             clauses.push(format!("rebooted: {}", self.rebooted));
         }
-        clauses.extend(self.groups.iter().take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
+        let is_told = |rollout| self.taken_back.iter().take(MAX_DESCRIBED).any(|it| Some(it.rollback) == rollout);
+        let untold = self.groups.iter().filter(|part| !is_told(part.rollout));
+        clauses.extend(untold.take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
         // A result of feature level 9 has no remainders.
         if self.remainders.listed.is_empty() && self.taken_back.is_empty() {
             clauses.extend(

@@ -151,6 +151,6 @@ impl fmt::Display for TakenBack {
             let why = why.split(": see `systemctl status").next().unwrap_or_default();
             write!(f, "{node} broke ({why}), and is well again after {rollback} has taken back {versions}")?;
         }
-        if differences.is_empty() { Ok(()) } else { write!(f, ", but there {}", differences.join(", and ")) }
+        if differences.is_empty() { Ok(()) } else { write!(f, " (not as before: {})", differences.join(", and ")) }
     }
 }

@@ -44,6 +44,10 @@ impl Claim {
         self.units.extend(other.units);
     }
 
+    pub fn owned(&self) -> &BTreeSet<String> {
+        &self.owned
+    }
+
     pub fn owns(&self, path: &str) -> bool {
         self.owned.contains(path)
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
+use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,8 @@ pub(super) struct After {
     changes: Option<BTreeMap<String, Option<PathState>>>,
     /// The paths that somebody else has changed between two runs.
     pub edited: BTreeSet<String>,
+    /// When its last run has ended. A package's file that is newer has somebody's changes.
+    pub ended_at: Option<SystemTime>,
 }
 
 /// The JSON of a tree. Its keys are paths, so it needs an object around it for the checksum.
@@ -79,6 +82,7 @@ impl FileRecord {
 
     /// Stores how a run or a rollback has left the machine.
     pub fn end_run(&mut self, now: &Tree) -> Result<()> {
+        self.after.ended_at.get_or_insert_with(SystemTime::now);
         self.set_after(now);
         if self.folder.as_os_str().is_empty() { Ok(()) } else { store_json(&self.folder.join(AFTER_FILE), &self.after) }
     }
@@ -130,7 +134,7 @@ impl Disk {
 
     /// Notes what others have changed since the record's last run.
     pub(super) fn continue_record(&self, mut record: FileRecord) -> Result<FileRecord> {
-        record.after = After { edited: record.edited_in(&self.states_of(&record)?), changes: None };
+        record.after = After { edited: record.edited_in(&self.states_of(&record)?), changes: None, ended_at: None };
         store_json(&record.folder.join(AFTER_FILE), &record.after)?;
         Ok(record)
     }

@@ -3,17 +3,18 @@
 //! INVARIANT: it keeps a copy of each file that it overwrites or removes, removes no folder with content, and follows no
 //! link.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Permissions};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, fchown, lchown, symlink};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use rustix::fs::XattrFlags;
 
-use super::scan::{Disk, attributes_of, create_private, open_without_link};
-use super::state::{Class, Kind, PathState, Tree, class_of};
+use super::scan::{Disk, MAX_READ_BYTES, attributes_of, create_private, open_without_link};
+use super::state::{Class, Kind, PathState, Tree, class_of, is_in_roots};
 
 /// The state that each path must get. `None` removes it.
 pub(super) type Targets = BTreeMap<String, Option<PathState>>;
@@ -52,6 +53,29 @@ impl Restorer<'_> {
             }
         }
         failures
+    }
+
+    /// Keeps those of the packages' files outside `/etc` that were written after `since`, because the package manager will
+    /// replace them. Returns a sentence for each.
+    pub fn keep_edited(&self, owned: &BTreeSet<String>, since: SystemTime) -> BTreeMap<String, String> {
+        let outside = Vec::from_iter(owned.iter().filter(|path| !is_in_roots(path)).cloned());
+        let keep = |path: String| {
+            let found = self.disk.on_machine(&path).symlink_metadata().ok()?;
+            if !found.is_file() || found.modified().ok()? <= since {
+                return None;
+            }
+            let kept = match found.len() {
+                ..=MAX_READ_BYTES => self.place_of(&path).and_then(|place| self.keep_file(&path, &place)),
+                _ => Err(io::ErrorKind::FileTooLarge.into()),
+            };
+            let copy = match kept {
+                Ok(()) => format!("{} has a copy", self.overwritten.display()),
+                Err(error) => format!("it has no copy: {error}"),
+            };
+            let sentence = format!("{path} was changed after the update, and the downgrade has replaced it ({copy})");
+            Some((path, sentence))
+        };
+        self.disk.real_paths(&outside).into_iter().filter_map(keep).collect()
     }
 
     fn place_of(&self, path: &str) -> io::Result<Place> {
@@ -102,22 +126,30 @@ impl Restorer<'_> {
         self.disk.content_of(file).ok_or_else(|| io::Error::other("the record has no copy of it"))
     }
 
-    /// A path that is overwritten again gets a number. A link becomes a file with its target.
+    /// A link becomes a file with its target.
     fn keep(&self, path: &str, place: &Place, present: &PathState) -> io::Result<()> {
-        let bytes = match &present.kind {
-            Kind::Folder => return Ok(()),
-            Kind::Link(target) => format!("link to {target}\n").into_bytes(),
-            Kind::File { .. } => {
-                io::Read::bytes(io::BufReader::new(open_without_link(&place.path)?)).collect::<io::Result<_>>()?
-            }
-        };
+        match &present.kind {
+            Kind::Folder => Ok(()),
+            Kind::Link(target) => self.keep_bytes(path, format!("link to {target}\n").as_bytes()),
+            Kind::File { .. } => self.keep_file(path, place),
+        }
+    }
+
+    fn keep_file(&self, path: &str, place: &Place) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        open_without_link(&place.path)?.read_to_end(&mut bytes)?;
+        self.keep_bytes(path, &bytes)
+    }
+
+    /// A path that is overwritten again gets a number.
+    fn keep_bytes(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
         // The names are flat, because one path may have been both a file and a folder.
         let name = path.trim_start_matches('/').replace('%', "%25").replace('/', "%2F");
         create_private(&self.overwritten)?;
         let numbered = (2..).map(|number| format!("{name}.{number}"));
         let mut copies = [name.clone()].into_iter().chain(numbered).map(|name| self.overwritten.join(name));
         match copies.find(|copy| !fs::read(copy).is_ok_and(|kept| kept != bytes)) {
-            Some(copy) if !copy.exists() => write_private(&copy, &bytes),
+            Some(copy) if !copy.exists() => write_private(&copy, bytes),
             _ => Ok(()),
         }
     }

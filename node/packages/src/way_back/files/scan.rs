@@ -18,7 +18,7 @@ use crate::store::{entries_of, remove_file};
 const MAX_PATHS: usize = 100_000;
 
 /// BOUND: a larger file is only compared by its size.
-const MAX_READ_BYTES: u64 = 64 << 20;
+pub(super) const MAX_READ_BYTES: u64 = 64 << 20;
 
 /// BOUND: a larger file gets no copy.
 const MAX_COPY_BYTES: u64 = 4 << 20;

@@ -105,6 +105,24 @@ fn later_edit_accounts_data_and_unclaimed_files_stay_and_are_named() {
 }
 
 #[test]
+fn edits_that_the_package_manager_overwrites_return_or_are_kept() {
+    let machine = Machine::updated("echo 1 | tee etc/app.yml usr/bin/app", "echo 2 | tee etc/app.yml usr/bin/app");
+    machine.run("echo mine | tee etc/app.yml usr/bin/app; touch -d '+1 minute' usr/bin/app");
+    let going = claim("/etc/app.yml /usr/bin/app", "");
+    let named = machine.roll_back(&going, &Claim::default(), "echo 1 | tee etc/app.yml usr/bin/app");
+    assert_eq!(named[0], "/etc/app.yml was changed after the update, and stays");
+    assert!(named[1].starts_with("/usr/bin/app was changed after the update, and the downgrade has replaced it"));
+    assert_eq!(machine.run("cat etc/app.yml usr/bin/app ../overwritten/usr%2Fbin%2Fapp"), "mine\n1\nmine\n");
+}
+
+#[test]
+fn added_folder_goes_with_its_last_file() {
+    let machine = Machine::updated(":", "mkdir -p etc/app.d/on; touch etc/app.d/on/plugin");
+    assert_eq!(machine.roll_back(&claim("/etc/app.d/on/plugin", ""), &Claim::default(), ":"), [""; 0]);
+    assert_eq!(machine.changed_paths(), [""; 0]);
+}
+
+#[test]
 fn file_of_a_package_that_stays_is_neither_restored_nor_named() {
     let machine = Machine::updated("mkdir etc/web", "touch etc/web/own.load etc/web/other.load");
     let (going, staying) = (claim("", "cp x \"/etc/web/$name.load\""), claim("/etc/web/other.load", ""));

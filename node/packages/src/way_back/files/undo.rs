@@ -28,6 +28,8 @@ struct Start {
     present: Tree,
     /// That of the versions which go.
     claim: Claim,
+    /// Their files outside `/etc` that somebody has changed, each with a sentence about it.
+    replaced_edits: BTreeMap<String, String>,
 }
 
 /// The files of one rollback.
@@ -64,10 +66,14 @@ impl<'a> Undo<'a> {
         going: Claim,
         overwritten: PathBuf,
     ) -> Result<Self> {
-        let file = disk.folder.join(START_FILE);
+        let (file, restorer) = (disk.folder.join(START_FILE), Restorer { disk, overwritten });
         let mut start = match load_json::<Start>(&file, "the state before the rollback")?.filter(|it| it.key == key) {
             Some(start) => start,
-            None => Start { key, present: scan(disk, &records, WITH_COPIES)?, claim: Claim::default() },
+            None => {
+                let since = records.first().and_then(|record| record.after.ended_at);
+                let replaced_edits = since.map(|since| restorer.keep_edited(going.owned(), since)).unwrap_or_default();
+                Start { key, present: scan(disk, &records, WITH_COPIES)?, claim: Claim::default(), replaced_edits }
+            }
         };
         start.claim.add(going);
         store_json(&file, &start)?;
@@ -80,7 +86,6 @@ impl<'a> Undo<'a> {
             let unedited = record.before.iter().filter(|(path, _)| !edited.contains(*path));
             earlier.extend(unedited.map(|(path, state)| (path.clone(), state.clone())));
         }
-        let restorer = Restorer { disk, overwritten };
         Ok(Self { disk, restorer, records, start, earlier, edited, early: Targets::new() })
     }
 
@@ -145,11 +150,11 @@ impl<'a> Undo<'a> {
         claims.is_going(path, &self.states_of(path, now))
     }
 
-    /// A path that somebody has changed returns only if the downgrade has removed it.
+    /// For a path that somebody has changed, `earlier` has their state. In `/etc`, it returns if the downgrade has replaced it.
     fn targets(&self, now: &Tree, claims: &Claims<'_>) -> Targets {
         let is_due = |path: &&String| {
-            let is_lost = !now.contains_key(*path) && class_of(path) == Class::Configuration;
-            self.is_claimed(path, now, claims) && (is_lost || !self.edited.contains(*path))
+            self.is_claimed(path, now, claims)
+                && (class_of(path) == Class::Configuration || !self.edited.contains(*path))
         };
         let mut paths = BTreeSet::from_iter(differing_paths(&self.earlier, now).into_iter().filter(is_due).cloned());
         let (returning, going): (Vec<String>, Vec<String>) =
@@ -159,13 +164,17 @@ impl<'a> Undo<'a> {
         };
         paths.extend(folders_of(&returning).filter(was_removed));
         // rpm makes the folders of a package's files, and leaves those that no package owns.
+        let holders = BTreeSet::from_iter(folders_of(&going));
         let was_added = |folder: &String| {
             !self.earlier.contains_key(folder)
                 && !self.edited.contains(folder)
                 && !claims.is_staying(folder, &self.states_of(folder, now))
-                && now.keys().filter(|path| *path != folder && is_within(path, folder)).all(|path| going.contains(path))
+                && now
+                    .keys()
+                    .filter(|path| *path != folder && is_within(path, folder))
+                    .all(|path| going.contains(path) || holders.contains(path))
         };
-        paths.extend(folders_of(&going).filter(|folder| class_of(folder) == Class::Configuration).filter(was_added));
+        paths.extend(holders.iter().filter(|it| class_of(it) == Class::Configuration && was_added(it)).cloned());
         paths.into_iter().map(|path| (path.clone(), self.earlier.get(&path).cloned())).collect()
     }
 
@@ -180,18 +189,26 @@ impl<'a> Undo<'a> {
                 _ => !claims.is_staying(path, &self.states_of(path, now)),
             };
             let words = difference(self.earlier.get(path), now.get(path)).filter(|_| is_named);
-            let cause = failures.get(path).map(|error| format!(" ({error})")).unwrap_or_default();
+            let failure = failures.get(path).filter(|error| error.kind() != io::ErrorKind::DirectoryNotEmpty);
+            let cause = failure.map(|error| format!(" ({error})")).unwrap_or_default();
             found.extend(words.map(|words| (path, format!("{path} {words}{cause}"))));
         }
-        let is_contested = |path: &&String| {
-            class_of(path) == Class::Configuration
-                && self.is_claimed(path, now, claims)
+        let is_contested = |path: &String| {
+            self.is_claimed(path, now, claims)
                 && self.records.iter().any(|record| {
-                    record.has_changed(path) && difference(record.before.get(*path), now.get(*path)).is_some()
+                    record.has_changed(path) && difference(record.before.get(path), now.get(path)).is_some()
                 })
         };
-        let contested = self.edited.iter().filter(is_contested);
-        found.extend(contested.map(|path| (path, format!("{path} was changed after the update, and stays"))));
+        for path in self.edited.iter().filter(|path| class_of(path) == Class::Configuration) {
+            let fate = match difference(self.earlier.get(path), now.get(path)) {
+                Some(_) if self.is_claimed(path, now, claims) => "the downgrade has changed it again",
+                None if is_contested(path) => "stays",
+                _ => continue,
+            };
+            found.insert(path, format!("{path} was changed after the update, and {fate}"));
+        }
+        let replaced = self.start.replaced_edits.iter().filter(|(path, _)| self.is_claimed(path, now, claims));
+        found.extend(replaced.map(|(path, sentence)| (path, sentence.clone())));
         found.into_values().collect()
     }
 }

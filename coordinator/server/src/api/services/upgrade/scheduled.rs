@@ -8,11 +8,11 @@ use rollcall_planning::Cluster as _;
 use rollcall_planning::upgrade::Lists;
 use rollcall_proto::v1::{self, UpgradeVerdict};
 use rollcall_rollout::{
-    Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, PutOff, Reason, Schedule, ScheduleRejection,
-    ScheduleVerb, State,
+    Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, PutOff, Reason, RolloutStatus, Schedule,
+    ScheduleRejection, ScheduleVerb, State,
 };
 use rollcall_upgrades::Refusal;
-use rollcall_upgrades::upgrade::Intent;
+use rollcall_upgrades::upgrade::{Fate, Intent};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::Instant;
@@ -84,10 +84,10 @@ impl ScheduledUpgrade<'_> {
             Err(PlanError::Refused(Refusal::NothingToTake(why))) => {
                 return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
             }
-            Err(PlanError::Refused(Refusal::VersionFailed { version, rollout, .. }))
-                if self.was_taken_back(&rollout) =>
+            Err(PlanError::Refused(Refusal::VersionFailed { version, rollout, fate, .. }))
+                if fate == Fate::Undone || self.was_taken_back(&rollout) =>
             {
-                let why = format!("{rollout} has taken {version} back, so it waits for a newer version");
+                let why = format!("it waits for a newer version, because {version} of {rollout} was taken back");
                 return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
             }
             Err(error) => error,
@@ -109,7 +109,7 @@ impl ScheduledUpgrade<'_> {
 
     fn was_taken_back(&self, rollout: &str) -> bool {
         let upgrade = rollout.parse().ok().and_then(|id| self.state.rollouts().get(&id));
-        upgrade.is_some_and(|upgrade| upgrade.taken_back_for().is_some())
+        upgrade.is_some_and(|upgrade| upgrade.status == RolloutStatus::RolledBack)
     }
 
     fn after_refusal(&self, error: PlanError) -> Finding {
