@@ -127,6 +127,7 @@ impl Transition<'_> {
             received.into_iter().filter(|got| !suspects.versions.contains(got)).take(room).collect();
         let is_news = suspects.broken_nodes.insert(node) || !added.is_empty() || suspects.needs_nobody;
         suspects.needs_nobody = false;
+        suspects.retries.values_mut().filter(|retry| **retry == Retry::Open).for_each(|retry| *retry = Retry::Earned);
         if !added.is_empty() {
             self.emit_suspects(id, TaskChange::Suspected { versions: summary_of(&added) });
         }

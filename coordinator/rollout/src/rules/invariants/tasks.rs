@@ -3,7 +3,7 @@
 use super::Findings;
 use crate::model::disruption::Stage;
 use crate::model::state::{DeadlineKey, PauseCause, Phase, RolloutStatus, State, Tally};
-use crate::model::task::{JobKind, Remedy, Task, TaskQueue};
+use crate::model::task::{JobKind, Remedy, Retry, Task, TaskQueue};
 use crate::rules::gates::task_step::TaskStep;
 use crate::rules::work::aftermath::{Aftermath, worst_service};
 use crate::rules::work::suspects::suspected_plan;
@@ -92,6 +92,11 @@ fn check_rollbacks(state: &State, task: &Task, found: &mut Findings) {
     found.require("I-82", !task.awaits_own_rollback() || has_rollback(), || {
         format!("{id} hides its pause, and no rollback runs")
     });
+    if let Some(suspects) = state.suspects.get(&id).filter(|_| task.is_active()) {
+        let is_open = suspects.retries.values().any(|retry| *retry == Retry::Open);
+        let is_broken = || task.machines_to_repair().any(|node| suspects.broken_nodes.contains(&node));
+        found.require("I-93", !is_open || !is_broken(), || format!("{id} allows a retry on a machine that is broken"));
+    }
     if let Some(suspects) = state.suspects.get(&id).filter(|suspects| suspects.needs_nobody) {
         let is_settled = !suspects.is_undecided && !suspects.broken_nodes.iter().any(|node| task.has_broken(*node));
         found.require("I-83", is_settled, || format!("{id} counts as repaired, and a retry could free its versions"));

@@ -111,6 +111,25 @@ proptest! {
         prop_assert!(counts.values().all(|count| *count <= 2), "{counts:?}");
     }
 
+    /// Newer versions of curl make libssl3 look innocent. The judge sees only what the machines install.
+    #[test]
+    fn bad_version_gets_one_retry_and_only_on_its_broken_machine(
+        evidence in select(&["", " names:curl", " names:libssl3"][..]),
+        curl_steps in prop::collection::vec(0..2_u32, 6),
+    ) {
+        let mut fleet = night_with(&format!("job abcd breaks:libssl3{evidence}"));
+        let mut minor = 0;
+        for step in curl_steps {
+            minor += step;
+            fleet.expect("settle");
+            perform(&mut fleet, &format!("schedule scans;clock 1d;needs abcd +libssl3 +curl=2.{minor};schedule work"));
+        }
+        fleet.expect("settle");
+        let tries_on = |name: &str| fleet.hosts[name].installed.iter().filter(|it| *it == "libssl3=2.0").count();
+        prop_assert!((1..=2).contains(&tries_on("a")), "{:?}", fleet.hosts["a"].installed);
+        prop_assert_eq!(["b", "c", "d"].map(tries_on), [0; 3]);
+    }
+
     /// The linter runs after every entry.
     #[test]
     fn rollbacks_keep_the_invariants_under_faults_and_survive_snapshots(

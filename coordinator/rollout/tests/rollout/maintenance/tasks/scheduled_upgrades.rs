@@ -108,10 +108,13 @@ fn scenarios_with_scheduled_upgrades_hold() {
 #[test]
 fn scenarios_with_the_way_back_of_a_nights_upgrade_hold() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/upgrade_way_back.txt");
+    run(&evening_with_rollbacks(), &std::fs::read_to_string(path).unwrap());
+}
+
+/// The group runs version 1.0.1 of its package.
+fn evening_with_rollbacks() -> String {
     let evening = EVENING.replace("store 1", "store 1 version=1.0.1").replace("03:00 3h", "03:00 3h rollback");
-    let start =
-        format!("{SUBSCRIBED}; schedule scanning abcd; {evening}; group scheduled_rollbacks=true; schedule no-work");
-    run(&start, &std::fs::read_to_string(path).unwrap());
+    format!("{SUBSCRIBED}; schedule scanning abcd; {evening}; group scheduled_rollbacks=true; schedule no-work")
 }
 
 fn fleet_in_upgrade(patch: &str) -> Fleet {
@@ -178,6 +181,24 @@ proptest! {
         fleet.expect(&format!("settle; clock 1h; settle; ? versions => {in_the_morning}"));
         let base = if in_the_morning.contains('4') { 4 } else { 1 };
         fleet.expect(&format!("schedule start; schedule upgrade {base} 4; settle; ? versions => 4 4 4 4"));
+    }
+
+    /// The judge sees only what the machines run. Nobody types a command.
+    #[test]
+    fn night_takes_no_member_back_to_an_earlier_series(
+        version in prop::sample::select(&["1.0.2", "1.1.0"][..]),
+        lines in history([NOISE, &["run", "plan", "act N", "act N", "fail N", "sick N", "well N", "clock 6m"]].concat()),
+    ) {
+        let mut fleet = Fleet::new();
+        fleet.expect(&format!("{}; schedule upgrade 1 {version}; fetches abcd plan", evening_with_rollbacks()));
+        let mut upgraded_count = 0;
+        for line in lines {
+            try_line(&mut fleet, &line);
+            let count = fleet.query("versions").matches("1.1.0").count();
+            prop_assert!(count >= upgraded_count, "after {line}");
+            upgraded_count = count;
+        }
+        prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
     }
 
     /// The linter runs after every entry.
