@@ -123,7 +123,9 @@ version_that_has_failed_in_one_group_reaches_no_other() {
     set_policy live 'scheduled_upgrades = true'
     run_occurrence complete
     expect_groups '*live.default waiting: *because 4 of r* was taken back*'
-    answers 1 'in trial.default*--to 4 --accept suspect-versions' upgrade live --yes
+    answers 1 'suspect versions' upgrade live --yes
+    rollcall rollout abort live
+    eventually expect_not '*@(running|blocked|rolling)*' rollcall rollout status live
     expect_installed blog 3 3
 }
 
