@@ -1,5 +1,7 @@
 """Prints the files of the machine whose root is the argument, one line each, for a comparison with `diff`."""
 
+from __future__ import annotations
+
 import hashlib
 import os
 import stat

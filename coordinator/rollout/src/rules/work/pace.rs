@@ -87,7 +87,7 @@ pub(crate) fn keeps_machine_broken(state: &State, id: RolloutId) -> bool {
     };
     let of_group = |rollout: &Rollout| {
         // A repair has the first place.
-        let first = Candidate::first(state, rollout).filter(|_| rollout.going_back.is_some());
+        let first = rollout.going_back.as_ref().and_then(|_| Candidate::first(state, rollout));
         first.is_some_and(|first| {
             stands(state, rollout) && (first.is_repair() || state.disruptions.contains_key(&first.node.id))
         })
