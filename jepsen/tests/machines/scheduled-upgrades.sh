@@ -88,7 +88,7 @@ failed_version_is_tried_once_and_waits_for_its_fix() {
     expect_groups 'shop.default failed: *'
     process=$(process_of shop m1 m2)
     run_occurrence complete
-    expect_groups 'shop.default waiting: *newer version, because 5 of r* was taken back'
+    expect_groups 'shop.default waiting: *newer version, because the upgrade r* to version 5 was taken back'
     expect "$process" process_of shop m1 m2
     expect_installed shop 4 4
     eventually answers 0 "no concerns" status
@@ -122,7 +122,7 @@ version_that_has_failed_in_one_group_reaches_no_other() {
     run_occurrence incomplete
     set_policy live 'scheduled_upgrades = true'
     run_occurrence complete
-    expect_groups '*live.default waiting: *because 4 of r* was taken back*'
+    expect_groups '*live.default waiting: *the upgrade r* to version 4 was taken back*'
     answers 1 'suspect versions' upgrade live --yes
     rollcall rollout abort live
     eventually expect_not '*@(running|blocked|rolling)*' rollcall rollout status live
@@ -139,7 +139,7 @@ patch_leaves_out_the_dependency_of_a_failed_upgrade() {
     set_schedule
     run_occurrence incomplete
     expect_installed libshop 2 2
-    answers 0 "not updated, because these versions are suspect: libshop 7" schedule list nightly
+    answers 0 "not updated, because these versions are suspect: *libshop 7" schedule list nightly
 }
 
 SCHEDULED_UPGRADE_CASES="patchers_schedule_upgrades_a_group_beside_its_patch

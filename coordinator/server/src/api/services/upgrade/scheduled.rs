@@ -87,7 +87,9 @@ impl ScheduledUpgrade<'_> {
             Err(PlanError::Refused(Refusal::VersionFailed { version, rollout, fate, .. }))
                 if fate == Fate::Undone || self.was_taken_back(&rollout) =>
             {
-                let why = format!("it waits for a newer version, because {version} of {rollout} was taken back");
+                let why = format!(
+                    "it waits for a newer version, because the upgrade {rollout} to version {version} was taken back"
+                );
                 return Ok(Finding::NoUpgrade(GroupOutcome::Waiting, why));
             }
             Err(error) => error,
