@@ -38,8 +38,8 @@ Examples:
 A new schedule takes a bad update back. It is exclusive too, if it runs daily, excludes nothing, and
 you have a run's rights. It waits for its next opening.
 
-Setting a schedule again replaces all options, but keeps the ping, --on-failure and --exclusive unless
-you name them. Work that has started goes on.
+Setting a schedule again replaces all options, but keeps the ping, --on-failure and --exclusive
+unless you name them. Work that has started goes on.
 
 --exclusive adds the drop-in rollcall-exclusive.conf to the services of unattended-upgrades and
 dnf-automatic. The block lasts through reboots, holds and freezes. It ends at once if the schedule
