@@ -111,18 +111,21 @@ proptest! {
         prop_assert!(counts.values().all(|count| *count <= 2), "{counts:?}");
     }
 
-    /// Newer versions of curl make libssl3 look innocent. The judge sees only what the machines install.
+    /// Newer versions of curl make libssl3 look innocent, and a hold lets other machines go before `a`. The judge
+    /// sees only what the machines install.
     #[test]
     fn bad_version_gets_one_retry_and_only_on_its_broken_machine(
         evidence in select(&["", " names:curl", " names:libssl3"][..]),
-        curl_steps in prop::collection::vec(0..2_u32, 6),
+        nights in prop::collection::vec((0..2_u32, select(&["hold a", "release a"][..])), 6),
     ) {
         let mut fleet = night_with(&format!("job abcd breaks:libssl3{evidence}"));
+        fleet.expect("settle; group max_unavailable=2; in etcd.main; group max_unavailable=2; in redis.default");
         let mut minor = 0;
-        for step in curl_steps {
+        for (step, hold) in nights {
             minor += step;
-            fleet.expect("settle");
-            perform(&mut fleet, &format!("schedule scans;clock 1d;needs abcd +libssl3 +curl=2.{minor};schedule work"));
+            fleet.expect("settle; clock 3h");
+            perform(&mut fleet, hold);
+            perform(&mut fleet, &format!("schedule scans;clock 21h;needs abcd +libssl3 +curl=2.{minor};schedule work"));
         }
         fleet.expect("settle");
         let tries_on = |name: &str| fleet.hosts[name].installed.iter().filter(|it| *it == "libssl3=2.0").count();
