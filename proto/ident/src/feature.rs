@@ -283,6 +283,14 @@ features! {
         TurnGuards,
         /// Patches and upgrades share their suspect versions, and a night takes either back. A version may get one retry.
         OneWayBack,
+        /// Events store commands and settings with their secrets masked.
+        MaskedEvents,
+        /// The releases of new and adopted groups are closed to a machine's other accounts.
+        PrivateReleases,
+        /// A mail receiver may have a private CA or a relay without TLS, and its record names the recipients that are refused.
+        MailDelivery,
+        /// `rules/concerns` alone decides what needs a person, and each concern has a typed subject.
+        TypedConcerns,
     }
 }
 
