@@ -62,7 +62,9 @@ impl Stored {
         release: &ReleaseIdent,
         cluster: &C,
     ) -> Result<Option<PackRelease>, C::Error> {
-        if self.record(release).is_none_or(|record| record.settings.is_empty() && record.size_bytes > MAX_PROBED_BYTES)
+        if self
+            .record(release)
+            .is_none_or(|record| !record.settings.contains_key("pack") && record.size_bytes > MAX_PROBED_BYTES)
         {
             return Ok(None);
         }

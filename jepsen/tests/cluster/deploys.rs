@@ -3,7 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 use crate::support::secured::assert_refused;
 use crate::support::{done, fails, stderr};
@@ -100,6 +100,77 @@ fn private_files_stay_private_and_a_change_of_mode_makes_a_new_release() {
 }
 
 #[test]
+fn key_stays_private_in_an_archive_that_was_made_under_a_strict_umask() {
+    let cluster = with_build("");
+    write(&cluster.path("build/tls.key"), "secret", 0o600);
+    let archive = cluster.path("build.tar.gz");
+    done(
+        &Command::new("tar")
+            .args(["--mode=go=", "-czf"])
+            .arg(&archive)
+            .arg("-C")
+            .arg(cluster.path("build"))
+            .arg(".")
+            .output()
+            .unwrap(),
+    );
+    cluster.cli(&format!("deploy app {} --nodes node-1 --yes", archive.display()));
+    let key = releases_on_node(&cluster)[0].join("tls.key");
+    assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+/// Those of four accounts that can read a file of the newest release.
+fn readers_of(cluster: &TracedCluster, file: &str) -> Vec<&'static str> {
+    let file = releases_on_node(cluster).into_iter().max().unwrap().join(file);
+    let can_read = |user: &&str| {
+        Command::new("runuser").args(["-u", user, "--", "cat"]).arg(&file).output().unwrap().status.success()
+    };
+    ["nobody", "daemon", "bin", "sys"].into_iter().filter(can_read).collect()
+}
+
+#[test]
+#[ignore = "needs root"]
+fn release_is_closed_to_other_accounts_unless_the_plan_says_otherwise() {
+    let cluster = with_build("");
+    write(&cluster.path("build/server"), "#!/bin/sh\ncat .env tls.key && exec sleep 1000\n", 0o755);
+    write(
+        &cluster.path("build/hooks/health-check"),
+        "#!/bin/sh\ngrep -qx sleep /proc/$ROLLCALL_PID/comm || exit 2\n",
+        0o700,
+    );
+    write(&cluster.path("build/.env"), "PASSWORD=secret", 0o644);
+    write(&cluster.path("build/tls.key"), "secret", 0o600);
+    let deploy_with = |service: &str| {
+        let manifest = format!("ident = 'acme/app/0.1.0'\n[service]\n{service}\n");
+        write(&cluster.path("build/rollcall.toml"), &manifest, 0o644);
+        let output = deploy(&cluster, "--nodes node-1");
+        let plan = done(&output) + &stderr(&output);
+        plan.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+
+    let plan = deploy_with("user = 'nobody'");
+    assert_eq!(readers_of(&cluster, ".env"), ["nobody"]);
+    assert!(!plan.contains("readable"), "{plan}");
+
+    let plan = deploy_with("");
+    assert_eq!(readers_of(&cluster, ".env").len(), 4);
+    assert_eq!(readers_of(&cluster, "tls.key"), [""; 0]);
+    assert_eq!(readers_of(&cluster, "hooks/health-check"), [""; 0]);
+    assert_mentions(
+        &plan,
+        &["readable node-1: every account can read", "because the service runs as root", "`readers`"],
+    );
+
+    let plan = deploy_with("readers = []");
+    assert_eq!(readers_of(&cluster, ".env"), [""; 0]);
+    assert!(!plan.contains("readable"), "{plan}");
+
+    deploy_with("user = 'nobody'\nreaders = ['daemon', 'group:bin']");
+    assert_eq!(readers_of(&cluster, ".env"), ["nobody", "daemon", "bin"]);
+    assert_eq!(readers_of(&cluster, "tls.key"), ["nobody"]);
+}
+
+#[test]
 fn download_needs_a_role_for_one_of_the_packages_groups() {
     let cluster = deployed("");
     let ident = cluster.items("package list --stored")[0]["ident"].as_str().unwrap().to_owned();
@@ -111,6 +182,7 @@ fn download_needs_a_role_for_one_of_the_packages_groups() {
     assert_refused(&download_as("scraper", "--role viewer"), &["role_missing"]);
     assert_refused(&download_as("other", "--role operator,publisher --groups db.*"), &["group_not_allowed"]);
     done(&download_as("ci", "--role publisher --groups app.*"));
+    assert_eq!(cluster.path("ci").metadata().unwrap().permissions().mode() & 0o777, 0o600);
     assert!(!cluster.doctor().contains("downloads_open"));
     assert_eq!(cluster.json("package limits --downloads groups")["downloads"], "groups");
 

@@ -96,9 +96,37 @@ change_of_the_unit_is_shown() {
     expect "*shop.default: change the members' unit to other.service*dry run*" deploy 5 --unit other --dry-run
 }
 
+dynamic_user_keeps_the_release_readable_until_a_group_admits_it() {
+    unit shop DynamicUser=yes SupplementaryGroups=adm ReadWritePaths=/mnt "ExecStart=$LINK/server"
+    on m1 systemctl daemon-reload
+    is_false on m1 runuser -u daemon -- test -r $LINK/server
+    deploy 6
+    on m1 runuser -u daemon -- test -r $LINK/server
+    expect '*every account can read*DynamicUser=*' deploy 7 --dry-run
+    printf 'ident = "acme/shop/0.1.0"\n[service]\nreaders = []\n' >"$BUILD/rollcall.toml"
+    deploy 7 --no-watch
+    shows 'has DynamicUser=*SupplementaryGroups=' explain shop.default
+    rollcall rollout abort shop.default
+    sed -i 's/\[\]/["group:adm"]/' "$BUILD/rollcall.toml"
+    deploy 8
+    started '1 2 3 old old 6 8'
+    is_false on m1 runuser -u daemon -- test -r $LINK/server
+}
+
+password_in_the_check_of_an_adopted_unit_is_closed_to_other_accounts() {
+    local search=(grep -rls hunter2 /var/lib/rollcall-node)
+    unit queue 'ExecStart=sleep infinity'
+    on m1 systemctl start queue
+    rollcall adopt queue --unit queue --nodes m1 --check 'PASSWORD=hunter2 true' --yes
+    on m1 "${search[@]}"
+    expect '' on m1 runuser -u daemon -- sh -c '"$@" || :' sh "${search[@]}"
+}
+
 start_one_node
 first_deploy_runs_through_the_link_under_a_strict_umask
 member_that_was_away_refuses_a_unit_that_ignores_the_link
 folder_in_place_of_the_link_is_refused_also_after_the_drain
 restart_and_undo_pass_with_any_unit
 change_of_the_unit_is_shown
+dynamic_user_keeps_the_release_readable_until_a_group_admits_it
+password_in_the_check_of_an_adopted_unit_is_closed_to_other_accounts

@@ -8,7 +8,7 @@ use crate::{source_files, text_of};
 
 /// The gates of the product's code by folder. A file counts for the first row that has it, and no other file has any.
 const GATES: [(&str, usize); 9] = [
-    ("coordinator/rollout/src/apply", 130),
+    ("coordinator/rollout/src/apply", 131),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
     ("coordinator/rollout/src/rules", 132),
@@ -19,9 +19,11 @@ const GATES: [(&str, usize); 9] = [
     ("coordinator/server/src", 6),
     // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on.
     ("coordinator/cli/src", 3),
-    ("coordinator/rollout/src/derived", 1),
-    // A peer of the previous release can't read the report of a machine's losses or differences, or that it lacks systemd.
-    ("node/agent/src", 3),
+    // A plan says that an older agent leaves a release readable.
+    ("coordinator/rollout/src/derived", 2),
+    // A peer of the previous release can't read the report of a machine's losses or differences, that it lacks systemd, or
+    // what starts a service.
+    ("node/agent/src", 4),
 ];
 
 fn is_test(file: &Path) -> bool {

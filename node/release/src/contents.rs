@@ -46,14 +46,12 @@ pub(crate) struct FileNode {
     pub is_executable: bool,
     /// Whether other users can't read it.
     pub is_private: bool,
-    /// Whether its own mode lets its group read it.
-    pub is_open_to_group: bool,
 }
 
 impl FileNode {
     pub(crate) fn with_mode(entry: usize, bytes: u64, mode: u32) -> Self {
         let is_private = is_closed_to_others(mode, false);
-        Self { entry, bytes, is_executable: mode & 0o100 != 0, is_private, is_open_to_group: mode & 0o040 != 0 }
+        Self { entry, bytes, is_executable: mode & 0o100 != 0, is_private }
     }
 }
 
@@ -155,20 +153,13 @@ impl Contents {
     }
 
     /// Decides which files are private: those that other users can't read or reach.
-    ///
-    /// A manifest that is closed too shows that a strict umask has closed everything. Only a file with an even stricter
-    /// mode is private then.
     pub(crate) fn settle_privacy(&mut self) {
         let is_closed = |path: &Path| match self.nodes.get(path) {
             Some(Node::File(file)) => file.is_private,
             Some(Node::Folder { is_closed }) => *is_closed,
             Some(Node::Link { .. }) | None => false,
         };
-        let is_open_to_group =
-            |path: &Path| matches!(self.nodes.get(path), Some(Node::File(file)) if file.is_open_to_group);
-        let manifest = Path::new(MANIFEST);
-        let is_stricter = |path: &Path| !is_closed(manifest) || (is_open_to_group(manifest) && !is_open_to_group(path));
-        let is_private = |path: &PathBuf| may_be_private(path) && path.ancestors().any(is_closed) && is_stricter(path);
+        let is_private = |path: &PathBuf| may_be_private(path) && path.ancestors().any(is_closed);
         let private: Vec<bool> = self.nodes.keys().map(is_private).collect();
         for (node, is_private) in self.nodes.values_mut().zip(private) {
             if let Node::File(file) = node {
@@ -251,7 +242,7 @@ mod tests {
     const FOLDER: Node = Node::Folder { is_closed: false };
 
     fn file(entry: usize, bytes: u64) -> Node {
-        Node::File(FileNode { entry, bytes, is_executable: false, is_private: false, is_open_to_group: true })
+        Node::File(FileNode { entry, bytes, is_executable: false, is_private: false })
     }
 
     fn contents(paths: &[&str]) -> Contents {
@@ -294,20 +285,6 @@ mod tests {
             contents.add(&PathBuf::from(entry.to_string()), FOLDER).unwrap();
         }
         assert!(contents.add(Path::new("one-more"), FOLDER).is_err());
-    }
-
-    #[test]
-    fn file_is_private_if_its_mode_is_closed_and_stricter_than_the_manifests() {
-        let is_private = |manifest_mode, key_mode| {
-            let mut contents = Contents::default();
-            for (path, mode) in [(MANIFEST, manifest_mode), ("key", key_mode)] {
-                contents.add(Path::new(path), Node::File(FileNode::with_mode(0, 1, mode))).unwrap();
-            }
-            contents.settle_privacy();
-            matches!(contents.nodes().next(), Some((_, Node::File(key))) if key.is_private)
-        };
-        assert!(is_private(0o644, 0o600) && is_private(0o644, 0o640) && is_private(0o640, 0o600));
-        assert!(!is_private(0o644, 0o644) && !is_private(0o640, 0o640) && !is_private(0o600, 0o600));
     }
 
     #[test]

@@ -84,7 +84,7 @@ pub fn digest_of_entries(root: &Path, entries: &[Entry]) -> Result<Digest, FileE
 
 /// The digest by which uploads recognise the same release. It is that of the folder, with four differences: the
 /// manifest is a plain file with the text `manifest`, each folder counts as an empty entry of kind `d`, an empty entry
-/// of kind `p` follows each private file, and the files that macOS adds do not count.
+/// of kind `p` follows each private file outside `hooks`, and the files that macOS adds do not count.
 pub(crate) fn digest_of_contents(root: &Path, entries: &[Entry], manifest: &str) -> Result<Digest, FileError> {
     let mut hasher = blake3::Hasher::new();
     for entry in entries.iter().filter(|entry| !entry.path.iter().any(is_macos_metadata)) {
@@ -97,7 +97,7 @@ pub(crate) fn digest_of_contents(root: &Path, entries: &[Entry], manifest: &str)
         } else {
             add_entry(&mut hasher, &path, entry).map_err(FileError::at(&path))?;
         }
-        if matches!(entry.kind, EntryKind::File { is_private: true, .. }) {
+        if matches!(entry.kind, EntryKind::File { is_private: true, .. }) && !entry.path.starts_with("hooks") {
             add_header(&mut hasher, b'p', entry, 0);
         }
     }

@@ -9,6 +9,7 @@ use rollcall_ident::{Digest, ReleaseIdent};
 
 use crate::check::TemporaryCopy;
 use crate::digest::digest_of_contents;
+use crate::manifest::ServiceSettings;
 use crate::manifest_text::ManifestText;
 use crate::pack::pack;
 use crate::reboot_warnings::reboot_warnings;
@@ -22,6 +23,7 @@ use crate::{
 #[derive(Debug)]
 pub struct Draft {
     manifest: ManifestText,
+    service: ServiceSettings,
     contents: Digest,
     has_run_hook: bool,
     has_setup_hook: bool,
@@ -117,7 +119,8 @@ impl Draft {
         let stamp = Stamp::of(folder, &entries)?;
         contents_of_folder(folder)?;
         let manifest = ManifestText::read(folder, timestamp)?;
-        let mistake = Manifest::read_with(folder, manifest.with_ident(&manifest.ident).into_bytes()).err();
+        let parsed = Manifest::read_with(folder, manifest.with_ident(&manifest.ident).into_bytes());
+        let mistake = parsed.as_ref().err();
         let mut findings = inspect(folder, Some(&manifest.ident), &[])?;
         // The systemd driver needs no `run` hook.
         findings.retain(|finding| finding.problem != Problem::NoRun && !finding.problem.is_machine_specific());
@@ -128,6 +131,7 @@ impl Draft {
         }
         let has_setup_hook = ["hooks/install", "hooks/init"].iter().any(|hook| folder.join(hook).is_file());
         Ok(Self {
+            service: parsed?.service,
             has_setup_hook,
             // Such a hook may build or download the program.
             run_problem: run_program::problem_in(folder).filter(|_| !has_setup_hook),
@@ -157,6 +161,12 @@ impl Draft {
     #[must_use]
     pub fn contents(&self) -> Digest {
         self.contents
+    }
+
+    /// The manifest's `user` and `readers`.
+    #[must_use]
+    pub fn accounts(&self) -> (Option<&str>, Option<&[String]>) {
+        (self.service.user.as_deref(), self.service.readers.as_deref())
     }
 
     /// Whether the `supervise` driver can run the release.

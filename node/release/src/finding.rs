@@ -96,6 +96,9 @@ pub enum Problem {
         /// The cause and how to fix it.
         why: String,
     },
+    /// The machine lacks one of the manifest's `readers`.
+    #[error("its `readers` name {0:?}, but this machine has no such account; create it, or correct the name")]
+    NoReader(String),
 }
 
 fn more(lines: usize) -> String {
@@ -116,6 +119,7 @@ impl Problem {
             | Self::OtherProcessor { .. }
             | Self::NoExecution(_)
             | Self::NoUser(_)
+            | Self::NoReader(_)
             | Self::UserKeptOut { .. } => true,
             Self::NoRun
             | Self::MisnamedFolder

@@ -83,6 +83,9 @@ pub struct ServiceSettings {
     /// groups, `HOME`, `USER`, `LOGNAME` and `SHELL`. Only `preflight`, `install`, `uninstall` and `probe` still run as the
     /// agent's user. The user owns the service's data folder and status file. Default: the agent's user.
     pub user: Option<String>,
+    /// The further accounts that may read the release, as in `["www-data", "group:shop"]`. With this key, even with `[]`, the
+    /// release is closed to all others. A unit with `DynamicUser=` needs one of its groups here. Default: unset.
+    pub readers: Option<Vec<String>>,
     /// The signal that stops the service: `TERM`, `INT`, `QUIT`, `HUP`, `USR1`, `USR2` or `KILL`. Default: `"TERM"`.
     pub stop_signal: StopSignal,
     /// How long the service may take to stop before the agent kills it. Raise it for a service that saves data when it stops.
@@ -93,7 +96,7 @@ pub struct ServiceSettings {
 
 impl Default for ServiceSettings {
     fn default() -> Self {
-        Self { user: None, stop_signal: StopSignal::default(), stop_timeout: DEFAULT_STOP_TIMEOUT }
+        Self { user: None, readers: None, stop_signal: StopSignal::default(), stop_timeout: DEFAULT_STOP_TIMEOUT }
     }
 }
 

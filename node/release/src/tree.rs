@@ -98,9 +98,9 @@ pub(crate) fn is_closed_to_others(mode: u32, is_folder: bool) -> bool {
     mode & if is_folder { 0o001 } else { 0o004 } == 0
 }
 
-/// The manifest and the hooks are always public, because they are read under several users.
+/// The manifest is always public. An agent of 0.7 takes a private one as a sign that no other file is.
 pub(crate) fn may_be_private(path: &Path) -> bool {
-    path != Path::new(MANIFEST) && !path.starts_with("hooks")
+    path != Path::new(MANIFEST)
 }
 
 /// The mode that a release's file gets, in an archive and on a node.

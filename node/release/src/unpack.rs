@@ -181,7 +181,7 @@ impl<'a> Target<'a> {
     }
 }
 
-/// Makes a release's folders readable by all users.
+/// Makes the folders in a release readable by all users. The mode of `root` stays, and decides who gets to them.
 ///
 /// # Errors
 /// [`FileError`]
@@ -190,7 +190,9 @@ pub fn open_folders(root: &Path, durability: Durability) -> Result<(), FileError
     for path in folders.map(|entry| root.join(entry.path)).chain([root.to_owned()]) {
         let open = || -> io::Result<()> {
             let folder = File::open(&path)?;
-            folder.set_permissions(Permissions::from_mode(FOLDER_MODE))?;
+            if path != root {
+                folder.set_permissions(Permissions::from_mode(FOLDER_MODE))?;
+            }
             if durability == Durability::Synced { folder.sync_all() } else { Ok(()) }
         };
         open().map_err(FileError::at(&path))?;

@@ -56,9 +56,9 @@ fn save(dir: &TempDir, archive: &[u8]) -> PathBuf {
 }
 
 #[test]
-fn archive_ignores_times_and_modes_other_than_the_run_bit() {
+fn archive_ignores_times_and_modes_that_make_nothing_private() {
     let (one, other) = (release(), release());
-    write(other.path(), "hooks/run", "#!/bin/sh\n", 0o700);
+    write(other.path(), "hooks/run", "#!/bin/sh\n", 0o705);
     write(other.path(), "rollcall.toml", MANIFEST, 0o600);
     File::open(other.path().join("hooks/run")).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
     assert_eq!(pack(one.path()), pack(other.path()));
@@ -176,4 +176,40 @@ fn files_that_often_hold_secrets_are_named() {
         write(dir.path(), name, "", 0o644);
     }
     assert_eq!(Draft::open(dir.path(), NOW).unwrap().likely_secrets(), [".git", "api/.env.production"].map(Path::new));
+}
+
+#[test]
+fn private_files_stay_private_in_a_folder_and_in_its_archive_whatever_the_manifests_mode_is() {
+    for manifest_mode in [0o644, 0o640, 0o600] {
+        let dir = tempfile::tempdir().unwrap();
+        write(dir.path(), "rollcall.toml", format!("ident = 'acme/app/1.0/{NOW}'"), manifest_mode);
+        write(dir.path(), "hooks/run", "#!/bin/sh\n", 0o700);
+        for (name, mode) in [("key", 0o600), ("for-group", 0o640), ("secrets/token", 0o644), ("public", 0o644)] {
+            write(dir.path(), name, "", mode);
+        }
+        fs::set_permissions(dir.path().join("secrets"), Permissions::from_mode(0o700)).unwrap();
+        let mut builder = tar::Builder::new(Vec::new());
+        builder.append_dir_all(".", dir.path()).unwrap();
+        let by_tar = tempfile::tempdir().unwrap();
+        let by_upload = tempfile::tempdir().unwrap();
+        let archive = save(&by_tar, &zstd::encode_all(&builder.into_inner().unwrap()[..], 1).unwrap());
+        assert_eq!(contents(&archive), contents(dir.path()));
+        let uploaded = save(&by_upload, &pack(dir.path()));
+        for form in [Found::Folder(dir.path().to_owned()), Found::TarZst(archive), Found::TarZst(uploaded)] {
+            let unpacked = tempfile::tempdir().unwrap();
+            copy_or_unpack(&form, unpacked.path(), Durability::Temporary).unwrap();
+            let mode = |name: &str| unpacked.path().join(name).metadata().unwrap().permissions().mode() & 0o777;
+            let modes = ["key", "for-group", "secrets/token", "hooks/run", "public"].map(mode);
+            assert_eq!(modes, [0o600, 0o600, 0o600, 0o700, 0o644], "{form:?} with {manifest_mode:o}");
+        }
+    }
+}
+
+/// Stored releases have this digest, which has never covered the privacy of hooks.
+#[test]
+fn private_hook_keeps_the_contents() {
+    let dir = release();
+    let before = contents(dir.path());
+    write(dir.path(), "hooks/run", "#!/bin/sh\n", 0o700);
+    assert_eq!(contents(dir.path()), before);
 }

@@ -35,6 +35,8 @@ pub struct GroupOrders {
     pub stays_drained: bool,
     /// The agent may take `prefetch` now, if that changes only the hooks.
     pub may_swap: bool,
+    /// Whether the group is new enough that its releases are closed to other accounts. `None` if it does not exist yet.
+    pub closes_releases: Option<bool>,
     /// A drain that the cluster has recorded, and the journal lacks. [`crate::Sequence`] sets it.
     pub lost_drain: Option<LostDrain>,
     /// Something on the node keeps the service drained, whatever the cluster allows. [`crate::Sequence`] sets it.

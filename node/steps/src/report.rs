@@ -170,6 +170,8 @@ pub struct ServiceFacts {
     pub differences: Vec<String>,
     /// The versions of that upgrade which have not gone back, as `NAME=VERSION`.
     pub staying_versions: Vec<String>,
+    /// What starts it.
+    pub starter: rollcall_ident::Starter,
 }
 
 impl ServiceFacts {

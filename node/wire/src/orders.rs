@@ -44,6 +44,7 @@ pub fn group_orders(wire: &v1::GroupOrders) -> Result<(GroupName, GroupOrders), 
             awaits_approval: wire.prefetch_awaits_approval,
         }),
         may_swap: wire.may_swap,
+        closes_releases: wire.known.then_some(wire.closes_releases),
         step: wire.step.as_ref().map(ordered_step).transpose()?,
         health: HealthRules {
             warning_is_good: wire.on_warning == "pass",

@@ -95,6 +95,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         is_left_to_pacemaker,
         differences,
         staying_versions,
+        starter,
     } = facts;
     let dependent_groups = dependent_groups.iter().map(ToString::to_string).collect();
     let sets = sets.map(set_list);
@@ -127,6 +128,7 @@ fn service_facts(facts: ServiceFacts) -> v1::ServiceFacts {
         left_to_pacemaker: is_left_to_pacemaker,
         differences,
         staying_versions,
+        starter: starter.name().to_owned(),
     }
 }
 

@@ -285,7 +285,7 @@ features! {
         OneWayBack,
         /// Events store commands and settings with their secrets masked.
         MaskedEvents,
-        /// The releases of new and adopted groups are closed to a machine's other accounts.
+        /// A new group's releases are closed to a machine's other accounts, and agents report what starts each service.
         PrivateReleases,
         /// A mail receiver may have a private CA or a relay without TLS, and its record names the recipients that are refused.
         MailDelivery,

@@ -31,6 +31,7 @@ mod package_version;
 mod packs;
 mod policy_keys;
 mod release;
+mod release_access;
 mod released;
 mod risk;
 mod safeguards;
@@ -72,6 +73,7 @@ pub use package_order::{
 pub use package_version::{ident_version, is_named};
 pub use packs::{SHARED_FUNCTIONS, lacks_data_guard, pack_revision, pack_revisions};
 pub use release::{PackageName, ReleaseIdent};
+pub use release_access::{Exposure, ReleaseAccess, Starter};
 pub use risk::Risk;
 pub use safeguards::{Safeguards, Verification};
 pub use set_names::{MAX_SETS, SetNames, SetNamesError};

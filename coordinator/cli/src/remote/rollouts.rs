@@ -18,7 +18,18 @@ pub async fn fetch_plan(
     read: &ReadArgs,
     app: &App,
 ) -> Result<At<PlanView>, Failure> {
-    let request = v1::PlanRolloutRequest { group: group.to_string(), target, options: read_options(read), upgrade };
+    let request = v1::PlanRolloutRequest {
+        group: group.to_string(),
+        target,
+        options: read_options(read),
+        upgrade,
+        ..Default::default()
+    };
+    request_plan(request, app).await
+}
+
+/// Fetches the plan that `request` asks for.
+pub async fn request_plan(request: v1::PlanRolloutRequest, app: &App) -> Result<At<PlanView>, Failure> {
     let response = app.client.call(request, async |channel, request| rollouts(channel).plan(request).await).await?;
     Ok(At { revision: response.revision, item: PlanView::from(response) })
 }

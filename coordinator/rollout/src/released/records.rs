@@ -158,7 +158,7 @@ released! {
         open, voters, contents, digests, target_limit, has_limited_author, assignment, proposed_assignment, discounted,
         guarded, unprovisioned, layout, worse_than_warning, worse_than_critical, updated_while_out, releases,
         down, broken_by_packages, set_members, former_hooks, absences, outage_ended_at, finalized,
-        finalize_tried_for, delay_author, not_serving, deferred, demoted
+        finalize_tried_for, delay_author, not_serving, deferred, demoted, closes_releases
     ]
 }
 

@@ -98,7 +98,6 @@ pub(crate) async fn register_unit(
     })?;
     if let Ok(loaded) = context.load(&release) {
         context.hand_over(&loaded);
-        context.share_private_files(&loaded).await;
     }
     tracing::info!(unit = %name, %release, "adopted the unit");
     Ok(())

@@ -46,6 +46,5 @@ async fn fetch_and_borrow(context: &Arc<ServiceContext>, lender: &Target) -> Res
     }
     fetch(context, lender).await?;
     let release = context.load(&lender.release)?;
-    context.share_private_files(&release).await;
     if has_hooks() { Ok(()) } else { borrow_hooks(context, &release).await }
 }

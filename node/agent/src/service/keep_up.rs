@@ -21,7 +21,7 @@ pub async fn keep_up(
     let Some(current) = current else { return };
     match load_or_fetch(context, current).await {
         Ok(release) => {
-            context.share_private_files(&release).await;
+            context.set_readers(&release).await;
             supervisor.keep_up(Arc::new(release), HookReason::Start).await;
         }
         Err(error) if is_running => tracing::error!(%error, "the service runs, but can't be started again"),
@@ -38,8 +38,5 @@ pub async fn load_or_fetch(context: &Arc<ServiceContext>, ident: &ReleaseIdent) 
         return Ok(release);
     }
     fetch(context, &Target { release: ident.clone(), digest: None, config: None }).await?;
-    let release = context.load(ident)?;
-    // A release that was fetched again is closed to the service's user.
-    context.share_private_files(&release).await;
-    Ok(release)
+    context.load(ident)
 }

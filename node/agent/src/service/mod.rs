@@ -17,6 +17,7 @@ pub(crate) mod logs;
 pub(crate) mod post_run;
 pub(crate) mod prefetch;
 pub(crate) mod preflight;
+pub(crate) mod readers;
 pub(crate) mod release_use;
 pub(crate) mod removal;
 pub(crate) mod risks;

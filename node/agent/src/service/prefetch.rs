@@ -58,9 +58,10 @@ async fn fetch_with_progress(
     let downloader = &context.node.downloader;
     let staged = downloader.stage(&context.store, &context.source, &target.release, target.digest, progress).await?;
     let _one_at_a_time = context.node.fetching.lock().await;
+    let has_run = has_run(context, &target.release);
+    let service = context;
     let (context, target) = (Arc::clone(context), target.clone());
     let work = move || {
-        let has_run = has_run(&context, &target.release);
         let digest = context.store.fetch_staged(&staged, &target.release, target.digest, has_run)?;
         staged.discard();
         if let Some(text) = &target.config {
@@ -74,13 +75,21 @@ async fn fetch_with_progress(
             return Err(FetchError::Preflight(problem.to_owned()));
         }
         let Manifest { rollback, reboots, .. } = release.manifest;
-        Ok(Fetched { digest, contents: context.store.contents_digest(&target.release).ok(), rollback, reboots })
+        let contents = context.store.contents_digest(&target.release).ok();
+        Ok((Fetched { digest, contents, rollback, reboots }, release))
     };
-    match spawn_blocking(work).await {
-        Ok(result) => result,
+    let (fetched, release) = match spawn_blocking(work).await {
+        Ok(result) => result?,
         // The runtime is shutting down.
         Err(_) => std::future::pending().await,
+    };
+    if has_run {
+        // Nothing may block the way back.
+        service.set_readers(&release).await;
+    } else {
+        service.try_set_readers(&release).await?;
     }
+    Ok(fetched)
 }
 
 /// Whether a service of this node runs the release, or ran it before.

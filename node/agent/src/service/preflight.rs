@@ -109,7 +109,6 @@ impl EarlyChecks {
         if swapping.is_some() {
             context.hand_over(&release);
         }
-        context.share_private_files(&release).await;
         let end = run_preflight(context, &release, HookReason::Start, None, wish).await;
         if let Some(end) = end.as_ref().filter(|end| end.exit != Exit::Code(0)) {
             return Err(FetchError::Preflight(end.summary(Hook::Preflight)));

@@ -1,4 +1,4 @@
-//! Connects a service with the files of its release: the unit's link, the private files, and what the service adds.
+//! Connects a service with the files of its release: the unit's link, and what the service adds.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -8,12 +8,9 @@ use rollcall_ident::ReleaseIdent;
 
 use crate::context::service::ServiceContext;
 use crate::host::disk::{Claims, DiskError, sync_dir};
-use crate::host::process::Account;
 use crate::host::task::spawn_blocking;
-use crate::service::driver::prepare_unit;
 use crate::service::prefetch::has_run;
 use crate::service::unit_link::UnitLink;
-use crate::tools::releases::{Release, has_private_files, share_private_files};
 
 impl ServiceContext {
     /// Points the link through which a unit reaches its release at `current`. Leaves anything else of that name alone.
@@ -36,25 +33,6 @@ impl ServiceContext {
         let _ = fs::remove_file(&new);
         symlink(&target, &new).and_then(|()| fs::rename(&new, &link)).map_err(DiskError::new("link", &link))?;
         sync_dir(self.layout.root())
-    }
-
-    /// Lets the manifest's user and the unit's user read the release's private files. A failure is only logged; the
-    /// service then reports what it can't read.
-    pub async fn share_private_files(&self, release: &Release) {
-        if !has_private_files(&release.path) {
-            return;
-        }
-        let mut users = Vec::from_iter(release.manifest.service.user.clone());
-        if let Some(unit) = &self.unit {
-            users.extend(prepare_unit(unit).await.ok().map(|state| state.command.user));
-        }
-        // A user that `install` creates gets the files before the start.
-        for reader in users.iter().filter_map(|user| Account::find_by_name_or_id(user)) {
-            let folder = release.path.clone();
-            if let Ok(Err(error)) = spawn_blocking(move || share_private_files(&folder, &reader)).await {
-                tracing::warn!(group = %self.group, %error, "the service's user can't read a private file");
-            }
-        }
     }
 
     /// Records that `release` has brought all that its folder holds, unless a service has run it.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rollcall_ident::{GroupName, ReleaseIdent};
+use rollcall_ident::{Feature, ReleaseIdent};
 use rollcall_steps::{ServiceFacts, ServiceStatus};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -13,6 +13,7 @@ use crate::context::process_view::{Dependents, ProcessView};
 use crate::context::service::ServiceContext;
 use crate::host::systemd::LEFT_TO_PACEMAKER;
 use crate::service::health::HealthView;
+use crate::service::readers::starter_of_agent;
 
 /// Begins the detail of a service whose `undrain` has not succeeded.
 pub const STILL_DRAINED: &str = "it is still drained";
@@ -56,10 +57,12 @@ pub(crate) struct Inputs {
     pub still_drained: watch::Receiver<String>,
     /// Incremented to report the status even if it has not changed.
     pub status_requests: watch::Receiver<u64>,
+    /// The cluster's feature level.
+    pub feature_level: watch::Receiver<u32>,
 }
 
 impl Inputs {
-    fn status(&mut self, group: &GroupName) -> ServiceStatus {
+    fn status(&mut self, context: &ServiceContext) -> ServiceStatus {
         let release = self.current.borrow_and_update().clone();
         let health = self.health.borrow_and_update().clone();
         let prefetched = self.prefetched.borrow_and_update().clone().filter(|there| Some(there) != release.as_ref());
@@ -76,9 +79,17 @@ impl Inputs {
         if self.process.borrow().is_left_to_pacemaker {
             (facts.is_left_to_pacemaker, facts.cannot_drain) = (true, format!("its unit {LEFT_TO_PACEMAKER}"));
         }
+        if Feature::PrivateReleases.is_in(*self.feature_level.borrow_and_update()) {
+            let command = &self.process.borrow().unit_command;
+            if context.unit.is_none() {
+                facts.starter = starter_of_agent();
+            } else if !command.words.is_empty() {
+                facts.starter = command.starter();
+            }
+        }
         ServiceStatus {
             facts: self.stale.borrow_and_update().added_to(facts, health.instance.as_ref()),
-            group: group.clone(),
+            group: context.group.clone(),
             health: (release.is_some() || health.instance.is_some()).then_some(health.health),
             release,
             instance: health.instance,
@@ -103,6 +114,7 @@ impl Inputs {
             changed = self.hook_says.changed() => changed,
             changed = self.still_drained.changed() => changed,
             changed = self.status_requests.changed() => changed,
+            changed = self.feature_level.changed() => changed,
         }
     }
 }
@@ -124,7 +136,7 @@ pub(crate) async fn publish_status(
     let mut reported: Option<(ServiceStatus, Instant)> = None;
     let mut status_requests = *inputs.status_requests.borrow_and_update();
     loop {
-        let now = inputs.status(&context.group);
+        let now = inputs.status(&context);
         let requests = *inputs.status_requests.borrow_and_update();
         let due_at = match &reported {
             _ if now.is_pending => None,

@@ -4,10 +4,11 @@
 
 use std::fs;
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, Starter};
 use rollcall_release::{MANIFEST, OWN_FILES};
 use rollcall_steps::Hook;
 use rollcall_toml::ConfigTypes;
@@ -16,7 +17,7 @@ use crate::context::service::ServiceContext;
 use crate::host::disk::ServiceLayout;
 use crate::host::systemd::{Bus, UnitCommand, UnitName};
 use crate::service::driver::prepare_unit;
-use crate::tools::releases::{Release, allow_traversal};
+use crate::tools::releases::{Reader, Release, allow_traversal};
 
 /// The entries of a release that are for Rollcall, and not for the service.
 const METADATA: [&str; 3] = ["hooks", MANIFEST, ConfigTypes::FILE];
@@ -86,9 +87,38 @@ impl UnitLink {
             Some((_, program)) if !release.path.join(program.trim_start_matches('/')).exists() => {
                 Err(format!("{unit} starts {program}, which the release lacks; correct the build or its ExecStart="))
             }
-            _ => Ok(()),
+            Some((_, program)) => check_dynamic_user(release, unit, command, Some(program.trim_start_matches('/'))),
+            None => check_dynamic_user(release, unit, command, None),
         }
     }
+}
+
+/// Checks that a unit with `DynamicUser=` could read the release, and its `program` in it. Only a group can admit that user.
+fn check_dynamic_user(
+    release: &Release,
+    unit: &UnitName,
+    command: &UnitCommand,
+    program: Option<&str>,
+) -> Result<(), String> {
+    if command.starter() != Starter::DynamicUnit {
+        return Ok(());
+    }
+    let is_private = |file: &&str| release.path.join(file).metadata().is_ok_and(|found| found.mode() & 0o004 == 0);
+    if let Some(program) = program.filter(is_private) {
+        return Err(format!(
+            "{unit} has DynamicUser=, so it can't start the private file {program}; run `chmod a+rx` on it in the build"
+        ));
+    }
+    let readers = release.manifest.service.readers.iter().flatten();
+    let mut groups = readers.filter_map(|reader| reader.strip_prefix(Reader::GROUP_PREFIX));
+    let is_admitted = groups.any(|group| command.groups.iter().any(|own| own == group));
+    if is_admitted || release.access().exposure(Starter::DynamicUnit, true).is_some() {
+        return Ok(());
+    }
+    Err(format!(
+        "{unit} has DynamicUser=, so it could not read the release; give it a group with SupplementaryGroups=, and add \
+         \"group:NAME\" to the manifest's `readers`"
+    ))
 }
 
 impl ServiceContext {

@@ -300,6 +300,33 @@ async fn release_for_a_user_that_cannot_reach_it_is_unfit() {
 }
 
 #[tokio::test]
+async fn release_for_a_reader_that_the_machine_lacks_is_unfit() {
+    let machine = Machine::with(&[Package::new(2).manifest("[service]\nreaders = [\"group:no-such-group\"]\n")]);
+    let coordinator = Coordinator::start().await;
+    let _agent = machine.start(&coordinator);
+    let report = fetched(&coordinator).await;
+    assert_eq!(report.failure, "unfit");
+    assert!(report.detail.contains("\"group:no-such-group\", but this machine has no such"), "{}", report.detail);
+}
+
+#[tokio::test]
+async fn adopted_release_that_an_earlier_agent_left_open_is_closed_at_the_start() {
+    let machine = Machine::new();
+    let stored = |version| machine.data().join("pkgs").join(ident(version));
+    Package::new(1).write_to(&stored(1));
+    Package::new(2).manifest("[[packages]]\nname = \"redis\"\nversion = \"1\"\n").write_to(&stored(2));
+    fs::write(stored(2).join("rollcall-pack.toml"), "pack = \"generic\"\n").unwrap();
+    for version in [1, 2] {
+        fs::set_permissions(stored(version), Permissions::from_mode(0o755)).unwrap();
+    }
+    let coordinator = Coordinator::start().await;
+    let _agent = machine.start(&coordinator);
+    coordinator.until("the first status", |said| said.status().is_some()).await;
+    let mode = |version| fs::metadata(stored(version)).unwrap().permissions().mode() & 0o777;
+    assert_eq!([mode(1), mode(2)], [0o755, 0o700]);
+}
+
+#[tokio::test]
 #[ignore = "needs root"]
 async fn the_services_user_reaches_its_release_whatever_the_umask_is() {
     let machine = Machine::with(&[Package::new(2).manifest("[service]\nuser = \"nobody\"\n")]);

@@ -2,12 +2,13 @@
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command};
 
 use rollcall_proto::v1::Health;
 
-use crate::support::{Agent, Coordinator, GROUP, Machine, Package, Said, eventually};
+use crate::support::{Agent, Coordinator, GROUP, Machine, Package, Said, eventually, ident};
 
 const UID: u32 = 4711;
 
@@ -155,4 +156,46 @@ async fn service_folders_that_an_older_agent_left_closed_are_opened() {
     }
     let _agent = machine.start(&coordinator);
     assert!(coordinator.run_step(2, None, 10).await.is_healthy(2));
+}
+
+fn can_read(uid: u32, machine: &Machine, version: u32) -> bool {
+    let manifest = machine.data().join("pkgs").join(ident(version)).join("rollcall.toml");
+    Command::new("cat").arg(manifest).uid(uid).gid(uid).output().unwrap().status.success()
+}
+
+/// A user without any right.
+const OTHER_UID: u32 = 4713;
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn stored_release_is_closed_once_the_orders_say_that_its_group_is_new() {
+    let machine = machine(Package::new(1));
+    let coordinator = Coordinator::start().await;
+    let agent = start(&machine, &coordinator);
+    coordinator.run_step(1, None, 10).await;
+    assert!(can_read(OTHER_UID, &machine, 1), "an existing group keeps its files readable");
+    coordinator.order(|orders| orders.closes_releases = true);
+    eventually("the release is closed", || (!can_read(OTHER_UID, &machine, 1)).then_some(())).await;
+    assert!(can_read(UID, &machine, 1));
+
+    // Without orders, the agent does not know the group's rule.
+    coordinator.stop().await;
+    drop(agent);
+    machine.kill_everything();
+    let _agent = start(&machine, &coordinator);
+    machine.until_started("run", 1, 2).await;
+    assert!(!can_read(OTHER_UID, &machine, 1));
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn user_that_install_creates_runs_a_closed_release() {
+    let machine =
+        machine(Package::new(1).hook("install", &format!("echo svc:x:{UID}:{UID}::/:/bin/sh >> $GATES/../passwd")));
+    fs::copy("/etc/passwd", machine.path().join("passwd")).unwrap();
+    let coordinator = Coordinator::start().await;
+    coordinator.order(|orders| orders.closes_releases = true);
+    let _agent = start(&machine, &coordinator);
+    assert!(coordinator.run_step(1, None, 10).await.is_healthy(1));
+    assert!(can_read(UID, &machine, 1) && !can_read(OTHER_UID, &machine, 1));
 }

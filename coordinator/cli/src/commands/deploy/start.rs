@@ -26,16 +26,19 @@ impl Planned {
     /// Plans for the group's target if that has the same files, and otherwise for `own`. Two uploads at once can store
     /// one build under two timestamps.
     pub async fn fetch(args: &DeployArgs, release: &LocalRelease, own: &Uploaded, app: &App) -> Result<Self, Failure> {
-        let plan = args.roll.plan(&args.group, &own.ident, None, app).await?;
+        let plan = args.roll.plan(&args.group, &own.ident, release, app).await?;
         let planned = Self { target: own.ident.clone(), digest: own.digest.clone(), is_own: true, plan };
         if !planned.needs_start() {
             return Ok(planned);
         }
         // ORDER: this follows the plan, because the start is refused if the group has changed since that.
         match same_target(args, release, app).await?.filter(|(target, _)| *target != own.ident) {
-            Some((target, digest)) => {
-                Ok(Self { plan: args.roll.plan(&args.group, &target, None, app).await?, target, digest, is_own: false })
-            }
+            Some((target, digest)) => Ok(Self {
+                plan: args.roll.plan(&args.group, &target, release, app).await?,
+                target,
+                digest,
+                is_own: false,
+            }),
             None => Ok(planned),
         }
     }

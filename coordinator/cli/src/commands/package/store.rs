@@ -253,7 +253,8 @@ async fn save_archive(ident: &ReleaseIdent, path: &Path, is_folder: bool, app: &
     }
     let cant_write = |error| format!("can't write in {}: {error}", folder.display());
     let mut builder = tempfile::Builder::new();
-    let unfinished = builder.suffix(".unfinished").permissions(Permissions::from_mode(0o666)).tempfile_in(folder);
+    // The archive may hold private files.
+    let unfinished = builder.suffix(".unfinished").permissions(Permissions::from_mode(0o600)).tempfile_in(folder);
     let unfinished = unfinished.map_err(|error| Failure::Usage(cant_write(error.kind().into())))?;
     let stored = store::download(app, ident, unfinished.as_file()).await?;
     let format =

@@ -195,8 +195,8 @@ async fn complete_here(
         let request = v1::PlanRolloutRequest {
             group: name.to_string(),
             target: target.to_string(),
-            options: None,
             upgrade: Some(upgrade.clone()),
+            ..Default::default()
         };
         let preview = app.client.call(request, async |channel, request| rollouts(channel).plan(request).await);
         plan = planning.complete(&target, preview, companions(name, args), app).await?;

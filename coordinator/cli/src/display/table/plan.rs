@@ -40,6 +40,7 @@ impl At<PlanView> {
         let after = [
             ("no way back", notes_text(&plan.notes, "no_way_back")),
             ("not checked", notes_text(&plan.notes, "not_checked")),
+            ("readable", notes_text(&plan.notes, "readable")),
             ("warning", notes_text(&plan.notes, "alerts_hidden")),
             ("revision", self.revision.to_string()),
         ];

@@ -13,6 +13,7 @@ use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::{groups, rollouts};
 use crate::remote::rollouts;
+use crate::remote::store::LocalRelease;
 
 /// The options of a command that ends in a rollout.
 #[derive(Debug, Clone, clap::Args)]
@@ -70,10 +71,16 @@ impl Roll {
         &self,
         group: &GroupName,
         target: &ReleaseIdent,
-        upgrade: Option<&v1::PackageUpgrade>,
+        release: &LocalRelease,
         app: &App,
     ) -> Result<At<PlanView>, Failure> {
-        let plan = rollouts::fetch_plan(group, target.to_string(), upgrade.cloned(), &ReadArgs::default(), app).await?;
+        let request = v1::PlanRolloutRequest {
+            group: group.to_string(),
+            target: target.to_string(),
+            offered_settings: release.public_settings.clone().into_iter().collect(),
+            ..Default::default()
+        };
+        let plan = rollouts::request_plan(request, app).await?;
         if plan.item.changes {
             self.consent.show(&plan.summary(app.output.page()), app)?;
         }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use rollcall_ident::{Hop, ReleaseIdent};
+use rollcall_ident::{Hop, ReleaseAccess, ReleaseIdent};
 use rollcall_proto::v1;
 use rollcall_release::recipes::{Recipe, Values, recipe_at};
 use rollcall_release::{Archive, Draft, DraftError};
@@ -20,7 +20,7 @@ const MAX_NAMED: usize = 5;
 pub struct LocalRelease {
     path: PathBuf,
     pub draft: Arc<Draft>,
-    /// What every viewer may know of a release from a pack.
+    /// What every viewer may know of it: the settings of its pack, and the accounts that its manifest names.
     pub public_settings: Values,
     /// The hops of its pack.
     pub hops: Vec<Hop>,
@@ -43,10 +43,16 @@ impl LocalRelease {
         }
         draft.reboot_warnings().iter().for_each(|warning| print_note(&format!("warning: {warning}")));
         let recipe = recipe_at(path);
+        let mut public_settings = recipe.as_ref().map(Recipe::public_values).unwrap_or_default();
+        let (user, readers) = draft.accounts();
+        if recipe.is_none() {
+            public_settings.insert(ReleaseAccess::USER_SETTING.to_owned(), user.unwrap_or_default().to_owned());
+        }
+        public_settings.extend(readers.map(|readers| (ReleaseAccess::READERS_SETTING.to_owned(), readers.join(" "))));
         Ok(Self {
             path: path.to_owned(),
             draft: Arc::new(draft),
-            public_settings: recipe.as_ref().map(Recipe::public_values).unwrap_or_default(),
+            public_settings,
             hops: recipe.map(|recipe| recipe.pack().hops()).unwrap_or_default(),
             kept: Mutex::default(),
         })

@@ -57,7 +57,11 @@ pub async fn upload(
     loop {
         let request = v1::CheckUploadRequest { offer: Some(offer.clone()) };
         let checked = app.client.call(request, async |channel, request| stores(channel).check_upload(request).await);
-        let v1::CheckUploadResponse { revision, stored, free_ident } = checked.await?;
+        let v1::CheckUploadResponse { revision, stored, free_ident } = match checked.await {
+            // The same archive may be stored with other contents, from when fewer of its files were private. Its digest tells.
+            Err(failure) if failure.is_refusal("ident_taken") && offer.digest.is_empty() => Default::default(),
+            answer => answer?,
+        };
         if let Some(stored) = stored {
             return Uploaded::of(stored, false, revision);
         }

@@ -11,7 +11,7 @@ mod window;
 
 use std::sync::Arc;
 
-use rollcall_ident::{ConfigId, GroupName};
+use rollcall_ident::{ConfigId, Feature, GroupName};
 
 use crate::apply::Transition;
 use crate::model::access::Patterns;
@@ -190,6 +190,7 @@ impl Transition<'_> {
             not_serving: Map::default(),
             deferred: Map::default(),
             demoted: Map::default(),
+            closes_releases: self.state.has(Feature::PrivateReleases),
             left_out: Map::default(),
             target: None,
             declined: None,

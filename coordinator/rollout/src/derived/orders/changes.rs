@@ -89,6 +89,7 @@ fn group_orders_are_equal(was: &Group, is: &Group) -> bool {
         && is_not_frozen(was).is_ok() == is_not_frozen(is).is_ok()
         && was.digests == is.digests
         && was.channel == is.channel
+        && was.closes_releases == is.closes_releases
 }
 
 /// Whether the fields of a rollout that go into orders are unchanged.

@@ -71,6 +71,8 @@ pub struct GroupOrders {
     pub hooks_from: Option<Box<PrefetchOrder>>,
     /// The node is drained or returns. Only a step that finishes undrains the service.
     pub stays_drained: bool,
+    /// The group is new enough that its releases are closed to the machine's other accounts.
+    pub closes_releases: bool,
     /// Whether WARNING counts as healthy.
     pub on_warning: WarningPolicy,
     /// Good samples in a row to become healthy.
@@ -224,6 +226,7 @@ fn group_orders(state: &State, node: NodeId, name: &GroupName) -> GroupOrders {
         recheck_request: service.recheck_request(),
         hooks_from,
         stays_drained: member.drain.is_some(),
+        closes_releases: group.is_some_and(|group| group.closes_releases),
         group: name.clone(),
         package: group.map(|group| group.package.clone()),
         prefetch,

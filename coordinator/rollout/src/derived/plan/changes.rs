@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollcall_ident::{ReleaseIdent, SettingChange};
+use rollcall_ident::{ReleaseAccess, ReleaseIdent, SettingChange};
 
 use super::notes::PlanNote;
 use super::packages::package_notes;
@@ -75,7 +75,10 @@ fn version(from: &ReleaseIdent, to: &ReleaseIdent) -> String {
 
 /// A stored release has the name of each setting, and an empty value for one that is not public.
 fn settings(state: &State, from: &ReleaseIdent, to: &ReleaseIdent) -> String {
-    let of = |release| state.store.get(release).map(|stored| &stored.settings).filter(|known| !known.is_empty());
+    // A release of one's own lists only who may read it.
+    let is_of_pack =
+        |key: &String| ![ReleaseAccess::USER_SETTING, ReleaseAccess::READERS_SETTING].contains(&key.as_str());
+    let of = |release| Some(&state.store.get(release)?.settings).filter(|known| known.keys().any(is_of_pack));
     let (old, new) = match (of(from), of(to)) {
         _ if from.bare() == to.bare() => return String::new(),
         (None, None) => return String::new(),

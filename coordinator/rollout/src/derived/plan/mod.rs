@@ -9,6 +9,7 @@ mod outages;
 mod packages;
 mod parallel;
 mod preview;
+mod readers;
 mod rollback;
 mod service_effects;
 mod simulation;

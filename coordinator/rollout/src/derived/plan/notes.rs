@@ -15,7 +15,7 @@ pub struct PlanNote {
     /// `outage`, `downgrade`, `kept`, `drift`, `dependents`, `no_way_back`, `not_checked`, `sets_unknown`, `out` or `offline`. From package
     /// plans: `moved_groups`, `affected_groups`, `restarted_units`, `packages` or `stale_units`. From a rollout's releases:
     /// `version`, `settings` or `config`. From a task also `command`, `reboot` or `restarted_groups`. From the policy:
-    /// `alerts_hidden`. From the members' hooks: `services`.
+    /// `alerts_hidden`. From the members' hooks: `services`. From the target's manifest: `readable`.
     pub kind: &'static str,
     /// The members. Empty if a remark on the policy or on a rollout's releases holds for every step.
     pub nodes: NameList,

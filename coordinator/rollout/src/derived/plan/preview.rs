@@ -7,6 +7,7 @@ use rollcall_ident::{GroupName, Millis, NodeName, ReleaseIdent, RolloutId, WallT
 use super::alerts::hidden_alerts_warning;
 use super::notes::{PlanNote, not_checked, notes, on_departed, on_downgrades};
 use super::packages::on_known_plans;
+use super::readers::{self, on_readable_files};
 use super::service_effects::service_notes_of_rollout;
 use super::simulation::{PlannedRound, Simulation, propose};
 use crate::model::access::Proof;
@@ -43,6 +44,22 @@ pub struct Preview {
 }
 
 impl Preview {
+    /// The same preview for a target that is still to be uploaded with these `settings`.
+    #[must_use]
+    pub fn for_upload(
+        mut self,
+        state: &State,
+        group: &GroupName,
+        target: &ReleaseIdent,
+        settings: &BTreeMap<String, String>,
+    ) -> Self {
+        if let Some(group) = state.groups.get(group).filter(|_| !settings.is_empty()) {
+            self.notes.retain(|note| note.kind != readers::KIND);
+            self.notes.extend(on_readable_files(state, group, &target.with_config(group.config), settings));
+        }
+        self
+    }
+
     /// Adds what would block the rollout if this caller started it. An active rollout has the rights of its starter.
     #[must_use]
     pub fn for_caller(mut self, state: &State, proof: Proof) -> Self {
@@ -111,6 +128,7 @@ fn simulate(real: &State, group: &GroupName, start: Command) -> Result<Preview, 
     };
     preview.notes.extend(on_known_plans(real, &real.groups[group], &started.target));
     preview.notes.extend(service_notes_of_rollout(&state, started));
+    preview.notes.extend(on_readable_files(&state, &real.groups[group], &started.target, &BTreeMap::new()));
     if active.unwrap_or(started).awaits_own_approval() {
         preview.notes.extend(not_checked(real, &real.groups[group], &started.target));
     }

@@ -68,6 +68,8 @@ pub struct ServiceFacts {
     pub differences: Vec<String>,
     /// The versions of that upgrade which have not gone back, as `NAME=VERSION`. Since feature level 11.
     pub staying_versions: Vec<String>,
+    /// What starts it. Since feature level 11.
+    pub starter: rollcall_ident::Starter,
 }
 
 impl ServiceFacts {

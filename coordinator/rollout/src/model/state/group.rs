@@ -112,6 +112,8 @@ pub struct Group {
     pub declined: Option<ReleaseIdent>,
     /// The releases that were demoted from a channel while it followed that. Some may be back in it. Since feature level 10.
     pub(crate) demoted: Map<ReleaseIdent, ChannelName>,
+    /// It was created at feature level 11 or later, so agents close its releases to other accounts.
+    pub(crate) closes_releases: bool,
     /// Whether the last rollout reached its target. Catch-ups start only if it did.
     pub settled: bool,
     /// The rollout that has not ended.

@@ -45,6 +45,7 @@ record! { Group {
         31 layout, 32 worse_than_warning, 33 worse_than_critical, 34 updated_while_out, 35 releases,
         36 down, 37 broken_by_packages, 38 set_members, 39 former_hooks, 40 absences, 41 outage_ended_at,
         42 finalized, 43 finalize_tried_for, 44 delay_author, 45 not_serving, 46 deferred, 47 demoted,
+        48 closes_releases,
     ],
 }}
 
@@ -141,7 +142,7 @@ record! { ServiceFacts {
         9 is_one_way, 10 cannot_drain, 11 stale_units, 12 log_tail, 13 has_failed_recheck, 14 has_borrowed_hooks,
         15 pack, 16 progress, 17 outage, 18 can_finalize, 19 switches_in_place, 20 planned_stop_pid, 21 cannot_serve,
         22 forgets, 23 safeguards, 24 degraded, 25 is_left_to_pacemaker, 26 differences,
-        27 staying_versions,
+        27 staying_versions, 28 starter,
     ],
 }}
 

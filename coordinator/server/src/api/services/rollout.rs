@@ -30,7 +30,7 @@ impl RolloutService for Services {
         request: Request<v1::PlanRolloutRequest>,
     ) -> Result<Response<v1::PlanRolloutResponse>, Status> {
         let caller = Caller::of(&request);
-        let v1::PlanRolloutRequest { group, target, options, upgrade } = request.into_inner();
+        let v1::PlanRolloutRequest { group, target, options, upgrade, offered_settings } = request.into_inner();
         let (group, target) = (convert::required("group", &group)?, convert::required("target", &target)?);
         let view = self.api.read(&caller, options).await?;
         let upgrade = convert::upgrade(upgrade, &group, &target, None)?;
@@ -40,6 +40,7 @@ impl RolloutService for Services {
                 Some(upgrade) => rollcall_rollout::preview_upgrade(&view.state, &upgrade)?,
                 None => rollcall_rollout::preview(&view.state, &group, &target)?,
             };
+            let preview = preview.for_upload(&view.state, &group, &target, &offered_settings.into_iter().collect());
             let preview = preview.for_caller(&view.state, caller.proof());
             Ok(convert::preview(&view.state, view.revision, &group, &target, preview))
         });

@@ -279,6 +279,7 @@ fn group_orders(orders: &GroupOrders) -> v1::GroupOrders {
     v1::GroupOrders {
         check_request: check_request.unwrap_or_default().0,
         stays_drained: orders.stays_drained,
+        closes_releases: orders.closes_releases,
         recheck_request: recheck_request.unwrap_or_default().0,
         hooks_from: hooks_from.as_ref().map(|lender| lender.release.to_string()).unwrap_or_default(),
         hooks_digest: hooks_from.as_ref().and_then(|lender| Some(lender.digest?.to_string())).unwrap_or_default(),

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rollcall_ident::{Digest, GroupName, Safeguards, SetNames, Verification};
+use rollcall_ident::{Digest, GroupName, Safeguards, SetNames, Starter, Verification};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     Cause, DownloadReport, FetchFacts, FetchedReport, PackageChange, PackagePlan, PrefetchReport, Report, Service,
@@ -54,6 +54,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         left_to_pacemaker,
         differences,
         staying_versions,
+        starter,
     } = facts;
     let name = |text| clipped(text, MAX_NAME_BYTES, Keep::Begin);
     at_most("dependent_groups", dependent_groups.len(), MAX_SERVICES)?;
@@ -88,6 +89,7 @@ pub(super) fn service_facts(facts: v1::ServiceFacts) -> Result<ServiceFacts, Fie
         is_left_to_pacemaker: left_to_pacemaker,
         differences: super::patch::sentences(&differences),
         staying_versions: super::patch::sentences(&staying_versions),
+        starter: Starter::named(&starter),
     })
 }
 
@@ -150,7 +152,8 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         (None, SetReport::Unreadable(problem)) => Some(v1::SetList { problem: problem.clone(), ..Default::default() }),
         (sets, _) => sets.map(set_list),
     };
-    let without_shown_facts = ServiceFacts { safeguards: facts.safeguards, ..ServiceFacts::default() };
+    let without_shown_facts =
+        ServiceFacts { safeguards: facts.safeguards, starter: facts.starter, ..ServiceFacts::default() };
     (*facts != without_shown_facts || sets.is_some()).then(|| v1::ServiceFacts {
         version: facts.version.clone(),
         drift: facts.drift.clone(),
@@ -166,6 +169,7 @@ pub(super) fn member_facts(service: &Service, sets: Option<&SetNames>) -> Option
         log_tail: String::new(),
         verification: String::new(),
         drains: false,
+        starter: String::new(),
         failed_recheck: facts.has_failed_recheck,
         borrowed_hooks: facts.has_borrowed_hooks,
         pack: facts.pack.clone(),

@@ -23,6 +23,7 @@ use crate::service::last_check::check_before_commit_point_b;
 use crate::service::post_run::run_post_run;
 use crate::service::prefetch::run_prefetch;
 use crate::service::preflight::EarlyChecks;
+use crate::service::readers::follow_readers;
 use crate::service::status::{Inputs, publish_status, repeat_facts};
 use crate::service::step_packages::watch_stale_units;
 
@@ -106,6 +107,7 @@ impl Service {
             hook_says: hook_says_seen,
             still_drained: still_drained_seen,
             status_requests: status_requests_seen,
+            feature_level: context.node.feature_level.subscribe(),
         };
         let mut part = |name, work| spawn_task(tasks, &context, name, work);
         part("health watch", Box::pin(watch_health(Arc::clone(&context), supervisor.view(), settings_seen, health)));
@@ -118,6 +120,7 @@ impl Service {
         let prefetch = run_prefetch(Arc::clone(&context), orders_seen.clone(), checks, prefetched);
         part("prefetch", Box::pin(prefetch));
         part("borrowed hooks", Box::pin(borrow_ordered_hooks(Arc::clone(&context), orders_seen.clone())));
+        part("readers", Box::pin(follow_readers(Arc::clone(&context), orders_seen.clone())));
         let channels = EngineChannels {
             orders: orders_seen,
             health: health_seen,

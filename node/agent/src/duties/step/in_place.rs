@@ -78,7 +78,7 @@ impl Engine {
             Err(failure) => return Ok(Err(failure)),
         };
         self.context.hand_over(&release);
-        self.context.share_private_files(&release).await;
+        self.context.set_readers(&release).await;
         if let Some(mark) = self.step().hook.filter(|mark| mark.hook == hook && !mark.ended) {
             let (limit, log) = (release.manifest.timeout(hook), self.context.layout.log(hook.name()));
             wait_for_survivor(mark.token, limit, &log, std::future::pending()).await;

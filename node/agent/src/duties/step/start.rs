@@ -44,7 +44,7 @@ impl Engine {
         }
         self.context.open_link_to_unit().await;
         self.context.hand_over(&release);
-        self.context.share_private_files(&release).await;
+        self.context.set_readers(&release).await;
         if with_init
             && !release.ident.is_placeholder()
             && !self.is_end_ordered()

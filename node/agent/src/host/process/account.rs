@@ -8,6 +8,9 @@ use std::process::Command;
 use nix::unistd::{Gid, Uid, User, getgrouplist};
 use rustix::thread::CapabilitySet;
 
+/// The ids that systemd reserves for `DynamicUser=`.
+const DYNAMIC_UIDS: std::ops::RangeInclusive<u32> = 61_184..=65_519;
+
 /// An entry of the machine's user database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
@@ -56,6 +59,12 @@ impl Account {
             Ok(uid) => User::from_uid(Uid::from_raw(uid)).ok().flatten().map(Self::from),
             Err(_) => Self::find(user).ok(),
         }
+    }
+
+    /// Like [`Self::find_by_name_or_id`], without the users of `DynamicUser=`. systemd gives their ids to other units later.
+    #[must_use]
+    pub fn find_lasting(user: &str) -> Option<Self> {
+        Self::find_by_name_or_id(user).filter(|account| !DYNAMIC_UIDS.contains(&account.uid))
     }
 
     /// The user that has started the process, with its ambient capabilities. `None` if it has ended, or the user has no entry.

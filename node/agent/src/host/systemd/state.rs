@@ -5,13 +5,14 @@ use std::fmt;
 use std::io::Read;
 use std::path::Path;
 
+use rollcall_ident::Starter;
 use rollcall_packages::STOPPED_WITH_IT;
 use rustix::process::Signal;
 use zbus::{OwnedObjectPath, OwnedVariant};
 
 use super::bus::PROPERTIES;
 use super::{Bus, BusError, UnitName};
-use crate::host::process::Exit;
+use crate::host::process::{Account, Exit};
 use crate::host::selinux;
 
 /// `ExecMainCode` for a normal exit. Higher values mean a signal.
@@ -32,12 +33,26 @@ pub struct UnitCommand {
     pub folder: String,
     /// `User=`, or empty.
     pub user: String,
+    /// `DynamicUser=`.
+    pub has_dynamic_user: bool,
     /// `Group=` and `SupplementaryGroups=`.
     pub groups: Vec<String>,
     /// The kind of `StandardOutput=`, such as `journal` or `append`.
     pub output: String,
     /// `LogNamespace=`, or empty.
     pub log_namespace: String,
+}
+
+impl UnitCommand {
+    /// As whom the unit starts its server. systemd prefers a lasting user of that name to a dynamic one.
+    #[must_use]
+    pub fn starter(&self) -> Starter {
+        match self.user.as_str() {
+            user if self.has_dynamic_user && Account::find_lasting(user).is_none() => Starter::DynamicUnit,
+            "" | "root" | "0" => Starter::RootUnit,
+            _ => Starter::UserUnit,
+        }
+    }
 }
 
 /// A consistent reading of a unit's properties.
@@ -114,7 +129,15 @@ impl Properties {
         let mut groups: Vec<String> = self.take("SupplementaryGroups");
         groups.extend(Some(self.take::<String>("Group")).filter(|group| !group.is_empty()));
         let (output, log_namespace) = (self.take("StandardOutput"), self.take("LogNamespace"));
-        UnitCommand { words, folder, user: self.take("User"), groups, output, log_namespace }
+        UnitCommand {
+            words,
+            folder,
+            user: self.take("User"),
+            has_dynamic_user: self.take("DynamicUser"),
+            groups,
+            output,
+            log_namespace,
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 //! A release appears under its name only after it is fully checked and synced, so every stored release is complete.
 //! Nothing here affects a running service.
 
+mod access;
+mod acl;
 mod added_files;
 mod error;
 mod https;
@@ -15,11 +17,12 @@ mod source;
 mod store;
 mod user;
 
+pub use acl::Reader;
 pub use error::FetchError;
 pub use https::{
     DepotAddress, DownloadProblem, DownloadProgress, DownloadSettings, Downloader, Staged, hide_credentials,
 };
-pub use private_files::{has_private_files, share_private_files};
+pub use private_files::share_private_files;
 pub use release::{HookConfig, Release};
 pub use removal::TakenOut;
 #[doc(hidden)]

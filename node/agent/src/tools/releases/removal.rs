@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use rollcall_ident::{PackageName, ReleaseIdent};
 use rollcall_release::DIGEST_FILE;
 
 use super::PackageStore;
 use super::added_files::{added_names, delete_brought, record_installed};
+use super::store::entries_of;
 use crate::host::disk::{DiskError, create_dir};
 
 /// BOUND: the names in one warning.
@@ -96,10 +97,6 @@ impl PackageStore {
             kept.display()
         ))
     }
-}
-
-fn entries_of(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
-    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 #[cfg(test)]

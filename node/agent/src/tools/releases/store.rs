@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use rollcall_ident::{Digest, ReleaseIdent};
@@ -11,9 +11,10 @@ use rollcall_release::{
 };
 use rustix::fs::StatVfsMountFlags;
 
+use super::access::CLOSED;
 use super::release::load_manifest;
 use super::user::{allow_traversal, inspect_user};
-use super::{FetchError, Found, Release, Source, SourceDigests, Staged, record};
+use super::{FetchError, Found, Reader, Release, Source, SourceDigests, Staged, record};
 use crate::host::disk::{DiskError, create_dir, protect, sync_dir};
 
 /// Mode bits that let the group and others list and enter a folder.
@@ -39,10 +40,12 @@ impl PackageStore {
         }
         create_dir(&new)?;
         // An archive may hold private files.
+        protect(&new);
         create_dir(&store.downloads())?;
         protect(&store.downloads());
         open_if_closed(root)?;
         store.finish_removals();
+        store.close_adopted_releases();
         Ok(store)
     }
 
@@ -145,7 +148,7 @@ impl PackageStore {
                 if folder != here {
                     self.publish(&folder, ident)?;
                 }
-                self.make_readable(&here)?;
+                self.make_reachable(&here)?;
                 return Ok(matched);
             };
             // The source may have been repaired. Hashing it is cheaper than copying it on every attempt.
@@ -161,7 +164,7 @@ impl PackageStore {
         let fetched = self.fetch_into(&new, &found, staged.verified, ident, expected).and_then(|digest| {
             self.check_fitness(&new, ident, has_run).inspect_err(|_| self.keep_refused(&new, ident))?;
             self.publish(&new, ident)?;
-            self.make_readable(&here)?;
+            self.make_reachable(&here)?;
             Ok(digest)
         });
         if fetched.is_err() {
@@ -234,15 +237,23 @@ impl PackageStore {
             let problem = inspect_user(user, &self.root).filter(|problem| !install_provides(problem));
             findings.extend(problem.map(|problem| Finding { place: "rollcall.toml".to_owned(), problem }));
         }
+        for reader in manifest.service.readers.iter().flatten() {
+            self.root.parent().into_iter().for_each(allow_traversal);
+            let name = reader.strip_prefix(Reader::GROUP_PREFIX).unwrap_or(reader);
+            if !has_run && Reader::find(reader).is_none() && !names(&install, name) {
+                findings
+                    .push(Finding { place: "rollcall.toml".to_owned(), problem: Problem::NoReader(reader.clone()) });
+            }
+        }
         match findings.is_empty() {
             true => Ok(()),
             false => Err(FetchError::Unfit { ident: ident.clone(), findings: Findings(findings) }),
         }
     }
 
-    /// Makes a release readable by all users, whatever umask its folders were created with.
-    fn make_readable(&self, folder: &Path) -> Result<(), FetchError> {
-        if is_closed(folder) || is_closed(&folder.join("hooks")) {
+    /// Opens the folders above and below a release's own, whatever umask they were created with.
+    fn make_reachable(&self, folder: &Path) -> Result<(), FetchError> {
+        if is_closed(&folder.join("hooks")) {
             open_folders(folder, Durability::Synced)?;
         }
         for path in folder.ancestors().skip(1).take_while(|path| path.starts_with(&self.root)) {
@@ -259,7 +270,7 @@ impl PackageStore {
         ident: &ReleaseIdent,
         expected: Option<Digest>,
     ) -> Result<Digest, FetchError> {
-        fs::create_dir(new).map_err(FetchError::io(new))?;
+        fs::DirBuilder::new().mode(CLOSED).create(new).map_err(FetchError::io(new))?;
         let (digests, matched) = match found {
             Found::TarZst(path) | Found::TarGz(path) => {
                 let before = stamp(path)?;
@@ -307,21 +318,29 @@ impl PackageStore {
     /// Lists the stored releases of the package that `ident` belongs to.
     #[must_use]
     pub fn releases_of(&self, ident: &ReleaseIdent) -> Vec<ReleaseIdent> {
-        let package = self.root.join(ident.package().to_string());
-        let names = |dir: &Path| -> Vec<String> {
-            let entries = fs::read_dir(dir).into_iter().flatten().flatten();
-            entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect()
-        };
-        let mut releases: Vec<ReleaseIdent> = names(&package)
-            .into_iter()
-            .flat_map(|version| {
-                names(&package.join(&version)).into_iter().map(move |release| format!("{version}/{release}"))
-            })
-            .filter_map(|rest| format!("{}/{rest}", ident.package()).parse().ok())
-            .collect();
+        self.releases_below(&self.root.join(ident.package().to_string()), 2)
+    }
+
+    /// Lists the stored releases of all packages.
+    pub(super) fn all_releases(&self) -> Vec<ReleaseIdent> {
+        self.releases_below(&self.root, 4)
+    }
+
+    /// The sorted releases that lie `depth` folders below `top`.
+    fn releases_below(&self, top: &Path, depth: usize) -> Vec<ReleaseIdent> {
+        let mut folders = vec![top.to_owned()];
+        for _ in 0..depth {
+            folders = folders.iter().flat_map(|folder| entries_of(folder)).collect();
+        }
+        let ident_of = |folder: &PathBuf| folder.strip_prefix(&self.root).ok()?.to_str()?.parse().ok();
+        let mut releases: Vec<ReleaseIdent> = folders.iter().filter_map(ident_of).collect();
         releases.sort_unstable();
         releases
     }
+}
+
+pub(super) fn entries_of(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 fn is_closed(folder: &Path) -> bool {
