@@ -215,11 +215,12 @@ fn is_root_process(pid: &str) -> bool {
 /// # Errors
 /// The package manager can't be asked.
 pub fn find_stale(packages: &[String], pid: Option<u32>) -> Result<Staleness> {
-    let outdated_process = match pid {
-        Some(pid) => why_outdated(detect()?.as_ref(), packages, pid)?,
-        None => None,
+    let Some(pid) = pid else {
+        return Ok(Staleness { outdated_process: None, units: stale_units(detect_if_any()?.as_deref())? });
     };
-    Ok(Staleness { outdated_process, units: stale_units(detect_if_any()?.as_deref())? })
+    let manager = detect()?;
+    let outdated_process = why_outdated(manager.as_ref(), packages, pid)?;
+    Ok(Staleness { outdated_process, units: stale_units(Some(manager.as_ref()))? })
 }
 
 fn why_outdated(manager: &dyn Manager, packages: &[String], pid: u32) -> Result<Option<String>> {

@@ -24,12 +24,15 @@ impl Transactions {
         let records = &self.folders.records;
         let history = History::load(records)?;
         let noted_patch = patch.repairs.as_ref().unwrap_or(&patch.plan.occasion.rollout);
-        self.folders.note_running_units(noted_patch)?;
+        let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == patch.plan.occasion);
+        // The agent has just journalled the units, unless it compares nothing or the installation was interrupted.
+        if has_begun || !self.folders.has_running_units_of(noted_patch) {
+            self.folders.note_running_units(noted_patch)?;
+        }
         self.folders.require_units(noted_patch, &patch.revived_units)?;
         self.folders.note_config_files(&patch.plan.occasion.rollout)?;
         self.folders.note_installation(patch)?;
         let installed = self.manager.installed()?;
-        let has_begun = history.entries.last().is_some_and(|entry| entry.occasion == patch.plan.occasion);
         // Somebody may have upgraded or removed a package since an interruption.
         let is_overtaken = |change: &Change| match (installed.version_of(&change.name), &change.to) {
             (Some(now), Some(to)) => Some(now) != change.from.as_ref() && now != to && self.manager.is_lower(to, now),

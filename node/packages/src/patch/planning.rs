@@ -22,7 +22,7 @@ use crate::manager::Installed;
 use crate::patterns::Patterns;
 use crate::plan::{Change, Pin, Plan, Protected, Request};
 use crate::platform::{is_other_release, platform};
-use crate::processes::Processes;
+use crate::processes::{Processes, own_unit};
 use crate::store::{load_json, remove_file, store_json};
 use crate::transaction::{Folders, PLAN_FILE, PLAN_PATIENCE, Transactions};
 use crate::updates::{Asker, Newer, Standing, Updates};
@@ -330,7 +330,8 @@ impl Transactions {
             self.units_that_scripts_stop(&files)?.into_iter().chain(plan.unguarded_units.clone().unwrap_or_default());
         plan.shipped_units = Vec::from_iter(BTreeSet::from_iter(shipped));
         let processes = Processes::scan()?.without(&wish.finishing_processes);
-        let users = processes.users_of(&files, self.manager())?;
+        let users =
+            processes.users_of(&files, self.manager())?.without_hooks(own_unit().as_deref(), std::process::id());
         plan.using_units = users.by_unit.keys().cloned().collect();
         let stale = processes.stale(Some(self.manager()))?;
         let users = users.with(&stale);

@@ -202,8 +202,12 @@ fn settle(mut owed: Owed, records: &Path, restarted: &[String], accepted: &Accep
     let before = Units::load(restarted, &[])?;
     let on_trial = restarted.iter().filter(|unit| !SELF_REPORTING.contains(&before.get(unit, "Type")));
     let main_pids: Vec<u32> = on_trial.filter_map(|unit| before.get(unit, "MainPID").parse().ok()).collect();
-    await_exits(&main_pids, TRIAL);
-    let after = Units::load(restarted, &[])?;
+    let after = if main_pids.is_empty() {
+        before
+    } else {
+        await_exits(&main_pids, TRIAL);
+        Units::load(restarted, &[])?
+    };
     owed.forget_lost(&after, accepted);
     let mut dead = Vec::new();
     for (unit, debt) in owed.units.iter_mut().filter(|(unit, _)| restarted.contains(unit)) {

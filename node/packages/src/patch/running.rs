@@ -219,7 +219,10 @@ impl Folders {
             has_ended_cleanly: systemd::has_ended_cleanly,
             expiries_of: systemd::expiries_of,
         };
-        let mut names: Vec<String> = journal.units.keys().cloned().collect();
+        // A unit that has done its work has not failed. Most units are such, and systemd needs milliseconds to describe each.
+        let finished = systemd::finished_services()?;
+        let is_finished = |unit: &&String| journal.need_not_run.contains(*unit) && finished.contains(unit);
+        let mut names: Vec<String> = journal.units.keys().filter(|unit| !is_finished(unit)).cloned().collect();
         let units = Units::load_alone(&names)?;
         let unchecked: Vec<String> = of_groups.iter().cloned().chain(own_unit()).collect();
         // A unit that the update has removed or renamed has other properties, or none.
@@ -238,7 +241,7 @@ impl Folders {
         }
         let verdict = worst_of(&names, |unit| judge_in_turn(&units, unit, journal.units[unit], duty_of(unit), &moment));
         if verdict == UnitVerdict::Well && names.iter().any(|unit| crash_count(&units, unit) != journal.units[unit]) {
-            journal.units.iter_mut().for_each(|(unit, count)| *count = crash_count(&units, unit));
+            journal.units.extend(names.iter().map(|unit| (unit.clone(), crash_count(&units, unit))));
             store_json(&self.records.join(FILE), &journal)?;
         }
         Ok(verdict)

@@ -107,6 +107,12 @@ impl Users {
         self.pids.contains(&1)
     }
 
+    /// Leaves out the agent's `unit` unless its `worker` is a user. The agent's hooks and checks end by themselves.
+    pub fn without_hooks(mut self, unit: Option<&str>, worker: u32) -> Self {
+        self.by_unit.retain(|name, pids| Some(name.as_str()) != unit || pids.contains(&worker));
+        self
+    }
+
     /// Adds those that it lacks.
     pub fn with(mut self, others: &Self) -> Self {
         let add = |own: &mut Vec<u32>, pids: &[u32]| {
@@ -394,6 +400,17 @@ mod tests {
     use procfs::FromBufRead as _;
 
     use super::*;
+
+    #[test]
+    fn hook_that_uses_a_library_is_no_reason_to_restart_the_agent() {
+        let units_with = |in_agent: Vec<u32>| {
+            let by_unit = [("agent.service".to_owned(), in_agent), ("web.service".to_owned(), vec![3])].into();
+            let users = Users { pids: Vec::new(), by_unit }.without_hooks(Some("agent.service"), 7);
+            Vec::from_iter(users.by_unit.into_keys())
+        };
+        assert_eq!(units_with(vec![8]), ["web.service"]);
+        assert_eq!(units_with(vec![7, 8]), ["agent.service", "web.service"]);
+    }
 
     #[test]
     fn only_code_from_packages_counts_as_replaced() {

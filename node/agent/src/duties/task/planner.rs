@@ -64,11 +64,24 @@ impl Planner {
         if rules.rollback.is_none() && !sets.iter().any(|set| set.platform == platform()) {
             return Err(format!("this patch has no versions for {}: skip this machine, and patch again", platform()));
         }
-        let put_off = self.find_put_off(rules, &rollout.to_string()).await?;
-        let (restricted, wish) = self.restricted_wish(rules, &put_off).await?;
-        let rollback = wish.rollback.map(|rollback| RollbackWish { breakage, ..rollback });
-        let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), rollback, ..wish };
-        let patch = ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?;
+        let prepare_with = async |put_off: &PutOff| {
+            let (restricted, wish) = self.restricted_wish(rules, put_off).await?;
+            let rollback = wish.rollback.map(|rollback| RollbackWish { breakage: breakage.clone(), ..rollback });
+            let wish = PatchWish { versions: Some(own_versions(sets)), occasion: occasion(rollout), rollback, ..wish };
+            let patch = ask(Question::PreparePatch(self.folders.clone(), wish), limit).await?;
+            Ok::<_, String>((patch, restricted))
+        };
+        // The other machines wait for a turn's plan, and its risks are mostly those of the download. So the plan assumes
+        // those while the search runs, and is repeated if the search finds others.
+        let assumed = self.last_put_off(rules).ok().filter(|_| self.has_prepared(rollout));
+        let early_plan = async { Some(prepare_with(assumed.as_ref()?).await) };
+        let name = rollout.to_string();
+        let (put_off, early_plan) = tokio::join!(self.find_put_off(rules, &name), early_plan);
+        let put_off = put_off?;
+        let (patch, restricted) = match early_plan.filter(|_| assumed.as_ref() == Some(&put_off)) {
+            Some(prepared) => prepared?,
+            None => prepare_with(&put_off).await?,
+        };
         let plan = self.describe(&patch, &restricted, groups).await?;
         Ok((PatchPlan { put_off: sentences_about(&put_off, &patch, rules), ..plan }, restricted))
     }

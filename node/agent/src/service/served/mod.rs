@@ -67,11 +67,8 @@ pub(crate) async fn forget_accepted_losses(node: &NodeContext, accepted: &Accept
     }
 }
 
-/// Notes what the machine serves now. Returns what stays unknown, and is thus not checked.
-///
-/// # Errors
-/// systemd can't be asked, or the note can't be stored.
-pub(crate) async fn note_served(
+/// Notes the containers, the listeners, the configurations and the sites. Returns what stays unknown.
+async fn note_served(
     node: &Arc<NodeContext>,
     folders: &Folders,
     rollout: String,
@@ -117,10 +114,10 @@ pub(crate) async fn note_served(
     Ok(unknown)
 }
 
-/// Like [`note_served`], and also journals the running units, which only a patch's installation does by itself.
+/// Notes what the machine serves now, and journals its running units. Returns what stays unknown, and is thus not checked.
 ///
 /// # Errors
-/// As for [`note_served`].
+/// systemd can't be asked, or a record can't be stored.
 pub(crate) async fn note_machine(
     node: &Arc<NodeContext>,
     folders: &Folders,

@@ -42,11 +42,16 @@ impl TaskRunner {
         let refusal = |why| TaskFailure::new(TaskFault::RestartFailed, why);
         let ordered_job = job;
         let job = &planner.job_for_restarts(job, turn).await.map_err(refusal)?;
-        if !job.rules.guards.as_ref().is_some_and(|accepted| accepted.has_risk(Risk::BrokenConfig.name())) {
-            check_configs(&self.node, &planner.folders, &order.noted_patch().to_string()).await.map_err(refusal)?;
-        }
+        let configs = async {
+            if job.rules.guards.as_ref().is_some_and(|accepted| accepted.has_risk(Risk::BrokenConfig.name())) {
+                return Ok(());
+            }
+            check_configs(&self.node, &planner.folders, &order.noted_patch().to_string()).await
+        };
+        let (configs, check) = tokio::join!(configs, planner.check(&job.rules));
+        configs.map_err(refusal)?;
+        let check = check.map_err(unchecked)?;
         let planned = self.record_of(order.id).plan.unwrap_or_default();
-        let check = planner.check(&job.rules).await.map_err(unchecked)?;
         // Without a reboot, the services must get their new files in any case.
         if job.rules.reboot != RebootRule::Never {
             check_boot_loader(&check)?;

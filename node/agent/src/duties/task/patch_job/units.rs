@@ -7,7 +7,7 @@ use rollcall_packages::{Breakage, CheckTime, Pin};
 use rollcall_steps::{Health, Job, TaskFailure, TaskFault, TaskOrder, UnitAnswer};
 
 use crate::duties::task::TaskRunner;
-use crate::service::served::{Leeway, MachineCheck, note_restarts, note_served, require_served_again};
+use crate::service::served::{Leeway, MachineCheck, note_machine, note_restarts, require_served_again};
 use crate::tools::package_worker::{Question, ask};
 use crate::tools::unit_check::{UnitsFailure, begin_soak};
 
@@ -91,7 +91,7 @@ impl TaskRunner {
             earlier_work: taken_back.map(|rollback| rollback.patch.to_string()),
             ..Leeway::default()
         };
-        for unknown in note_served(&self.node, &planner.folders, rollout, &leeway).await? {
+        for unknown in note_machine(&self.node, &planner.folders, rollout, &leeway).await? {
             self.say(order.id, &unknown);
         }
         Ok(())
