@@ -36,8 +36,7 @@ pub use apply::{Applied, NewCa, Recovered, RecoveredAccess, Recovery, recovered_
 pub use derived::advice::{Action, Advice, AdviceList, Guarantee};
 pub use derived::concerns::ConcernText;
 pub use derived::doctor::{
-    CHECKS_OF_CONCERNS, Finding, LastingErrors, REFUSED_AGENT_RETRY, STATE_CHECKS, Severity, copy_advice, diagnose,
-    few, heartbeat_warning,
+    Finding, LastingErrors, REFUSED_AGENT_RETRY, STATE_CHECKS, Severity, copy_advice, diagnose, few, heartbeat_warning,
 };
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
@@ -91,6 +90,7 @@ pub use model::policy::{
     Policy, PolicyPatch, Ratio, SetLimit, TimeoutAction, UpdateCondition, WarningPolicy, Window, day_of, openness,
 };
 pub use model::problem::{MAX_PROBLEMS, Problem, ProblemChanges, ProblemEvent, ProblemKey};
+pub use model::problem_subject::ProblemSubject;
 pub use model::schedule::{
     GroupOutcome, GroupPart, GroupVerdict, LackedUpdate, LeftMachine, LeftReason, MachineOutcome, MachineScan,
     Occurrence, OccurrenceOutcome, OccurrenceResult, Ping, PlannedUpgrade, PutOff, Remainder, RemainderKind,
@@ -126,6 +126,7 @@ pub use model::testing::planted::{disable_linter, plant};
 pub use rules::access::{Identity, PendingCaller};
 pub use rules::cluster::level::{TooOld, check_level, first_of_level, known_level, level_to_propose, next_level};
 pub use rules::concerns::concerns;
+pub use rules::concerns::problems::CHECKS_OF_CONCERNS;
 pub use rules::invariants::{Violation, check};
 pub use rules::releases::follow::{PromotionEffect, StayReason, promotion_effects};
 pub use rules::releases::routine_upgrade::RoutineUpgrade;

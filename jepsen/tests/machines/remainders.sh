@@ -52,7 +52,7 @@ blocked_update_keeps_its_cause_beside_an_installation_and_its_class_without_its_
     mark_as_security top 2
     set_schedule --exclude libbase
     night incomplete '*needs your help*pending (top 2), because *it needs libbase=2, which is excluded*--exclude libbase --dry-run*'
-    answers 0 "a schedule needs your help to update some machines" status
+    answers 0 "1 concern*its last night has left work for you" status
     rm "$SITE"/m{1,2}/etc/apt/sources.list.d/security.list
     night incomplete ''
     set_schedule

@@ -144,6 +144,7 @@ fn set_list(sets: Result<SetNames, String>) -> v1::SetList {
 pub fn pending_updates(pending: PendingUpdates) -> v1::PendingUpdates {
     v1::PendingUpdates {
         omits_left_out: false,
+        is_unknown_to_schedule: false,
         updates: pending.update_count,
         security: pending.security_count,
         unclassified: pending.unclassified_count,

@@ -18,7 +18,9 @@ pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, bu
     let useful: Vec<&v1::Advice> = concern.advice.iter().filter(|advice| advice.action != "none").collect();
     let cause = &concern.cause[..concern.cause.floor_char_boundary(MAX_CAUSE_BYTES)];
     let owner = if concern.group.is_empty() { &concern.rollout_id } else { &concern.group };
-    let id = format!("concern-{}-{owner}-{}", concern.kind, concern.node);
+    // Only its summary tells one problem from another.
+    let problem = if concern.kind == "problem" { concern.summary.replace(' ', "-") } else { String::new() };
+    let id = format!("concern-{}-{owner}-{}{problem}", concern.kind, concern.node);
     html! {
         article.card.needs.(if is_error { "bad" } else { "warn" }) id=(id) {
             p.why { (badge(&concern.severity)) " " (in_words(&concern.summary)) }
@@ -26,7 +28,7 @@ pub fn card(concern: &v1::Concern, now: Option<v1::Moment>, details: &Markup, bu
                 @if !concern.group.is_empty() { (group_link(&concern.group)) " " }
                 @if !concern.rollout_id.is_empty() { (rollout_link(&concern.rollout_id)) " " }
                 @if !concern.node.is_empty() { (node_link(&concern.node)) " " }
-                @if let Some(name) = concern.subject.strip_prefix("schedule ") { (schedule_link(name)) " " }
+                @if !concern.schedule.is_empty() { (schedule_link(&concern.schedule)) " " }
                 @if concern.since.is_some() { "· for " (age(now, concern.since)) }
             }
             @if !cause.is_empty() { p { strong { "Cause: " } (in_words(cause)) @if cause.len() < concern.cause.len() { "…" } } }

@@ -21,7 +21,7 @@ pub fn totals(totals: &v1::PendingTotals) -> Markup {
     let others = [
         (totals.with_left_out, "Have updates that can't be installed"),
         (totals.with_unclassified, "Have unclassified updates"),
-        (totals.unknown, "Could not look"),
+        (totals.unknown, "Have unknown updates"),
         (totals.with_old_agent, "Too old to count held updates"),
         (totals.away, "Away"),
         (totals.not_reporting, "Don't report"),

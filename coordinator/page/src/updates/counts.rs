@@ -23,6 +23,10 @@ pub enum Doubt {
     OldLists,
     /// Its last patch could not refresh a source.
     DeadSource,
+    /// No source offers its distribution's own packages.
+    NoSystemSource,
+    /// A schedule's last night could not tell what is pending on it.
+    UnknownToSchedule,
     /// Its agent does not count the updates that can't be installed.
     OldAgent,
 }
@@ -36,8 +40,10 @@ impl Doubt {
             _ if is_away => Some(Self::Away),
             _ if !pending.problem.is_empty() => None,
             _ if pending.has_dead_source => Some(Self::DeadSource),
+            _ if !pending.unoffered_system_package.is_empty() => Some(Self::NoSystemSource),
             None => Some(Self::NoLists),
             Some(seconds) if seconds > OLD_LISTS_SECONDS => Some(Self::OldLists),
+            Some(_) if pending.is_unknown_to_schedule => Some(Self::UnknownToSchedule),
             Some(_) => pending.omits_left_out.then_some(Self::OldAgent),
         }
     }
@@ -51,6 +57,8 @@ impl fmt::Display for Doubt {
             Self::NoLists => "its package lists were never refreshed",
             Self::OldLists => "its package lists are over a week old",
             Self::DeadSource => "one of its sources could not be refreshed",
+            Self::NoSystemSource => "no source offers its distribution's packages",
+            Self::UnknownToSchedule => "the last night could not tell what is pending on it",
             Self::OldAgent => "its agent is too old to count held updates",
         })
     }
@@ -111,6 +119,8 @@ mod tests {
         assert_eq!(words(&none, false, week + 1), "unknown, because its package lists are over a week old");
         assert_eq!(words(&none, true, 0), "unknown, because its agent is away");
         assert_eq!(words(&Default::default(), false, 0), "unknown, because its package lists were never refreshed");
+        let bare = v1::PendingUpdates { unoffered_system_package: "redhat-release".to_owned(), ..none.clone() };
+        assert_eq!(words(&bare, false, 0), "unknown, because no source offers its distribution's packages");
         let old = v1::PendingUpdates { omits_left_out: true, ..none.clone() };
         assert_eq!(words(&old, false, 0), "unknown, because its agent is too old to count held updates");
         assert_eq!(words(&held, false, 0), "nothing to install; 1 update can't be installed: 1 held (1 security)");

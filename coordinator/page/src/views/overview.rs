@@ -21,12 +21,14 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
     // The banner says it.
     let findings: Vec<&v1::Finding> = findings.filter(|finding| finding.check != "cluster_open").collect();
     let errors = findings.iter().filter(|finding| finding.severity == "error").count();
-    let urgent = if overview.concerns.is_empty() { errors } else { overview.concerns_total as usize };
-    let headline = match urgent {
+    let concern_count = overview.concerns_total;
+    let headline = match concern_count {
         0 if !input.view.current => "The concerns are unknown".to_owned(),
+        // As in `status`: an error is a concern only once it has lasted.
+        0 if errors > 0 => "Doctor has found errors".to_owned(),
         0 => "No concerns".to_owned(),
         1 => "1 concern".to_owned(),
-        _ => format!("{urgent} concerns"),
+        _ => format!("{concern_count} concerns"),
     };
     let parts = vec![
         ("needs", html! { h1.unseen { "Overview" } h2 { (headline) } (concerns(input, overview)) }),
@@ -43,7 +45,11 @@ pub(super) fn draw(input: &Input<'_>, overview: &v1::Overview) -> Drawn {
         ("restrictions", restrictions(overview)),
         ("peers", peers(&overview.peers)),
     ];
-    Drawn { title: if urgent == 0 { "Overview".to_owned() } else { headline.clone() }, headline, parts }
+    Drawn {
+        title: if concern_count == 0 && errors == 0 { "Overview".to_owned() } else { headline.clone() },
+        headline,
+        parts,
+    }
 }
 
 fn concerns(input: &Input<'_>, overview: &v1::Overview) -> Markup {

@@ -8,6 +8,7 @@ use crate::derived::message::Message;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
 use crate::model::notify::{Notice, RolloutFacts};
+use crate::model::problem_subject::ProblemSubject;
 use crate::model::state::{PauseCause, Presence, Rollout, State};
 use crate::rules::concerns::notices::{group_facts, notice_of_concern};
 use crate::rules::gates::node_gates::is_present;
@@ -42,11 +43,13 @@ impl Concern {
             }
             Subject::Node(id) => (format!("node {}", state.name_of(*id)), None, None, Some(state.name_of(*id))),
             Subject::Problem(key) => {
-                let named = |kind: &str| key.subject.strip_prefix(kind);
-                let rollout = named("rollout ").and_then(|id| id.parse().ok());
-                let (group, node) =
-                    (named("group ").and_then(|it| it.parse().ok()), named("node ").and_then(|it| it.parse().ok()));
-                (key.subject.clone(), group, rollout, node)
+                let subject = key.subject.to_string();
+                match &key.subject {
+                    ProblemSubject::Group(name) => (subject, Some(name.clone()), None, None),
+                    ProblemSubject::Rollout(id) => (subject, None, Some(*id), None),
+                    ProblemSubject::Node(name) => (subject, None, None, Some(name.clone())),
+                    _ => (subject, None, None, None),
+                }
             }
         };
         let mut message = match notice.rollout() {

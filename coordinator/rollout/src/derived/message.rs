@@ -3,6 +3,7 @@
 use rollcall_ident::{Millis, NodeName};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::derived::doctor::finding_behind;
 use crate::derived::explain::{
     adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice,
     remains_in_words, shown_status, suspects_advice, task_advice,
@@ -96,6 +97,10 @@ impl Notice {
                     String::new(),
                 )
             }
+            Topic::ProblemOfState(key) => match finding_behind(state, key) {
+                Some(finding) => (finding.text, finding.advice.or(Advice::see("rollcall doctor")), String::new()),
+                None => ("`rollcall doctor` no longer finds it".to_owned(), has_ended(), String::new()),
+            },
             Topic::ProblemEnded { lasted, .. } => {
                 let advice = Advice::shown_by("rollcall status", "the remaining concerns");
                 (format!("the concern lasted {}", rounded(*lasted)), advice.into(), String::new())

@@ -18,7 +18,7 @@ use rollcall_ident::{Feature, NodeId, RolloutId};
 pub(crate) use digests::reached_digest;
 pub(crate) use disruptions::{cost, reboots, stored_scope};
 pub(crate) use lock_soak::{LockSoak, lock_waits_for};
-pub(crate) use occurrences::{has_trouble, names_no_obstacle};
+pub(crate) use occurrences::{has_trouble, names_no_obstacle, result_needs_person};
 pub(crate) use requests::Requests;
 pub(crate) use step_soak::StepSoak;
 pub(crate) use steps::{forget_removed_steps, keep_removed_step, restore_step, scan_steps, sorts_by_bytes};

@@ -6,6 +6,7 @@ use bincode::{Decode, Encode};
 use rollcall_ident::{ClusterTime, GroupName, Millis, NodeId, RolloutId, UserName};
 
 use crate::model::log::Stamp;
+use crate::model::map::boxed_keys;
 use crate::model::problem::ProblemKey;
 
 /// What a concern or an explanation is about.
@@ -17,8 +18,24 @@ pub enum Subject {
     Rollout(RolloutId),
     /// A node.
     Node(NodeId),
-    /// A lasting error of `doctor`. Since feature level 8.
+    /// A check of `doctor`, with what it has found. Since feature level 8.
     Problem(Box<ProblemKey>),
+}
+
+boxed_keys!(Subject);
+
+impl Subject {
+    /// The schedule that it is about.
+    #[must_use]
+    pub fn schedule(&self) -> Option<&UserName> {
+        if let Self::Problem(key) = self { key.schedule() } else { None }
+    }
+}
+
+impl From<ProblemKey> for Subject {
+    fn from(key: ProblemKey) -> Self {
+        Self::Problem(Box::new(key))
+    }
 }
 
 /// Why a person is needed. `rollcall status` lists the concerns of one severity in this order. The names are part of the API.
@@ -54,8 +71,9 @@ pub enum ConcernKind {
     /// A rollout, a patch or a run has not moved for `progress_deadline`. Downloads, windows and queues don't count. Severity:
     /// error.
     Stalled,
-    /// An error of `rollcall doctor` has lasted for 20 seconds, and no other concern covers it. A few warnings, such as
-    /// `degraded`, count too. Severity: error, or decision for a warning.
+    /// A schedule is in trouble, or a machine has lost a service. Or another error of `rollcall doctor` has lasted for 20
+    /// seconds, and no other concern covers it. A few warnings, such as `degraded`, count too. Severity: error, or decision for
+    /// a warning.
     Problem,
     /// A drained machine is running again, and nobody has run `node in`. Severity: decision.
     StillDrained,

@@ -22,6 +22,7 @@ pub(crate) mod notify;
 pub(crate) mod placement;
 pub(crate) mod policy;
 pub(crate) mod problem;
+pub(crate) mod problem_subject;
 pub(crate) mod schedule;
 pub(crate) mod state;
 pub(crate) mod store;

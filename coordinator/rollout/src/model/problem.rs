@@ -1,15 +1,15 @@
-//! Problems: the errors of `doctor` that last, and that no other concern covers. Only the leader can see some of them, such as a
-//! peer's full disk, so it logs the start and the end of each. Some warnings are problems too: the reminder, a degraded group,
-//! hooks that lack a guard for data, a demoted release that still runs, and overdue updates that a person has withheld.
+//! Problems: the concerns that are named after a check of `doctor`. `rules/concerns/problems.rs` decides which are open. The state
+//! tells some by itself. Only the leader can see the others, such as a peer's full disk, so it logs their start and their end.
 
 use std::fmt;
 
 use bincode::{Decode, Encode};
-use rollcall_ident::GroupName;
+use rollcall_ident::{GroupName, UserName};
 
 use crate::model::map::boxed_keys;
+use crate::model::problem_subject::ProblemSubject;
 
-/// BOUND: the problems in the state. A further one starts when another has ended.
+/// BOUND: the logged problems in the state. A further one starts when another has ended.
 pub const MAX_PROBLEMS: usize = 64;
 
 /// The check that reminds of unpatched machines. Since feature level 9.
@@ -27,13 +27,23 @@ pub(crate) const DEMOTED_CHECK: &str = "release_demoted";
 /// The checks for overdue machines that a person holds or has taken out. They find some since feature level 10.
 pub(crate) const WITHHELD_CHECKS: [&str; 2] = ["updates_held", "machines_out"];
 
+/// The checks whose problems the state tells from feature level 11 on.
+pub(crate) const HALTED_CHECK: &str = "schedule_halted";
+pub(crate) const MISSED_CHECK: &str = "occurrence_missed";
+pub(crate) const LEFT_CHECK: &str = "machines_left";
+pub(crate) const NIGHT_CHECK: &str = "night_needs_person";
+pub(crate) const LOST_CHECK: &str = "service_lost";
+
+/// The check for a peer that does not answer.
+pub(crate) const UNREACHABLE_CHECK: &str = "peer_unreachable";
+
 /// Names a problem from its start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct ProblemKey {
     /// The check of `doctor`.
     pub check: String,
-    /// The subject of its finding, such as `peer 5`.
-    pub subject: String,
+    /// The subject of its finding.
+    pub subject: ProblemSubject,
 }
 
 boxed_keys!(ProblemKey);
@@ -61,11 +71,8 @@ pub struct ProblemChanges {
 }
 
 impl ProblemKey {
-    /// Whether it is only a warning of `doctor`.
-    pub(crate) fn is_decision(&self) -> bool {
-        let check = self.check.as_str();
-        [REMINDER_CHECK, DEGRADED_CHECK, OUTDATED_PACK_CHECK, DEMOTED_CHECK].contains(&check)
-            || WITHHELD_CHECKS.contains(&check)
+    pub(crate) fn new(check: &str, subject: ProblemSubject) -> Self {
+        Self { check: check.to_owned(), subject }
     }
 
     /// Its subject, and what is wrong with that.
@@ -73,6 +80,7 @@ impl ProblemKey {
         let words = match self.check.as_str() {
             "machines_left" => "machines are not updated",
             "occurrence_missed" => "a night was missed",
+            NIGHT_CHECK => "its last night has left work for you",
             "machines_overdue" => "updates are overdue",
             "machines_out" => "updates are overdue on machines that are out",
             "updates_held" => "held updates are overdue",
@@ -86,13 +94,17 @@ impl ProblemKey {
         format!("{}: {words}", self.subject)
     }
 
-    pub(crate) fn of_degraded(group: &GroupName) -> Self {
-        Self { check: DEGRADED_CHECK.to_owned(), subject: format!("group {group}") }
-    }
-
     /// Its group, if the problem is that this is degraded.
     pub(crate) fn degraded_group(&self) -> Option<GroupName> {
-        self.subject.strip_prefix("group ").filter(|_| self.check == DEGRADED_CHECK)?.parse().ok()
+        match &self.subject {
+            ProblemSubject::Group(name) if self.check == DEGRADED_CHECK => Some(name.clone()),
+            _ => None,
+        }
+    }
+
+    /// The schedule that it is about.
+    pub(crate) fn schedule(&self) -> Option<&UserName> {
+        if let ProblemSubject::Schedule(name) = &self.subject { Some(name) } else { None }
     }
 }
 

@@ -83,7 +83,7 @@ fn token_holder_away_past_reboot_timeout_is_stuck() {
     let limit = Policy::default().reboot_timeout;
     assert!(!names(&world, limit).contains(&"stuck_token"), "not before the limit");
     let finding = the_one(&world, Millis(limit.0 + 1), "stuck_token");
-    assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Error, "node a"));
+    assert_eq!((finding.severity, finding.subject.to_string().as_str()), (Severity::Error, "node a"));
     assert!(finding.advice.to_string().contains("rollcall token revoke a --force"), "{}", finding.advice);
 }
 
@@ -147,7 +147,7 @@ fn departed_members_are_reported_per_group_and_per_node() {
     world.advance(Policy::default().lost_after);
     assert_eq!(names(&world, Millis(0)), ["node_departed", "budget_used_by_departed"]);
     let finding = the_one(&world, Millis(0), "budget_used_by_departed");
-    assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Warning, "group redis.default"));
+    assert_eq!((finding.severity, finding.subject.to_string().as_str()), (Severity::Warning, "group redis.default"));
     world.start("2").outcome.unwrap();
     assert_eq!(the_one(&world, Millis(0), "budget_used_by_departed").severity, Severity::Error);
 }
@@ -160,7 +160,7 @@ fn unhealthy_member_becomes_an_error_when_it_blocks_a_rollout() {
     world.service("c").health = Health::Critical;
     world.report_status("c").unwrap();
     let finding = the_one(&world, MINUTE, "member_unhealthy");
-    assert_eq!((finding.severity, finding.subject.as_str()), (Severity::Warning, "node c"));
+    assert_eq!((finding.severity, finding.subject.to_string().as_str()), (Severity::Warning, "node c"));
     assert!(finding.text.starts_with("redis.default is critical for 1m"), "{}", finding.text);
     // The node already runs the target, so the rollout does not update it.
     world.start("2").outcome.unwrap();
@@ -280,7 +280,10 @@ fn left_behind_service_is_reported_until_the_agent_stops_listing_it() {
     let former: GroupName = "redis.old".parse().unwrap();
     world.report("a", Report::LeftBehind(vec![former])).unwrap();
     let finding = the_one(&world, Millis(0), "service_left_behind");
-    assert!(finding.subject == "node a" && finding.advice.to_string().contains("retire redis.old"), "{finding:?}");
+    assert!(
+        finding.subject.to_string() == "node a" && finding.advice.to_string().contains("retire redis.old"),
+        "{finding:?}"
+    );
     world.connect("a");
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new());
 }
@@ -332,7 +335,7 @@ fn unknown_hosted_peer_and_shared_peer_machines_are_reported() {
     world.machine("a").hosts_peer = Some("10.0.0.9:7400".to_owned());
     world.connect("a").outcome.unwrap();
     let finding = the_one(&world, MINUTE, "hosts_no_peer");
-    assert!(finding.text.contains("10.0.0.9:7400") && finding.subject == "node a", "{finding:?}");
+    assert!(finding.text.contains("10.0.0.9:7400") && finding.subject.to_string() == "node a", "{finding:?}");
     world.machine("a").hosts_peer = Some("127.0.0.1:7400".to_owned());
     world.connect("a").outcome.unwrap();
     assert_eq!(names(&world, Millis(0)), Vec::<&str>::new());

@@ -340,15 +340,10 @@ fn of_left_machines(state: &State) -> Family {
 }
 
 fn of_unknown_updates(state: &State) -> Family {
-    let values = state.nodes().values().filter_map(|node| {
-        let pending = node.pending.as_deref()?;
-        let is_unknown = !pending.problem.is_empty()
-            || pending.has_dead_source
-            || pending.unoffered_system_package.is_some()
-            || node.session().is_none();
-        Some((vec![("node", node.name.to_string())], i64::from(is_unknown)))
-    });
-    let help = "1 if the agent could not look for updates or refresh a source, or is away. Labels: node";
+    let reporting = state.nodes().values().filter(|node| node.pending.is_some());
+    let values =
+        reporting.map(|node| (vec![("node", node.name.to_string())], i64::from(state.has_unknown_updates(node))));
+    let help = "1 if the agent or the last night could not tell what is pending, or the agent is away. Labels: node";
     Family { name: "rollcall_node_updates_unknown", help, values: values.collect() }
 }
 

@@ -73,7 +73,8 @@ async fn pending_updates_are_shown_and_a_machine_that_could_not_look_is_not_call
     }
 
     for condition in ["updates", "security", "restart", "reboot", "old_lists"] {
-        expect(peer, "/", &[&format!("condition={condition}\">1 node<"), "Could not look</dt><dd>1 node"], &[]).await;
+        expect(peer, "/", &[&format!("condition={condition}\">1 node<"), "Have unknown updates</dt><dd>1 node"], &[])
+            .await;
         let cells = ["12 updates (3 security)", "2 units to restart", "a reboot is due"];
         expect(peer, &format!("/nodes?condition={condition}"), &cells, &["web-2", "web-3"]).await;
     }

@@ -52,6 +52,23 @@ async fn each_machine_names_its_updates_or_the_reason_why_it_does_not() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn machine_without_a_source_for_its_distribution_is_unknown_everywhere() {
+    let cluster = Cluster::of(1).await;
+    let peer = &cluster.peers[0];
+    let mut sessions = members(peer, 1).await;
+    let sequence = Some(v1::SequenceReport { number: 1, agent_level: 8, ..Default::default() });
+    sessions[0].report(report::Kind::Machine(v1::MachineReport { lock: None, sequence })).await;
+    let package_groups = vec!["web.default".to_owned()];
+    let bare = v1::PendingUpdates { unoffered_system_package: "base-files".to_owned(), package_groups, ..patched() };
+    sessions[0].report(report::Kind::Pending(bare)).await;
+    expect(peer, "/", &["security updates</dt><dd>unknown", "unknown updates</dt><dd>1 node"], &["1 up to date"]).await;
+    for path in ["/nodes", "/updates"] {
+        expect(peer, path, &["unknown, because no source offers"], &["no updates"]).await;
+    }
+    expect(peer, "/metrics", &["rollcall_node_updates_unknown{node=\"web-1\"} 1"], &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn page_says_none_only_if_no_update_is_held_and_no_machine_is_away() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];

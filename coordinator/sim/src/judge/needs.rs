@@ -72,9 +72,11 @@ impl Needs {
 
     fn judge(&mut self, lost: &BTreeSet<String>, state: &State, now_ms: u64) -> Option<Violation> {
         let has_work = state.rollouts().values().any(|it| it.is_active()) || state.open_tasks().next().is_some();
-        // A reminder or a degraded group reports neither an outage nor a standstill.
-        let is_mild =
-            |concern: &Concern| concern.kind == ConcernKind::Problem && concern.severity == ConcernSeverity::Decision;
+        // A reminder, a degraded group or a schedule's trouble reports neither an outage nor a standstill.
+        let is_mild = |concern: &Concern| {
+            concern.kind == ConcernKind::Problem
+                && (concern.severity == ConcernSeverity::Decision || concern.subject.schedule().is_some())
+        };
         let is_reported = !concerns(state, state.clock()).iter().all(is_mild);
         self.unreported_since_ms.retain(|part, _| !is_reported && lost.contains(part));
         if is_reported || !has_work {

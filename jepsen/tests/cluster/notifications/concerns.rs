@@ -1,5 +1,6 @@
 //! `rollcall status`, `doctor`, the metrics and the messages show the same concerns.
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::{add, await_empty_queue, kinds, open_cluster};
@@ -117,6 +118,24 @@ fn dead_peer_is_a_concern_of_the_cluster_until_it_is_back() {
     assert_eq!(kinds(&receiver.await_requests(2)), ["problem", "resolved"]);
     assert_eq!((cluster.events("problem_started").len(), cluster.events("problem_ended").len()), (1, 1));
     assert_eq!(status(&cluster, &[]).1, 0);
+}
+
+#[test]
+fn page_counts_the_concerns_of_status_and_forgets_a_frozen_peer_that_is_back() {
+    let mut cluster = open_cluster(3, &[]);
+    let leader = cluster.leader();
+    let follower = (leader + 1) % 3;
+    let page = |cluster: &TracedCluster| get(&cluster.peers.machines[leader], "/");
+    cluster.peers.machines[follower].signal(Signal::SIGSTOP);
+    let with_error =
+        eventually("the page has the error", || Some(page(&cluster)).filter(|page| page.contains("remove-peer")));
+    cluster.peers.machines[follower].signal(Signal::SIGCONT);
+    let has_been_concern = !cluster.events("problem_started").is_empty();
+    assert!(has_been_concern || !with_error.contains(" concerns</h2>"), "{with_error}");
+    cluster.until("the page has forgotten the error", |cluster| {
+        let page = page(cluster);
+        page.contains("No concerns") && !page.contains("remove-peer")
+    });
 }
 
 #[test]

@@ -7,8 +7,8 @@ use super::schedule::schedules_table;
 use super::{MAX_LISTED, NONE, counted, or_none};
 use crate::display::output::{Cell, Page, Tone, View, cell, millis, table_with_optional, wrap};
 use crate::display::view::{
-    At, ConcernView, GroupSummaryView, PeerView, PendingTotalsView, RolloutSummaryView, ScheduleView, StatusView,
-    TaskSummaryView, short_release,
+    At, ConcernView, GroupSummaryView, PeerView, PendingTotalsView, RolloutSummaryView, StatusView, TaskSummaryView,
+    short_release,
 };
 
 /// BOUND: these keep the usual answer on one screen. `-o wide` shows everything.
@@ -63,21 +63,12 @@ fn first_of<'a, T>(page: &Page, items: &'a [T], most: usize) -> (&'a [T], Option
     (shown, (!others.is_empty()).then(|| format!("and {} more; `-o wide` shows all", others.len())))
 }
 
-/// Whether its last occurrence has left something that no later one ends. That becomes a concern when it is overdue.
-fn has_left_work(schedule: &ScheduleView) -> bool {
-    let last = schedule.occurrences.iter().find(|occurrence| occurrence.ended_at.is_some());
-    last.is_some_and(|last| last.needs_person && last.lacking_count + last.unknown_count + last.put_off_count > 0)
-}
-
 fn heading(status: &StatusView, page: &Page) -> String {
     let tone = if status.concerns.iter().any(ConcernView::is_error) { Tone::Bad } else { Tone::Warning };
     let verdict = match status.concerns.len() {
         _ if !status.current => Tone::Bad.paint("no leader is known; without one, no rollout moves"),
         0 if status.other_error_count > 0 => {
             Tone::Warning.paint(&format!("`rollcall doctor` finds {}", counted(status.other_error_count, "error")))
-        }
-        0 if status.schedules.iter().any(has_left_work) => {
-            Tone::Warning.paint("a schedule needs your help to update some machines; see below")
         }
         0 => Tone::Good.paint("no concerns"),
         count => tone.paint(&counted(count, "concern")),

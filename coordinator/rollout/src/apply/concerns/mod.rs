@@ -7,6 +7,7 @@
 
 pub(super) mod announce;
 mod message_delay;
+mod nights;
 mod problems;
 mod receivers;
 mod standstills;
@@ -21,9 +22,13 @@ use crate::model::disruption::Disruption;
 use crate::model::map::{Map, MapKey, MapValue};
 use crate::model::notify::{EndedConcern, Ending, Notice, NoticeKind, Topic};
 use crate::model::problem::{Problem, ProblemKey};
+use crate::model::schedule::Schedule;
 use crate::model::state::{Agenda, DeadlineKey, Group, Lock, Node, Rollout, State};
 use crate::model::task::Task;
 use crate::rules::concerns::notices::{notice_of_concern, rollout_facts, task_facts};
+use crate::rules::concerns::problems::{
+    is_told_by_result, state_tells_problems, subject_of_loss, subjects_of_schedule,
+};
 use crate::rules::concerns::{Assessment, is_checked_again};
 
 /// The tables that concerns depend on, before an entry.
@@ -37,6 +42,8 @@ pub(super) struct Sources {
     disruptions: Map<NodeId, Disruption>,
     deadlines: Agenda<ClusterTime, DeadlineKey>,
     problems: Map<ProblemKey, Problem>,
+    schedules: Map<UserName, Schedule>,
+    state_tells_problems: bool,
 }
 
 impl Sources {
@@ -50,6 +57,8 @@ impl Sources {
             disruptions: state.disruptions.clone(),
             deadlines: state.deadlines.clone(),
             problems: state.problems.clone(),
+            schedules: state.schedules.clone(),
+            state_tells_problems: state_tells_problems(state),
         }
     }
 
@@ -62,7 +71,12 @@ impl Sources {
             DeadlineKey::LongLock(node) | DeadlineKey::RebootTimeout(_, node) => Some(node),
             _ => None,
         });
-        let nodes: BTreeSet<&NodeId> = changed(&self.nodes, &state.nodes)
+        let mut losses = Vec::new();
+        let changed_nodes = self.nodes.changes(&state.nodes).map(|(id, earlier, node)| {
+            losses.extend(earlier.into_iter().chain(node).filter_map(subject_of_loss));
+            id
+        });
+        let nodes: BTreeSet<&NodeId> = changed_nodes
             .chain(changed(&self.locks, &state.locks))
             .chain(changed(&self.disruptions, &state.disruptions))
             .chain(timed)
@@ -83,6 +97,11 @@ impl Sources {
             has_other_pauses |= earlier.is_some_and(|it| Some(&it.pause_causes) != task.map(|it| &it.pause_causes));
         }
         subjects.extend(changed(&self.problems, &state.problems).map(|key| Subject::Problem(Box::new(key.clone()))));
+        if self.state_tells_problems {
+            // The clock, or any change of the rights, can halt a schedule.
+            subjects.extend(self.schedules.keys().chain(state.schedules.keys()).flat_map(subjects_of_schedule));
+            subjects.extend(losses);
+        }
         // Any turn can end a standstill, and so can its deadline.
         subjects.extend(state.standstills.keys().copied().map(Subject::Rollout));
         // Any node or group can block a task.
@@ -123,7 +142,16 @@ impl Transition<'_> {
             Some(before) => before,
             None => &Sources::default(),
         };
-        let (subjects, has_other_pauses) = before.changes_in(self.state);
+        let begins_to_tell = !before.state_tells_problems && state_tells_problems(self.state);
+        if begins_to_tell {
+            self.hand_problems_to_state();
+        }
+        let (mut subjects, has_other_pauses) = before.changes_in(self.state);
+        if begins_to_tell {
+            subjects.extend(Assessment::new(self.state, self.clock()).all_open().map(|concern| concern.subject));
+        } else if before.state_tells_problems {
+            self.follow_needs(before, &subjects);
+        }
         for subject in &subjects {
             match subject {
                 Subject::Rollout(id) => self.time_standstill(*id),
@@ -137,13 +165,17 @@ impl Transition<'_> {
         for concern in &open {
             if !self.state.concerns.contains_key(&concern.key()) {
                 // The earlier level has announced all other kinds.
-                let is_announced = is_first && !matches!(concern.kind, ConcernKind::GroupDown | ConcernKind::AgentDead);
+                let is_old_news = is_first && !matches!(concern.kind, ConcernKind::GroupDown | ConcernKind::AgentDead);
+                let is_announced = is_old_news || is_told_by_result(&concern.subject);
                 let record = ConcernRecord { opened_at: self.now, is_announced, hearers: BTreeSet::new() };
                 self.state.concerns.insert(concern.key(), record);
             }
         }
-        // What has stood for a dead agent may be gone.
-        if has_other_pauses || ended.iter().any(|(_, kind)| *kind == ConcernKind::GroupDown) {
+        // What has stood for a dead agent, or for a schedule's problem, may be gone.
+        let has_stood_for_others = |(_, kind): &ConcernKey| {
+            *kind == ConcernKind::GroupDown || (*kind == ConcernKind::Problem && before.state_tells_problems)
+        };
+        if has_other_pauses || ended.iter().any(has_stood_for_others) {
             let unannounced = self.state.concerns.iter().filter(|(_, record)| !record.is_announced);
             let subjects = unannounced.map(|((subject, _), _)| subject.clone()).collect();
             open = self.open_concerns_of(&subjects);
@@ -206,7 +238,8 @@ impl Transition<'_> {
                 rollout.map(|rollout| &rollout.group).into_iter().chain(of_task).cloned().collect()
             }
             Subject::Problem(key) => {
-                let groups = before.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default();
+                let logged = before.problems.get(key);
+                let groups = logged.map_or_else(|| state.groups_behind(subject), |problem| problem.groups.clone());
                 let topic = Topic::ProblemEnded { problem: key.clone(), lasted };
                 let notice = Notice { kind: NoticeKind::Resolved, groups, topic };
                 return self.queue_notice_for(record.hearers.into_iter().collect(), notice);

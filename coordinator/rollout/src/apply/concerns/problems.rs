@@ -4,6 +4,7 @@ use crate::apply::Transition;
 use crate::model::answer::Reply;
 use crate::model::history::Event;
 use crate::model::problem::{MAX_PROBLEMS, ProblemChanges, ProblemEvent};
+use crate::rules::concerns::problems::is_told_by_state;
 
 impl Transition<'_> {
     /// A repeated change does nothing.
@@ -14,11 +15,24 @@ impl Transition<'_> {
             }
         }
         for problem in &changes.started {
-            if self.state.problems.len() < MAX_PROBLEMS && !self.state.problems.contains_key(&problem.key) {
+            // The leader may have found it before the feature level rose.
+            let is_news =
+                !self.state.problems.contains_key(&problem.key) && !is_told_by_state(self.state, &problem.key);
+            if is_news && self.state.problems.len() < MAX_PROBLEMS {
                 self.state.problems.insert(problem.key.clone(), problem.clone());
                 self.emit(Event::Problem(Box::new(ProblemEvent::Started(problem.clone()))));
             }
         }
         Reply::Done
+    }
+
+    /// Drops the logged problems that the state tells from now on. Their concerns have the same keys, and so go on.
+    pub(super) fn hand_problems_to_state(&mut self) {
+        for key in self.state.problems.clone().keys() {
+            if is_told_by_state(self.state, key) {
+                self.state.problems.remove(key);
+            }
+        }
+        self.index_needs();
     }
 }

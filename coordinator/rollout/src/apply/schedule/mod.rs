@@ -113,6 +113,8 @@ impl Transition<'_> {
             has_had_machines: false,
             knows_guards: self.state.has(Feature::MachineGuards),
             ping: None,
+            left_twice: Map::default(),
+            in_need: Map::default(),
         };
         match self.state.schedules.get(name) {
             Some(earlier) => inherit(&mut schedule, earlier.clone()),
@@ -232,4 +234,6 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
     schedule.left_counts = earlier.left_counts;
     schedule.group_left_counts = earlier.group_left_counts;
     schedule.marks = earlier.marks;
+    schedule.left_twice = earlier.left_twice;
+    schedule.in_need = earlier.in_need;
 }

@@ -6,12 +6,14 @@ use std::sync::Arc;
 use rollcall_ident::{Feature, UserName, WallTime};
 
 use crate::apply::Transition;
+use crate::legacy;
 use crate::model::map::Map;
 use crate::model::notify::{Notice, NoticeKind, Topic};
 use crate::model::schedule::{MAX_RESULTS, Occurrence, OccurrenceOutcome, OccurrenceResult, ScheduleChange};
 use crate::model::state::{AlarmKey, RolloutStatus};
+use crate::rules::concerns::problems::state_tells_problems;
 use crate::rules::occurrence::groups::with_groups;
-use crate::rules::occurrence::result::{is_news, needs_person};
+use crate::rules::occurrence::result::is_news;
 use crate::rules::schedule::DAY;
 
 impl Transition<'_> {
@@ -151,7 +153,11 @@ impl Transition<'_> {
         result.occurrence.scans_until = None;
         result.occurrence.scans = Map::default();
         let mut result = with_groups(result);
-        result.needs_person = self.state.has(Feature::Remainders) && needs_person(&self.state.schedules[name], &result);
+        result.needs_person = if state_tells_problems(self.state) {
+            self.take_needs_of(name, &result)
+        } else {
+            self.state.has(Feature::Remainders) && legacy::result_needs_person(&self.state.schedules[name], &result)
+        };
         let result = Arc::new(result);
         self.emit_schedule(name, ScheduleChange::OccurrenceEnded(result.clone()));
         let schedule = &self.state.schedules[name];

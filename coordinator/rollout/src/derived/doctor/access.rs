@@ -2,7 +2,7 @@
 
 use rollcall_ident::Millis;
 
-use super::{Context, Findings, Severity, few, of_group};
+use super::{Context, Findings, ProblemSubject, Severity, few, of_group};
 use crate::derived::advice::{Advice, AdviceList};
 use crate::derived::explain::allow_operators;
 use crate::model::access::{KeyHolder, SecurityMode};
@@ -14,7 +14,7 @@ const CA_WARNING: Millis = Millis(365 * DAY_MS);
 const SECRET_WARNING: Millis = Millis(14 * DAY_MS);
 
 fn of_cluster(found: &mut Findings, severity: Severity, text: &str, advice: impl Into<AdviceList>) {
-    found.add(severity, "cluster".to_owned(), text.to_owned(), advice);
+    found.add(severity, ProblemSubject::Cluster, text.to_owned(), advice);
 }
 
 fn of_callers(found: &mut Findings, callers: Vec<PendingCaller>, text: &str) {
@@ -64,7 +64,7 @@ pub(super) fn second_key(context: &Context<'_>, found: &mut Findings) {
         );
         let advice = Advice::run_line(format!("rollcall node replace {name}"))
             .remark(", then `sudo rollcall-node join` on the real machine");
-        found.add(Severity::Error, format!("node {name}"), text, advice);
+        found.add(Severity::Error, ProblemSubject::Node(name.clone()), text, advice);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rollcall_ident::Millis;
 
-use super::{Context, Findings, Severity, error_if_blocking, few};
+use super::{Context, Findings, ProblemSubject, Severity, error_if_blocking, few};
 use crate::derived::advice::Advice;
 use crate::derived::explain::{alert_advice, connection_advice};
 use crate::derived::plan::hidden_alerts_warning;
@@ -34,7 +34,12 @@ pub(super) fn alerts_unknown(context: &Context<'_>, found: &mut Findings) {
         let Some(problem) = &watch.problem else { continue };
         let text = format!("its alerts are unknown, so no step begins: {problem}");
         let advice = alert_advice(&AlertWait::AlertsUnknown(problem.clone()), None);
-        found.add(error_if_blocking(context.state.active_rollout(name)), format!("group {name}"), text, advice);
+        found.add(
+            error_if_blocking(context.state.active_rollout(name)),
+            ProblemSubject::Group(name.clone()),
+            text,
+            advice,
+        );
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rollcall_ident::Millis;
 
-use super::{Context, Findings, Severity, few, of_node};
+use super::{Context, Findings, ProblemSubject, Severity, few, of_node};
 use crate::derived::advice::Advice;
 use crate::derived::explain::revert_advice;
 use crate::model::access::SecurityMode;
@@ -60,5 +60,5 @@ pub(super) fn peers_reverted(context: &Context<'_>, found: &mut Findings) {
     );
     let advice = revert_advice()
         .or(Advice::manual("those agents are wrong: replace their nodes").when("if no peer was reverted,"));
-    found.add(Severity::Error, "cluster".to_owned(), text, advice);
+    found.add(Severity::Error, ProblemSubject::Cluster, text, advice);
 }

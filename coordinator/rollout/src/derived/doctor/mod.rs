@@ -31,15 +31,17 @@ use std::collections::BTreeSet;
 
 pub use alerts::heartbeat_warning;
 pub use copies::{REFUSED_AGENT_RETRY, copy_advice};
-pub use problems::{CHECKS_OF_CONCERNS, LastingErrors};
+pub use problems::LastingErrors;
 
 use rollcall_ident::{Millis, StableSort as _};
 
 use crate::derived::advice::AdviceList;
 use crate::model::concern::{Concern, ConcernKind, ConcernSeverity, Subject};
 use crate::model::log::Stamp;
+use crate::model::problem::ProblemKey;
+use crate::model::problem_subject::ProblemSubject;
 use crate::model::state::{Group, Node, Rollout, State};
-use crate::rules::concerns::concerns;
+use crate::rules::concerns::{Assessment, concerns};
 use crate::rules::invariants::check;
 
 /// BOUND: findings per check. The last one says how many were omitted.
@@ -67,8 +69,8 @@ pub struct Finding {
     pub severity: Severity,
     /// The check's name, in snake_case.
     pub check: &'static str,
-    /// `group redis.default`, `node redis-1`, `rollout r42`, `state`.
-    pub subject: String,
+    /// What it is about.
+    pub subject: ProblemSubject,
     /// The problem.
     pub text: String,
     /// What to do.
@@ -79,7 +81,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 93] = [
+const CHECKS: [(&str, Check); 94] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -140,6 +142,7 @@ const CHECKS: [(&str, Check); 93] = [
     ("schedule_halted", schedules::schedule_halted),
     ("occurrence_missed", schedules::occurrence_missed),
     ("machines_left", schedules::machines_left),
+    ("night_needs_person", schedules::night_needs_person),
     ("machines_overdue", overdue::machines_overdue),
     ("updates_held", overdue::updates_held),
     ("machines_out", overdue::machines_out),
@@ -181,7 +184,7 @@ pub const STATE_CHECKS: usize = CHECKS.len();
 /// All findings in `state`, most severe first. The caller passes `now` because an idle cluster's state has an old time.
 #[must_use]
 pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
-    let context = Context { state, now, concerns: concerns(state, now.cluster_time).into_iter().collect() };
+    let context = Context { state, now, concerns: concerns(state, now.cluster_time).into_iter().collect(), only: None };
     let mut found = Vec::new();
     for (check, examine) in CHECKS {
         let mut findings = Findings { check, found: Vec::new(), more: 0 };
@@ -192,14 +195,29 @@ pub fn diagnose(state: &State, now: Stamp) -> Vec<Finding> {
     found
 }
 
+/// The present finding of a problem that the state tells. `None` once that has ended.
+pub(crate) fn finding_behind(state: &State, key: &ProblemKey) -> Option<Finding> {
+    let (check, examine) = CHECKS.into_iter().find(|(check, _)| *check == key.check)?;
+    let concerns = Assessment::new(state, state.clock()).open_of(&key.clone().into()).into_iter().collect();
+    let mut findings = Findings { check, found: Vec::new(), more: 0 };
+    examine(&Context { state, now: state.now, concerns, only: Some(&key.subject) }, &mut findings);
+    findings.found.pop()
+}
+
 /// The input of a check.
 struct Context<'a> {
     state: &'a State,
     now: Stamp,
     concerns: BTreeSet<Concern>,
+    /// The subject of the one problem whose words are wanted.
+    only: Option<&'a ProblemSubject>,
 }
 
 impl<'a> Context<'a> {
+    fn asks_about(&self, subject: &ProblemSubject) -> bool {
+        self.only.is_none_or(|only| only == subject)
+    }
+
     /// An error if the list of concerns has this one as an error, and otherwise a warning.
     fn severity_of(&self, kind: ConcernKind, subject: Subject) -> Severity {
         let error = Concern { severity: ConcernSeverity::Error, kind, subject };
@@ -237,14 +255,20 @@ struct Findings {
 }
 
 impl Findings {
-    fn add(&mut self, severity: Severity, subject: String, text: String, advice: impl Into<AdviceList>) {
+    fn add(
+        &mut self,
+        severity: Severity,
+        subject: impl Into<ProblemSubject>,
+        text: String,
+        advice: impl Into<AdviceList>,
+    ) {
         if self.found.len() == MAX_OF_ONE_CHECK {
             self.more += 1;
             // The exit code must not depend on the order, so a more severe finding takes the place of another.
             let Some(milder) = self.found.iter().rposition(|finding| finding.severity > severity) else { return };
             self.found.remove(milder);
         }
-        self.found.push(Finding { severity, check: self.check, subject, text, advice: advice.into() });
+        self.found.push(Finding { severity, check: self.check, subject: subject.into(), text, advice: advice.into() });
     }
 
     fn finish(mut self) -> Vec<Finding> {
@@ -255,12 +279,12 @@ impl Findings {
     }
 }
 
-fn of_group(group: &Group) -> String {
-    format!("group {}", group.name)
+fn of_group(group: &Group) -> ProblemSubject {
+    ProblemSubject::Group(group.name.clone())
 }
 
-fn of_node(node: &Node) -> String {
-    format!("node {}", node.name)
+fn of_node(node: &Node) -> ProblemSubject {
+    ProblemSubject::Node(node.name.clone())
 }
 
 /// An error if the problem blocks a rollout, and otherwise a warning.

@@ -10,6 +10,7 @@ use crate::derived::explain::{away_advice, clear_health, release};
 use crate::model::concern::{ConcernKind, Subject};
 use crate::model::state::{Health, Presence};
 use crate::model::task::{Loss, PatchRollback, Task};
+use crate::rules::concerns::problems::subject_of_loss;
 
 /// A node has been disconnected for longer than `lost_after`. It is a warning while the node may be away for its step or lock,
 /// or if another error, such as `group_down`, already covers it. Severity: error or warning.
@@ -64,7 +65,8 @@ pub(super) fn agent_versions(context: &Context<'_>, found: &mut Findings) {
 /// A lock's command has cost the machine a unit, a container, a listener or a site outside its groups. Or a unit that a patch
 /// has restarted within a week has been failed for ten minutes. Severity: error.
 pub(super) fn service_lost(context: &Context<'_>, found: &mut Findings) {
-    for node in context.state.nodes.values().filter(|node| node.out.is_none()) {
+    let with_loss = context.state.nodes.values().filter(|node| subject_of_loss(node).is_some());
+    for node in with_loss.filter(|node| context.asks_about(&of_node(node))) {
         let lasting = node.losses.iter().flat_map(|losses| losses.iter()).filter(|loss| loss.is_lasting);
         let (mut texts, mut advice) = (Vec::new(), Vec::new());
         for Loss { names, detail, patch, .. } in lasting {
@@ -83,9 +85,7 @@ pub(super) fn service_lost(context: &Context<'_>, found: &mut Findings) {
                 advice.push(format!("`rollcall rollback {patch} --nodes {}` takes that patch back", node.name));
             }
         }
-        if !texts.is_empty() {
-            found.add(Severity::Error, of_node(node), texts.join("; "), advice.join("; "));
-        }
+        found.add(Severity::Error, of_node(node), texts.join("; "), advice.join("; "));
     }
 }
 

@@ -8,7 +8,6 @@ use crate::derived::advice::Advice;
 use crate::derived::remedies::remedy;
 use crate::model::schedule::{GroupOutcome, LeftReason, Remainder, RemainderKind, Schedule};
 use crate::model::state::{Node, SkipCause};
-use crate::rules::occurrence::result::times_left;
 use crate::rules::schedule::scans::is_scanned;
 
 /// Who keeps the updates from the machine.
@@ -75,7 +74,7 @@ fn overdue<'a>(context: &Context<'a>, schedule: &'a Schedule, wanted: &WithheldB
             remainder.kind.can_be_overdue()
                 && is_old(context, schedule, remainder.since)
                 && withheld(node, remainder) == *wanted
-                && !has_ended(context, schedule, node, remainder)
+                && !schedule.is_remainder_gone(context.state, node, remainder)
         });
         Some((node, worst?))
     });
@@ -91,39 +90,6 @@ fn withheld(node: &Node, remainder: &Remainder) -> WithheldBy {
         WithheldBy::Hold
     } else {
         WithheldBy::Nobody
-    }
-}
-
-/// Whether the machine's reports, or a change of the schedule, show by now that its cause is gone.
-fn has_ended(context: &Context<'_>, schedule: &Schedule, node: &Node, remainder: &Remainder) -> bool {
-    let report = node.pending.as_deref().filter(|report| report.problem.is_empty() && node.session().is_some());
-    if remainder.kind == RemainderKind::SecurityUpdates {
-        let is_excluded = schedule.spec.exclusion_test();
-        let are_all_excluded =
-            remainder.more_update_count == 0 && remainder.updates.iter().all(|it| is_excluded(&it.name));
-        let has_none = node.pending.as_deref().is_some_and(|report| {
-            let may_hide_one =
-                report.lacks_security_source && report.unclassified_count + report.left_out_unclassified_count > 0;
-            report.problem.is_empty()
-                && report.security_count == 0
-                && report.left_out_security_count == 0
-                && !may_hide_one
-        });
-        return are_all_excluded || has_none;
-    }
-    match remainder.reason {
-        LeftReason::NoSecuritySource => {
-            !schedule.spec.patch.rules.is_security_only || report.is_some_and(|report| !report.lacks_security_source)
-        }
-        LeftReason::NoSystemSource(_) => report.is_some_and(|report| report.unoffered_system_package.is_none()),
-        LeftReason::DeadSources(_) => report.is_some_and(|report| !report.has_dead_source),
-        LeftReason::Skipped(SkipCause::Out) => node.out.is_none(),
-        LeftReason::NoScan(_) => false,
-        LeftReason::PutOff(ref put_off) => report.is_some_and(|report| {
-            let is_stale = put_off.units.iter().any(|unit| report.stale_units.contains(unit));
-            !is_stale && (!put_off.is_reboot_due || report.reboot.is_empty())
-        }),
-        _ => schedule.is_finished_elsewhere(context.state, node),
     }
 }
 
@@ -181,5 +147,5 @@ fn may_only_lack_excluded(context: &Context<'_>, schedule: &Schedule, node: &Nod
     };
     let has_other_cause = pending.blocked_count > 0 || !pending.groups_with_updates.iter().all(is_withheld);
     let may_exclude = !schedule.spec.patch.rules.excluded.is_empty() || !pending.groups_with_updates.is_empty();
-    may_exclude && times_left(context.state, schedule, node) == 0 && !has_other_cause
+    may_exclude && schedule.times_left(context.state, node) == 0 && !has_other_cause
 }

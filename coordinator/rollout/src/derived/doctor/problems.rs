@@ -1,20 +1,16 @@
-//! Decides which errors of `doctor` become concerns: those that last, unless another concern covers them. The reminder,
-//! degraded groups, demoted releases and hooks without a guard for data take the same way.
+//! Times the findings that `rules/concerns/problems.rs` wants in the log, and reports those that last.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{ClusterTime, GroupName, Millis};
 
-use super::releases::lacks_guard_for_data;
 use super::{Finding, Severity, of_group};
 use crate::derived::explain::Degradation;
-use crate::model::concern::Subject;
-use crate::model::problem::{
-    DEGRADED_CHECK, DEMOTED_CHECK, MAX_PROBLEMS, OUTDATED_PACK_CHECK, Problem, ProblemChanges, ProblemKey,
-    REMINDER_CHECK, WITHHELD_CHECKS,
-};
+use crate::model::concern::{ConcernSeverity, Subject};
+use crate::model::problem::{DEGRADED_CHECK, MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, UNREACHABLE_CHECK};
 use crate::model::state::{Group, State};
+use crate::rules::concerns::problems::{groups_of, has_ended, is_covered, is_for_the_log, severity_of};
 use crate::rules::concerns::{concerns, groups_with_errors};
 
 /// A shorter error is no concern, such as that of a peer that restarts.
@@ -28,34 +24,6 @@ const MAX_PROBLEMS_FOR_DECISION: usize = MAX_PROBLEMS / 2;
 
 /// BOUND: the characters of a problem's text, and of its advice.
 const MAX_TEXT: usize = 600;
-
-/// The checks whose errors are concerns of their own kinds.
-pub const CHECKS_OF_CONCERNS: [&str; 11] = [
-    "group_down",
-    "group_drained",
-    "drain_mismatch",
-    "missed_work",
-    "rollout_paused",
-    "rollout_blocked",
-    "stalled",
-    "stuck_lock",
-    "node_departed",
-    "word_pending",
-    "adoption_awaits_approval",
-];
-
-/// The checks that describe why a group or its work is in trouble. A concern of that group covers them.
-const CHECKS_OF_CAUSES: [&str; 9] = [
-    "stuck_token",
-    "lock_stalled",
-    "not_recovered",
-    "target_quarantined",
-    "release_not_fetched",
-    "budget_used_by_departed",
-    "member_unhealthy",
-    "every_member_held",
-    "alerts_unknown",
-];
 
 /// Follows the findings of one leader from one run of `doctor` to the next.
 #[derive(Debug, Clone, Default)]
@@ -77,38 +45,27 @@ impl LastingErrors {
     pub fn follow(&mut self, state: &State, now: ClusterTime, findings: &[Finding]) -> ProblemChanges {
         let degradations = degradations(state);
         self.follow_losses(now, &degradations);
-        // Without a leader nothing is logged, and `status` says that itself.
-        let is_own = |check: &str| CHECKS_OF_CONCERNS.contains(&check) || check == "no_leader";
-        let counts = |finding: &Finding| {
-            finding.severity == Severity::Error
-                || [REMINDER_CHECK, DEMOTED_CHECK].contains(&finding.check)
-                || WITHHELD_CHECKS.contains(&finding.check)
-                || names_missing_guard(state, finding)
-        };
-        let errors: Vec<&Finding> =
-            findings.iter().filter(|finding| counts(finding) && !is_own(finding.check)).collect();
-        let is_silent = |subject: &str| errors.iter().any(|it| it.check == "peer_unreachable" && it.subject == subject);
-        let is_away = |subject: &str| {
-            let node = subject.strip_prefix("node ").and_then(|name| state.node_named(&name.parse().ok()?));
-            node.is_some_and(|node| node.session().is_none() && node.out.is_none())
-        };
-        // Nobody knows whether the disk of a silent peer is still full, or the service of a silent node still unhealthy.
-        let has_ended = |key: &&ProblemKey| match key.degraded_group() {
+        let counts = |finding: &&Finding| is_for_the_log(state, &key_of(finding), finding.severity == Severity::Error);
+        let errors: Vec<&Finding> = findings.iter().filter(counts).collect();
+        let found: BTreeSet<ProblemKey> = errors.iter().copied().map(key_of).collect();
+        let is_over = |key: &&ProblemKey| match key.degraded_group() {
             Some(_) if self.losses.get(*key).is_some_and(|loss| loss.is_flapping) => false,
             Some(name) => state.groups.get(&name).is_none_or(|group| Degradation::has_ended(state, group)),
-            None => errors.iter().all(|it| key_of(it) != **key) && !is_silent(&key.subject) && !is_away(&key.subject),
+            None => has_ended(state, key, &found),
         };
-        let ended: Vec<ProblemKey> = state.problems.keys().filter(has_ended).cloned().collect();
+        let ended: Vec<ProblemKey> = state.problems.keys().filter(is_over).cloned().collect();
 
         let troubled = if errors.is_empty() { BTreeSet::new() } else { troubled_groups(state, now) };
         let degraded = unreported(state, now, degradations);
-        let uncovered = errors.iter().copied().filter(|it| !is_covered(state, it, &errors, &troubled)).chain(&degraded);
+        let uncovered =
+            errors.iter().copied().filter(|it| !is_covered(state, &key_of(it), &found, &troubled)).chain(&degraded);
         let uncovered: BTreeMap<ProblemKey, &Finding> = uncovered.map(|it| (key_of(it), it)).collect();
         let may_return = |key: &ProblemKey| self.losses.get(key).is_some_and(|loss| loss.recovered_at.is_some());
         self.found_at.retain(|key, _| uncovered.contains_key(key) || may_return(key));
         let mut started = Vec::new();
         for (key, finding) in &uncovered {
-            let limit = if key.is_decision() { MAX_PROBLEMS_FOR_DECISION } else { MAX_PROBLEMS };
+            let limit =
+                if severity_of(key) == ConcernSeverity::Decision { MAX_PROBLEMS_FOR_DECISION } else { MAX_PROBLEMS };
             let has_room = state.problems.len() + started.len() < limit + ended.len();
             let found_at = *self.found_at.entry(key.clone()).or_insert(now);
             if has_room && now.since(found_at) >= patience_for(state, key) && !state.problems.contains_key(key) {
@@ -129,12 +86,6 @@ impl LastingErrors {
     }
 }
 
-/// A schedule swaps no hooks, so only a person brings a new guard to a group.
-fn names_missing_guard(state: &State, finding: &Finding) -> bool {
-    let lacks_guard = |name: &GroupName| state.groups.get(name).is_some_and(|group| lacks_guard_for_data(state, group));
-    finding.check == OUTDATED_PACK_CHECK && groups_of(state, finding).iter().any(lacks_guard)
-}
-
 /// How long a finding lasts before it is a problem.
 fn patience_for(state: &State, key: &ProblemKey) -> Millis {
     let group = key.degraded_group().and_then(|name| state.groups.get(&name));
@@ -145,7 +96,9 @@ type Degradations<'a> = BTreeMap<ProblemKey, (&'a Group, Degradation)>;
 
 fn degradations(state: &State) -> Degradations<'_> {
     let degraded = state.groups.values().filter_map(|group| Some((group, Degradation::of(state, group)?)));
-    degraded.map(|(group, degradation)| (ProblemKey::of_degraded(&group.name), (group, degradation))).collect()
+    degraded
+        .map(|(group, degradation)| (ProblemKey::new(DEGRADED_CHECK, of_group(group)), (group, degradation)))
+        .collect()
 }
 
 /// Those whose group has neither that problem nor an error. `doctor` names one only once it has lasted.
@@ -163,7 +116,7 @@ fn unreported(state: &State, now: ClusterTime, mut degradations: Degradations<'_
 }
 
 fn key_of(finding: &Finding) -> ProblemKey {
-    ProblemKey { check: finding.check.to_owned(), subject: finding.subject.clone() }
+    ProblemKey::new(finding.check, finding.subject.clone())
 }
 
 /// The groups with an error that is no problem.
@@ -172,32 +125,9 @@ fn troubled_groups(state: &State, now: ClusterTime) -> BTreeSet<GroupName> {
     groups_with_errors(state, listed.iter().filter(|concern| !matches!(concern.subject, Subject::Problem(_))))
 }
 
-fn is_covered(state: &State, finding: &Finding, errors: &[&Finding], troubled: &BTreeSet<GroupName>) -> bool {
-    match finding.check {
-        // A turn that takes too long has a concern of its own.
-        "peer_unreachable" => {
-            state.peers.keys().any(|id| finding.subject == format!("peer {id}") && state.is_peer_in_turn(*id))
-        }
-        "quorum" => errors.iter().any(|other| other.check == "peer_unreachable"),
-        check => CHECKS_OF_CAUSES.contains(&check) && groups_of(state, finding).iter().any(|it| troubled.contains(it)),
-    }
-}
-
-fn groups_of(state: &State, finding: &Finding) -> Vec<GroupName> {
-    let subject = match finding.subject.split_once(' ') {
-        Some(("group", name)) => name.parse().ok().map(Subject::Group),
-        Some(("rollout", id)) => id.parse().ok().map(Subject::Rollout),
-        Some(("node", name)) => {
-            name.parse().ok().and_then(|name| state.node_names.get(&name).copied()).map(Subject::Node)
-        }
-        _ => None,
-    };
-    subject.map(|subject| state.groups_behind(&subject)).unwrap_or_default()
-}
-
 fn problem_of(state: &State, finding: &Finding, errors: &[&Finding]) -> Problem {
-    let quorum = errors.iter().find(|other| other.check == "quorum" && finding.check == "peer_unreachable");
+    let quorum = errors.iter().find(|other| other.check == "quorum" && finding.check == UNREACHABLE_CHECK);
     let text = quorum.map_or_else(|| finding.text.clone(), |quorum| format!("{}; {}", finding.text, quorum.text));
     let [text, advice] = [text, finding.advice.to_string()].map(|text| text.chars().take(MAX_TEXT).collect());
-    Problem { key: key_of(finding), groups: groups_of(state, finding), text, advice }
+    Problem { key: key_of(finding), groups: groups_of(state, &finding.subject), text, advice }
 }

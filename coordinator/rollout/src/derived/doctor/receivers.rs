@@ -2,7 +2,7 @@
 
 use rollcall_ident::Millis;
 
-use super::{Context, Findings, Severity};
+use super::{Context, Findings, ProblemSubject, Severity};
 use crate::derived::advice::{Action, Advice};
 use crate::model::notify::{MessageId, Queued};
 
@@ -25,7 +25,7 @@ pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
             let advice = Advice::new("the leader keeps trying; check it with", test).or("remove it");
             (format!("it has taken no message for {lasts}: {problem}; waiting: {waiting}"), advice)
         };
-        found.add(Severity::Error, format!("receiver {name}"), text, advice);
+        found.add(Severity::Error, ProblemSubject::Receiver(name.clone()), text, advice);
     }
 }
 
@@ -40,7 +40,7 @@ pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
             );
             let list = Action::Look { line: "rollcall rollout list".to_owned() };
             let advice = Advice::new("check these groups with", list).remark("; this finding ends after seven days");
-            found.add(Severity::Warning, format!("receiver {name}"), text, advice);
+            found.add(Severity::Warning, ProblemSubject::Receiver(name.clone()), text, advice);
         }
     }
 }

@@ -1,12 +1,13 @@
 //! Checks of what the members really run.
 
-use rollcall_ident::{ReleaseIdent, lacks_data_guard, pack_revision};
+use rollcall_ident::{ReleaseIdent, pack_revision};
 
 use super::{Context, Findings, Severity, of_group};
 use crate::derived::advice::{Advice, AdviceList};
 use crate::derived::explain::{any_release, drift_advice, undo_of_last_rollout};
 use crate::derived::plan::notes_of_kind;
-use crate::model::state::{Group, Rollout, Service, State};
+use crate::model::state::{Rollout, Service};
+use crate::rules::concerns::problems::lacks_guard_for_data;
 use crate::rules::gates::finalization::members_behind;
 
 /// A member's process or package differs from its release. Severity: warning.
@@ -58,12 +59,6 @@ impl Service {
     pub fn has_older_hooks(&self) -> bool {
         self.facts.pack_revision.is_some_and(|revision| revision < pack_revision(&self.facts.pack))
     }
-}
-
-/// Whether a member's hooks lack a guard for data that this program's pack has.
-pub(super) fn lacks_guard_for_data(state: &State, group: &Group) -> bool {
-    let mut facts = state.members(group).map(|(_, service)| &service.facts);
-    facts.any(|facts| facts.pack_revision.is_some_and(|revision| lacks_data_guard(&facts.pack, revision)))
 }
 
 /// A release was made from an older revision of its pack. `rollcall upgrade GROUP` brings the new hooks. Severity: warning.

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Millis, NodeId, ReleaseIdent};
 
-use super::{Context, Findings, Severity, error_if_blocking, of_group, of_node, whole_seconds};
+use super::{Context, Findings, ProblemSubject, Severity, error_if_blocking, of_group, of_node, whole_seconds};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::explain::{advice_on, any_release, good_release, undo_of_last_rollout, wait_after_resume};
 use crate::model::answer::WaitingOn;
@@ -77,7 +77,7 @@ pub(super) fn rollout_paused(context: &Context<'_>, found: &mut Findings) {
         let since = rollout.waiting.as_ref().map_or(rollout.started_at, |waiting| waiting.since);
         let next = wait_after_resume(context.state, rollout).map(|on| format!("; after the pause, it waits on {on}"));
         let text = format!("it is {on} of {}, for {}{}", rollout.group, context.lasts(since), next.unwrap_or_default());
-        found.add(severity, format!("rollout {}", rollout.id), text, advice_on(context.state, &on, rollout));
+        found.add(severity, ProblemSubject::Rollout(rollout.id), text, advice_on(context.state, &on, rollout));
     }
     super::concerns::paused_tasks(context, found);
 }
@@ -120,7 +120,7 @@ pub(super) fn release_not_fetched(context: &Context<'_>, found: &mut Findings) {
         }
         let advice = advice_on(context.state, &waiting.on, rollout);
         let text = format!("{}, for {}", waiting.on, context.lasts(waiting.since));
-        found.add(error_if_blocking(Some(rollout)), format!("rollout {}", rollout.id), text, advice);
+        found.add(error_if_blocking(Some(rollout)), ProblemSubject::Rollout(rollout.id), text, advice);
     }
 }
 
@@ -133,7 +133,7 @@ pub(super) fn word_pending(context: &Context<'_>, found: &mut Findings) {
         if is_ours && lasts > MAX_OPERATOR_WAIT {
             let advice = advice_on(context.state, &waiting.on, rollout);
             let text = format!("{} waits on {}, for {}", rollout.group, waiting.on, whole_seconds(lasts));
-            found.add(Severity::Warning, format!("rollout {}", rollout.id), text, advice);
+            found.add(Severity::Warning, ProblemSubject::Rollout(rollout.id), text, advice);
         }
     }
 }

@@ -1,25 +1,33 @@
-//! The checks of schedules. Their errors last, and so become concerns.
+//! The checks of schedules. `rules/concerns` decides which of their findings are concerns.
 
-use rollcall_ident::UserName;
+use rollcall_ident::{StableSort as _, UserName, natural_key};
 
 use super::{Context, Findings, Severity, few};
 use crate::derived::advice::Advice;
 use crate::derived::remedies::remedy;
 use crate::derived::schedule::schedule_obstacles;
 use crate::derived::schedule_warnings::{ended_support, missing_listener, missing_sources, overlaps};
-use crate::model::schedule::{OccurrenceOutcome, Schedule};
-use crate::model::state::Node;
-use crate::rules::occurrence::groups::times_group_left;
-use crate::rules::occurrence::result::times_left;
+use crate::model::concern::{ConcernKind, Subject};
+use crate::model::map::Map;
+use crate::model::problem::{NIGHT_CHECK, ProblemKey};
+use crate::model::problem_subject::ProblemSubject;
+use crate::model::schedule::Schedule;
+use crate::model::state::{Node, State};
+use crate::rules::concerns::nights::{left_twice, remainder_for_person};
+use crate::rules::concerns::problems::missed_night;
 
-pub(super) fn of_schedule(name: &UserName) -> String {
-    format!("schedule {name}")
+pub(super) fn of_schedule(name: &UserName) -> ProblemSubject {
+    ProblemSubject::Schedule(name.clone())
 }
 
 /// A halt stands for all else that is wrong with a schedule.
 pub(super) fn working<'a>(context: &Context<'a>) -> impl Iterator<Item = (&'a UserName, &'a Schedule)> {
     let state = context.state;
-    state.schedules.iter().filter(move |(_, schedule)| schedule.halt_in(state).is_none())
+    let only = context.only;
+    state.schedules.iter().filter(move |(name, schedule)| match only {
+        Some(only) => *only == of_schedule(name),
+        None => schedule.halt_in(state).is_none(),
+    })
 }
 
 /// The first few of its machines for which this holds, without those that a person holds or has taken out.
@@ -34,7 +42,7 @@ pub(super) fn machines_where(
 
 /// A schedule patches nothing until somebody sets it again. Severity: error.
 pub(super) fn schedule_halted(context: &Context<'_>, found: &mut Findings) {
-    for (name, schedule) in context.state.schedules.iter() {
+    for (name, schedule) in context.state.schedules.iter().filter(|(name, _)| context.asks_about(&of_schedule(name))) {
         if let Some(halt) = schedule.halt_in(context.state) {
             let advice =
                 Advice::manual(format!("set it again, with the command that `rollcall schedule list {name}` prints"));
@@ -46,10 +54,7 @@ pub(super) fn schedule_halted(context: &Context<'_>, found: &mut Findings) {
 /// The last window of a schedule has passed without a patch. Severity: error.
 pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
-        let is_patching = schedule.running.as_ref().is_some_and(|running| running.patch.is_some());
-        if let Some(missed) =
-            schedule.results.last().filter(|last| last.outcome == OccurrenceOutcome::Missed && !is_patching)
-        {
+        if let Some(missed) = missed_night(schedule) {
             let text = format!("it {}: {}", missed.summary(), missed.details().join("; "));
             let advice = Advice::run_line(format!("rollcall schedule start {name}")).when("to patch now,");
             found.add(
@@ -66,16 +71,10 @@ pub(super) fn occurrence_missed(context: &Context<'_>, found: &mut Findings) {
 pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
     let state = context.state;
     for (name, schedule) in working(context) {
-        let is_left = |node: &Node| times_left(state, schedule, node) >= 2;
-        let nodes = (!schedule.left_counts.is_empty()).then(|| machines_where(context, schedule, |node| is_left(node)));
-        let groups = schedule.group_left_counts.keys().filter_map(|group| state.groups.get(group));
-        let groups = groups
-            .filter(|group| times_group_left(state, schedule, &group.name) >= 2 && schedule.upgrades(state, group));
-        let groups = few(groups.map(|group| group.name.as_str())).map(|groups| format!("all members of {groups}"));
-        let left = Vec::from_iter(nodes.flatten().into_iter().chain(groups)).join(", and ");
+        let (nodes, left) = nodes_and_names(state, &left_twice(state, schedule));
         if !left.is_empty() {
             let text = format!("two or more nights in a row have not updated {left}");
-            let first = schedule.machines_in(state).find(|node| node.hold.is_none() && is_left(node));
+            let first = nodes.first();
             let remedy = first
                 .and_then(|node| Some(remedy(state, name, node, &schedule.remainders_of(node.id).first()?.reason)));
             let advice =
@@ -83,6 +82,45 @@ pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
             found.add(Severity::Error, of_schedule(name), text, advice);
         }
     }
+}
+
+/// The last night of a schedule has left something that no later night is expected to end. Severity: warning.
+pub(super) fn night_needs_person(context: &Context<'_>, found: &mut Findings) {
+    let state = context.state;
+    for (name, schedule) in working(context) {
+        let subject = Subject::from(ProblemKey::new(NIGHT_CHECK, of_schedule(name)));
+        let is_concern =
+            context.concerns.iter().any(|concern| concern.kind == ConcernKind::Problem && concern.subject == subject);
+        let Some(run) = schedule.last_run().filter(|_| is_concern) else { continue };
+        let (nodes, left) = nodes_and_names(state, &schedule.in_need);
+        let first = nodes.iter().find_map(|node| Some((*node, remainder_for_person(state, schedule, node)?)));
+        let text = match first {
+            Some((node, remainder)) => format!("it has not finished {left}; {}: {remainder}", node.name),
+            None if left.is_empty() => format!("it {}", run.summary()),
+            None => format!("it has not finished {left}"),
+        };
+        let advice = first.map(|(node, remainder)| remedy(state, name, node, &remainder.reason)).unwrap_or_default();
+        let details = Advice::shown_by(format!("rollcall schedule list {name}"), "why");
+        found.add(Severity::Warning, of_schedule(name), text, advice.or(details));
+    }
+}
+
+/// The machines among the subjects by name, and the first few subjects in words.
+fn nodes_and_names<'a>(state: &'a State, subjects: &Map<Subject, ()>) -> (Vec<&'a Node>, String) {
+    let mut nodes = Vec::new();
+    let mut groups = Vec::new();
+    for subject in subjects.keys() {
+        match subject {
+            Subject::Node(id) => nodes.extend(state.nodes.get(id)),
+            Subject::Group(name) => groups.push(name.as_str()),
+            Subject::Rollout(_) | Subject::Problem(_) => {}
+        }
+    }
+    nodes.stable_sort_by_key(|&node: &&Node| natural_key(node.name.as_str()));
+    let of_nodes = few(nodes.iter().map(|node| node.name.as_str()));
+    let of_groups = few(groups).map(|groups| format!("all members of {groups}"));
+    let names = Vec::from_iter(of_nodes.into_iter().chain(of_groups)).join(", and ");
+    (nodes, names)
 }
 
 /// A schedule can't do some work alone, because of windows, a policy, a partly covered group, its rights or too little time. It

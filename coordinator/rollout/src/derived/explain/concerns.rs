@@ -8,13 +8,14 @@ use super::logs::log_advice;
 use super::member::{away_advice, health_advice, repair, start_advice};
 use super::{Chain, MAX_STEPS, adoption_advice, recovery_advice, undo_advice};
 use crate::derived::advice::{Action, Advice, AdviceList};
-use crate::model::concern::{ConcernKind, Subject};
+use crate::model::concern::{Concern, ConcernKind, Subject};
 use crate::model::log::Stamp;
-use crate::model::problem::Problem;
+use crate::model::problem::ProblemKey;
 use crate::model::state::{Group, RolloutKind, State};
 use crate::rules::concerns::Assessment;
 use crate::rules::concerns::notices::{group_facts, outage_facts};
 use crate::rules::concerns::outage::fails_undrain;
+use crate::rules::concerns::problems::severity_of;
 
 /// An update is the likely cause if a member fails within this time after it.
 const SOON_AFTER_UPDATE: Millis = Millis::from_secs(24 * 3600);
@@ -82,11 +83,23 @@ impl Chain<'_> {
         self.link(0, format!("group {}", group.name), kind.into(), text, self.opened_at(group, kind), advice);
     }
 
-    /// Adds a lasting error of `doctor`.
-    pub(super) fn problem(&mut self, problem: &Problem, depth: u32) {
-        let record = self.state.concerns.get(&(Subject::Problem(Box::new(problem.key.clone())), ConcernKind::Problem));
-        let since = record.map_or(self.state.now, |record| record.opened_at);
-        let (text, advice) = match Degradation::behind(self.state, &problem.key) {
+    /// Adds the group's open problems.
+    pub(super) fn problems_of(&mut self, group: &Group, depth: u32) {
+        let state = self.state;
+        for (subject, _) in state.concerns.keys() {
+            if let Subject::Problem(key) = subject
+                && state.groups_behind(subject).contains(&group.name)
+            {
+                self.problem(key, depth);
+            }
+        }
+    }
+
+    /// Adds an open problem.
+    pub(super) fn problem(&mut self, key: &ProblemKey, depth: u32) {
+        let concern = Concern { severity: severity_of(key), kind: ConcernKind::Problem, subject: key.clone().into() };
+        let since = self.state.concerns.get(&concern.key()).map_or(self.state.now, |record| record.opened_at);
+        let (text, advice) = match Degradation::behind(self.state, key) {
             Some(present) => {
                 // The link of an unhealthy member has the same advice.
                 let best = present.advice.as_slice().first();
@@ -95,9 +108,12 @@ impl Chain<'_> {
                 let advice = if is_given { Advice::new("see above", Action::None).into() } else { present.advice };
                 (format!("it is degraded: {}", present.text), advice)
             }
-            None => (problem.text.clone(), problem.advice.clone().into()),
+            None => {
+                let message = concern.text(self.state).message;
+                (message.cause, message.advice)
+            }
         };
-        self.link(depth, problem.key.subject.clone(), "problem", text, since, advice);
+        self.link(depth, key.subject.to_string(), "problem", text, since, advice);
         self.has_trouble = true;
     }
 

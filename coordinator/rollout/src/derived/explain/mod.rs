@@ -74,7 +74,7 @@ pub fn explain(state: &State, subject: &Subject) -> Option<Vec<Explanation>> {
             None => chain.rollout(state.rollouts.get(id)?, 0),
         },
         Subject::Node(id) => chain.node(state.nodes.get(id)?, 0),
-        Subject::Problem(key) => chain.problem(state.problems.get(key)?, 0),
+        Subject::Problem(key) => state.has_problem(&key.check, &key.subject).then(|| chain.problem(key, 0))?,
     }
     chain.point_to_trouble();
     debug_assert!(!chain.links.is_empty(), "explain says nothing of {subject:?}");
@@ -150,8 +150,7 @@ impl Chain<'_> {
         self.adoption(group, 1);
         self.tasks_in_trouble(group, 1);
         self.members_in_trouble(group, 1);
-        let state = self.state;
-        state.problems.values().filter(|it| it.groups.contains(&group.name)).for_each(|it| self.problem(it, 1));
+        self.problems_of(group, 1);
     }
 
     /// Adds the group's active rollout, or else how it stands to its target.

@@ -109,6 +109,7 @@ pub enum Topic {
     ProblemEnded { problem: Box<ProblemKey>, lasted: Millis },
     Suspects { rollout: RolloutId, versions: String, node: NodeName, why: Reason },
     Occurrence { schedule: UserName, result: Arc<OccurrenceResult> },
+    ProblemOfState(Box<ProblemKey>),
 }
 
 /// The part of a group that has stopped serving.
@@ -231,6 +232,7 @@ impl Notice {
             | Topic::Outage(_)
             | Topic::Occurrence { .. }
             | Topic::Problem(_)
+            | Topic::ProblemOfState(_)
             | Topic::ProblemEnded { .. }
             | Topic::Suspects { .. }
             | Topic::Quorum { .. } => None,
@@ -274,6 +276,7 @@ impl Notice {
             | Topic::Outage(_)
             | Topic::Occurrence { .. }
             | Topic::Problem(_)
+            | Topic::ProblemOfState(_)
             | Topic::ProblemEnded { .. } => None,
         }
     }
@@ -296,7 +299,7 @@ impl Notice {
             Topic::Lock { .. } => Some(ConcernKind::StuckLock),
             Topic::Outage(_) if self.kind == NoticeKind::GroupDrained => Some(ConcernKind::GroupDrained),
             Topic::Group(_) | Topic::Outage(_) => Some(ConcernKind::GroupDown),
-            Topic::Problem(_) | Topic::ProblemEnded { .. } => Some(ConcernKind::Problem),
+            Topic::Problem(_) | Topic::ProblemOfState(_) | Topic::ProblemEnded { .. } => Some(ConcernKind::Problem),
             Topic::Drain { .. } if self.kind == NoticeKind::StillDrained => Some(ConcernKind::StillDrained),
             Topic::Suspects { .. } => Some(ConcernKind::SuspectVersions),
             Topic::Agent { .. } => Some(ConcernKind::AgentDead),

@@ -17,6 +17,7 @@ impl Notice {
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
             Topic::Outage(facts) => return format!("{} {}", self.group_names(), facts.loss()),
             Topic::Problem(problem) => return problem.key.headline(),
+            Topic::ProblemOfState(key) => return key.headline(),
             Topic::ProblemEnded { problem, .. } => return format!("a concern has ended: {}", problem.headline()),
             Topic::Suspects { rollout, versions, .. } => {
                 return format!("{rollout} has suspect versions: {versions}");

@@ -31,6 +31,7 @@ pub(crate) use upgrade::{SharedVersion, UpgradeTerms};
 
 use crate::model::access::Proof;
 use crate::model::assignment::Selector;
+use crate::model::concern::Subject;
 use crate::model::log::Actor;
 use crate::model::map::Map;
 use crate::model::notify::SealingKeyId;
@@ -100,6 +101,10 @@ pub struct Schedule {
     pub(crate) knows_guards: bool,
     /// It gets a request after each occurrence that needs nobody.
     pub ping: Option<Ping>,
+    /// The machines and the groups that two occurrences in a row have not updated. Since feature level 11, as is the field below.
+    pub(crate) left_twice: Map<Subject, ()>,
+    /// Those that the last occurrence has left for a person, and that still need one.
+    pub(crate) in_need: Map<Subject, ()>,
 }
 
 /// A URL that is encrypted like that of a receiver.
@@ -164,7 +169,7 @@ record! { ScheduleSpec {
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
     optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping,
-        10 knows_guards],
+        10 knows_guards, 11 left_twice, 12 in_need],
 }}
 
 record! { Occurrence {

@@ -234,12 +234,6 @@ impl State {
         self.leader
     }
 
-    /// The lasting errors of `doctor` that are concerns.
-    #[must_use]
-    pub fn problems(&self) -> &Map<ProblemKey, Problem> {
-        &self.problems
-    }
-
     /// The host names that the peers have announced.
     #[must_use]
     pub fn peer_names(&self) -> &Map<PeerId, NodeName> {

@@ -1,4 +1,5 @@
-//! Decides what needs a person. `status`, the page, `doctor`, `explain`, the metrics and the messages all ask here.
+//! Decides what needs a person. `status`, the page, `doctor`, `explain`, the metrics, the messages and the
+//! schedules' pings all ask here.
 //!
 //! A concern is *open* while its condition holds. It is *listed* unless another one has the same cause and stands for it:
 //!
@@ -8,12 +9,16 @@
 //! | A pause | The members that have caused it, be they dead agents or a group that is down, and its suspect versions |
 //! | A stuck lock | Its node's services and agent |
 //! | Any error of a group | The problem that the group is degraded |
+//! | A halted schedule | Its other problems |
+//! | Any other problem of a schedule, or the pause of its work | What its last night has left for a person |
 //!
 //! Nothing here scans a group from feature level 7 on, because `apply` asks after each entry.
 
 pub(crate) mod drains;
+pub(crate) mod nights;
 pub(crate) mod notices;
 pub(crate) mod outage;
+pub(crate) mod problems;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +28,8 @@ use rollcall_ident::{ClusterTime, GroupName, NodeId, StableSort as _, natural_ke
 use crate::model::answer::WaitingOn;
 use crate::model::concern::{Concern, ConcernKey, ConcernKind, ConcernSeverity, Subject};
 use crate::model::map::Map;
+use crate::model::problem::ProblemKey;
+use crate::model::problem_subject::ProblemSubject;
 use crate::model::state::{
     DeadlineKey, Group, LONG_LOCK, Node, PauseCause, Phase, Presence, Rollout, RolloutOf, RolloutStatus, State,
     member_count,
@@ -32,6 +39,7 @@ use crate::model::testing::planted::{Planted, is_planted};
 use crate::rules::budget::provisioned_in;
 use crate::rules::concerns::drains::{blocked_return, drain_mismatch, runs_again, unknown_undrain};
 use crate::rules::concerns::outage::outage_of;
+use crate::rules::concerns::problems::{state_tells_problems, subject_of_loss, subjects_of_schedule};
 
 /// BOUND: a pause stands for a group that is down if it explains this many of the members that are down, or all of them.
 const MAX_COMPARED: usize = 16;
@@ -53,12 +61,12 @@ pub fn concerns(state: &State, now: ClusterTime) -> Vec<Concern> {
     }
     listed.stable_sort_by_key(|concern| {
         let name = match &concern.subject {
-            Subject::Group(group) => group.as_str(),
-            Subject::Rollout(id) => state.rollouts.get(id).map_or("", |it| it.group.as_str()),
-            Subject::Node(id) => state.nodes[id].name.as_str(),
-            Subject::Problem(key) => key.subject.as_str(),
+            Subject::Group(group) => group.to_string(),
+            Subject::Rollout(id) => state.rollouts.get(id).map(|it| it.group.to_string()).unwrap_or_default(),
+            Subject::Node(id) => state.nodes[id].name.to_string(),
+            Subject::Problem(key) => key.subject.to_string(),
         };
-        (concern.severity, concern.kind, natural_key(name))
+        (concern.severity, concern.kind, natural_key(&name))
     });
     listed
 }
@@ -73,6 +81,12 @@ pub(crate) fn groups_with_errors<'a>(
 }
 
 impl State {
+    /// Whether the finding of this check is an open concern.
+    #[must_use]
+    pub fn has_problem(&self, check: &str, subject: &ProblemSubject) -> bool {
+        problems::is_open(self, &ProblemKey::new(check, subject.clone()))
+    }
+
     /// The groups that the subject belongs to. Those of a rollout include the groups that must approve it.
     #[must_use]
     pub fn groups_behind(&self, subject: &Subject) -> Vec<GroupName> {
@@ -84,7 +98,10 @@ impl State {
                 self.rollouts.get(id).map(of_rollout).or_else(of_task).unwrap_or_default()
             }
             Subject::Node(id) => self.group_names_of(*id),
-            Subject::Problem(key) => self.problems.get(key).map(|problem| problem.groups.clone()).unwrap_or_default(),
+            Subject::Problem(key) => self
+                .problems
+                .get(key)
+                .map_or_else(|| problems::groups_of(self, &key.subject), |problem| problem.groups.clone()),
         }
     }
 
@@ -169,7 +186,10 @@ impl<'a> Assessment<'a> {
         let unusual = self.state.nodes.values().filter(is_unusual).map(|node| node.id);
         let nodes = unusual.filter(|id| !self.state.locks.contains_key(id)).chain(self.state.locks.keys().copied());
         let subjects = groups.map(|group| Subject::Group(group.name.clone())).chain(rollouts);
-        let problems = self.state.problems.keys().map(|key| Subject::Problem(Box::new(key.clone())));
+        let logged = self.state.problems.keys().cloned().map(Subject::from);
+        let of_schedules = self.state.schedules.keys().flat_map(subjects_of_schedule);
+        let of_state = of_schedules.chain(self.state.nodes.values().filter_map(subject_of_loss));
+        let problems = logged.chain(state_tells_problems(self.state).then_some(of_state).into_iter().flatten());
         subjects.chain(nodes.map(Subject::Node)).chain(problems).flat_map(|subject| self.open_of(&subject))
     }
 
@@ -194,8 +214,7 @@ impl<'a> Assessment<'a> {
                 state.nodes.get(id).map(|node| [self.of_node(node), self.of_drain(node)]).unwrap_or_default()
             }
             Subject::Problem(key) => {
-                let severity = if key.is_decision() { ConcernSeverity::Decision } else { ConcernSeverity::Error };
-                [state.problems.contains_key(key).then_some((ConcernKind::Problem, severity)), None]
+                [problems::is_open(state, key).then(|| (ConcernKind::Problem, problems::severity_of(key))), None]
             }
         };
         let concern = |(kind, severity)| Concern { severity, kind, subject: subject.clone() };
@@ -224,6 +243,7 @@ impl<'a> Assessment<'a> {
                 !task.is_some_and(|task| task.pause_causes.contains(&PauseCause::NodeAway))
                     && !state.groups_of(node).any(|(group, _)| is_named_by(group))
             }
+            (Subject::Problem(key), _) => problems::is_listed(state, key),
             _ => true,
         }
     }

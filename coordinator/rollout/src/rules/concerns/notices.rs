@@ -45,7 +45,10 @@ pub(crate) fn notice_of_concern(state: &State, concern: &Concern) -> Notice {
             let facts = outage_facts(state, &state.groups[name]).expect("the concern is open");
             notice(NoticeKind::GroupDown, Topic::Outage(Box::new(facts)))
         }
-        Subject::Problem(key) => notice(NoticeKind::Problem, Topic::Problem(Box::new(state.problems[&**key].clone()))),
+        Subject::Problem(key) => match state.problems.get(key) {
+            Some(logged) => notice(NoticeKind::Problem, Topic::Problem(Box::new(logged.clone()))),
+            None => notice(NoticeKind::Problem, Topic::ProblemOfState(key.clone())),
+        },
         Subject::Group(name) => {
             let facts = group_facts(state, &state.groups[name]).expect("the concern is open");
             notice(NoticeKind::GroupDown, Topic::Group(Box::new(facts)))

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use rollcall_ident::Feature;
 
 use super::Findings;
-use crate::model::concern::{ConcernKey, MessageDelay};
+use crate::model::concern::{ConcernKey, MessageDelay, Subject};
 use crate::model::state::{DeadlineKey, State};
+use crate::rules::concerns::nights::find_left_twice;
+use crate::rules::concerns::problems::{is_told_by_state, state_tells_problems};
 use crate::rules::concerns::{Assessment, is_checked_again};
 
 pub(super) fn check_concerns(state: &State, found: &mut Findings) {
@@ -22,6 +24,15 @@ pub(super) fn check_concerns(state: &State, found: &mut Findings) {
         found.require("I-54", is_timed && state.concerns.contains_key(key), || {
             format!("the delay of {key:?} would never end")
         });
+    }
+    for key in state.problems.keys() {
+        found.require("I-54", !is_told_by_state(state, key), || format!("the problem {key} has two sources"));
+    }
+    for (name, schedule) in state.schedules.iter().filter(|_| state_tells_problems(state)) {
+        let left_twice = find_left_twice(state, schedule);
+        let is_node = |subject: &&Subject| matches!(subject, Subject::Node(_));
+        let is_sound = schedule.left_twice.keys().filter(is_node).all(|node| left_twice.contains_key(node));
+        found.require("I-54", is_sound, || format!("the schedule {name} counts a machine as left that is not"));
     }
     for (key, record) in state.concerns.iter() {
         let is_open = open.contains(key) || is_checked_again(state, key);

@@ -7,9 +7,7 @@ use crate::model::map::Map;
 use crate::model::schedule::{
     GroupOutcome, GroupPart, LeftReason, MachineMark, MachineOutcome, Occurrence, OccurrenceResult, Schedule,
 };
-use crate::model::state::{
-    Group, Node, Phase, Rollout, RolloutKind, RolloutOf, RolloutStatus, SkipCause, State, Step, Way,
-};
+use crate::model::state::{Group, Node, Phase, Rollout, RolloutOf, RolloutStatus, SkipCause, State, Step, Way};
 use crate::model::task::{Suspects, TakenBack};
 use crate::rules::gates::waiting::bad_members;
 use crate::rules::schedule::OpenMachines;
@@ -142,21 +140,8 @@ pub(crate) fn group_left_counts(state: &State, schedule: &Schedule, occurrence: 
         let is_held =
             part.outcome == GroupOutcome::Incomplete && state.members(group).any(|(node, _)| node.hold.is_some());
         let is_excused = is_held || part.outcome == GroupOutcome::Waiting || !open.are_open_together(vec![&group.name]);
-        let count = times_group_left(state, schedule, &group.name).saturating_add(u32::from(!is_excused));
+        let count = schedule.times_group_left(state, &group.name).saturating_add(u32::from(!is_excused));
         counts.put(group.name.clone(), Some(count).filter(|count| *count > 0));
     }
     counts
-}
-
-/// How many occurrences in a row have left the group, unless a person's update of it has succeeded since.
-pub(crate) fn times_group_left(state: &State, schedule: &Schedule, group: &GroupName) -> u32 {
-    let Some(count) = schedule.group_left_counts.get(group) else { return 0 };
-    let last_run = schedule.last_run();
-    let is_upgraded = state.rollouts_of(group).into_iter().any(|rollout| {
-        rollout.status == RolloutStatus::Succeeded
-            && rollout.kind == RolloutKind::Update
-            && rollout.upgrade_terms.is_none()
-            && last_run.is_some_and(|run| rollout.started_at.wall_time >= run.ended_at)
-    });
-    if is_upgraded { 0 } else { *count }
 }

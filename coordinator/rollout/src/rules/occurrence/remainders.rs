@@ -7,11 +7,12 @@ use std::mem::discriminant;
 use rollcall_ident::{Feature, GroupName, StableSort as _, WallTime};
 
 use crate::model::schedule::{
-    GroupOutcome, LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
+    LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
     SharedRemainder, UpdateObstacle,
 };
 use crate::model::state::{Node, SkipCause, State};
 use crate::model::task::PatchPlan;
+use crate::rules::concerns::nights::Leftover;
 
 /// BOUND: the remainders of one result, the machines of each, and the updates of all. Each message stores them too.
 const MAX_LISTED: usize = 64;
@@ -217,10 +218,9 @@ impl MachineFacts<'_> {
         let has_caught_up = self.left_by_patch.as_ref() == Some(&remainder.reason) && self.is_finished_elsewhere();
         let first_found_at = first_found_at.filter(|_| !has_caught_up);
         remainder.since = first_found_at.map_or(remainder.since, |at| at.min(remainder.since));
-        let is_overdue = remainder.kind.can_be_overdue()
-            && self.state.now.wall_time.0.saturating_sub(remainder.since.0) >= self.schedule.spec.overdue_after.0;
-        remainder.needs_person =
-            is_overdue || (remainder.kind.is_trouble() && self.needs_person(remainder, first_found_at.is_some()));
+        let Self { state, schedule, node, was_closed, .. } = *self;
+        let is_repeated = first_found_at.is_some();
+        remainder.needs_person = Leftover { state, schedule, node, remainder, is_repeated, was_closed }.needs_person();
         remainder.is_new = !self.earlier.iter().any(|earlier| {
             earlier.kind == remainder.kind
                 && has_same_cause(&earlier.reason, &remainder.reason)
@@ -232,57 +232,6 @@ impl MachineFacts<'_> {
 
     fn is_finished_elsewhere(&self) -> bool {
         self.schedule.is_finished_elsewhere(self.state, self.node)
-    }
-
-    /// Trouble that may pass needs a person once a second occurrence has had it.
-    fn needs_person(&self, remainder: &Remainder, is_repeated: bool) -> bool {
-        match &remainder.reason {
-            LeftReason::Suspect => self.state.suspects_for(self.node).any(|(_, suspects)| {
-                !suspects.needs_nobody && remainder.updates.iter().any(|it| suspects.contains(&it.name, &it.version))
-            }),
-            LeftReason::Skipped(SkipCause::TakenBack) => false,
-            LeftReason::Skipped(SkipCause::Out) => self.node.out.as_ref().is_some_and(|out| out.until.is_none()),
-            LeftReason::Skipped(SkipCause::Offline) => !self.is_finished_elsewhere(),
-            LeftReason::Skipped(SkipCause::AgentTooOld | SkipCause::Unmanaged)
-            | LeftReason::BeyondRights
-            | LeftReason::Failed
-            | LeftReason::Held
-            | LeftReason::Blocked(_)
-            | LeftReason::NoSecuritySource
-            | LeftReason::NoSystemSource(_) => true,
-            LeftReason::PutOff(put_off) => !put_off.ends_by_itself,
-            LeftReason::Adopted { outcome, .. } => match outcome {
-                Some(GroupOutcome::Waiting) => false,
-                Some(GroupOutcome::Incomplete | GroupOutcome::Upgraded | GroupOutcome::UpToDate) => is_repeated,
-                Some(_) | None => true,
-            },
-            LeftReason::LeftForLater(step) | LeftReason::NotUpgraded { step: Some(step), .. }
-                if step.is_refused() && self.state.has(Feature::WithheldUpdates) =>
-            {
-                true
-            }
-            LeftReason::LeftForLater(_) | LeftReason::NotUpgraded { .. } => match &self.node.hold {
-                Some(hold) => hold.until.is_none(),
-                None => is_repeated && !self.was_closed,
-            },
-            LeftReason::Skipped(_)
-            | LeftReason::Unfinished
-            | LeftReason::SelectedLater
-            | LeftReason::InOtherPatch(_)
-            | LeftReason::PatchNotStarted
-            | LeftReason::Unplanned
-            | LeftReason::NoScan(_)
-            | LeftReason::DeadSources(_) => is_repeated,
-            LeftReason::FailedUnits(_) => true,
-            LeftReason::Unmarked
-            | LeftReason::Excluded
-            | LeftReason::Phased
-            | LeftReason::RebootDue(_)
-            | LeftReason::OldCode(_)
-            | LeftReason::NewConfigFiles(_)
-            | LeftReason::InterruptedJobs(_)
-            | LeftReason::FailedScripts(_) => false,
-        }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::model::schedule::{
 };
 use crate::model::state::{Node, Phase, RolloutStatus, SkipCause, State, Step};
 use crate::model::task::{Job, JobKind, Task, summary_of};
+use crate::rules::concerns::nights;
 use crate::rules::occurrence::counts::{SecurityUpdates, security_updates_on};
 use crate::rules::occurrence::groups::{halted_by, mark_of_member, members_taken_back};
 use crate::rules::occurrence::remainders::{MachineFacts, sum_up};
@@ -138,7 +139,7 @@ impl<'a> Stock<'a> {
                 || self.is_taken_back(node)
                 || node.hold.is_some()
                 || !open.include(node);
-            let count = times_left(self.state, self.schedule, node).saturating_add(u32::from(!is_excused));
+            let count = self.schedule.times_left(self.state, node).saturating_add(u32::from(!is_excused));
             counts.put(node.id, Some(count).filter(|count| *count > 0));
         }
         counts
@@ -288,44 +289,6 @@ impl<'a> Stock<'a> {
     }
 }
 
-/// How many occurrences in a row have left the machine, unless other work has patched it since.
-pub(crate) fn times_left(state: &State, schedule: &Schedule, node: &Node) -> u32 {
-    let count = schedule.left_counts.get(&node.id).copied();
-    count.filter(|_| !schedule.is_finished_elsewhere(state, node)).unwrap_or_default()
-}
-
-/// Whether a person must act after this result. A frozen occurrence has the remainders of the one before.
-pub(crate) fn needs_person(schedule: &Schedule, result: &OccurrenceResult) -> bool {
-    // The counts of older agents include the excluded packages.
-    let has_trouble_by_counts = |run: &OccurrenceResult| {
-        let lacking = schedule.spec.patch.rules.excluded.is_empty().then_some(&run.with_security_updates);
-        [&run.with_dead_source, &run.without_scan].into_iter().chain(lacking).any(|nodes| !nodes.named().is_empty())
-    };
-    match result.outcome {
-        OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete => {
-            result.remainders.needing_person_count > 0
-                || (has_trouble_by_counts(result) && schedule.last_run().is_some_and(has_trouble_by_counts))
-                || result.machine_count == 0
-                || has_stuck_group(schedule, result)
-        }
-        OccurrenceOutcome::Frozen => schedule.last_run().is_some_and(|run| run.needs_person),
-        OccurrenceOutcome::Paused
-        | OccurrenceOutcome::Stopped
-        | OccurrenceOutcome::Missed
-        | OccurrenceOutcome::Halted => true,
-    }
-}
-
-fn has_stuck_group(schedule: &Schedule, result: &OccurrenceResult) -> bool {
-    result.groups.iter().any(|part| match part.outcome {
-        GroupOutcome::Left | GroupOutcome::Incomplete => {
-            schedule.group_left_counts.get(&part.group).is_some_and(|count| *count > 1)
-        }
-        GroupOutcome::Failed if result.taken_back.iter().any(|machine| Some(machine.rollback) == part.rollout) => false,
-        outcome => outcome.is_trouble(),
-    })
-}
-
 /// Whether receivers hear of a result. They hear once of what remains. A miss or a halt is a concern instead.
 pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceResult) -> bool {
     let last_run = schedule.last_run();
@@ -354,7 +317,8 @@ pub(crate) fn is_news(state: &State, schedule: &Schedule, result: &OccurrenceRes
 fn has_new_trouble(schedule: &Schedule, result: &OccurrenceResult) -> bool {
     let last_run = schedule.last_run();
     // What the counts of older agents show was told when it appeared.
-    let is_stuck = result.remainders.needing_person_count > 0 || has_stuck_group(schedule, result);
+    let is_stuck = result.remainders.needing_person_count > 0
+        || result.groups.iter().any(|part| nights::is_stuck(schedule, result, part));
     let is_known = |part: &GroupPart| {
         let mut earlier = last_run.iter().flat_map(|run| &run.groups);
         earlier.any(|earlier| earlier.group == part.group && earlier.outcome == part.outcome)

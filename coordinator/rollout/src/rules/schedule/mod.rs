@@ -1,6 +1,7 @@
 //! When a schedule is due, which machines it covers, and what keeps it from running.
 
 pub(crate) mod exclusive;
+mod left;
 pub(crate) mod scans;
 pub(crate) mod upgrade_terms;
 pub(crate) mod way_back;

@@ -212,6 +212,10 @@ impl Scenario {
             ("doctor", _) => {
                 diagnose(state, state.now()).iter().map(|it| format!("{} {}", it.severity, it.check)).collect()
             }
+            ("concerns", _) => {
+                let listed = rollcall_rollout::concerns(state, state.clock()).into_iter();
+                listed.map(|concern| format!("{} {}", concern.severity, concern.text(state).message.cause)).collect()
+            }
             ("findings", _) => diagnose(state, state.now()).into_iter().map(|finding| finding.text).collect(),
             ("assigned", _) => super::assignments::assigned(world),
             ("without-key", _) => names(state.callers_without_key(state.now())),

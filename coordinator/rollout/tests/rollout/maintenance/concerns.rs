@@ -55,8 +55,9 @@ fn assert_views_agree(state: &State) {
         assert!(text.since.is_some() || state.feature_level() < 7, "{text:?}");
         // `target_quarantined` names the group of the rollout.
         let subjects = [Some(text.subject.clone()), text.group.as_ref().map(|group| format!("group {group}"))];
-        let is_error =
-            findings.iter().any(|it| it.severity == Severity::Error && subjects.contains(&Some(it.subject.clone())));
+        let is_error = findings
+            .iter()
+            .any(|it| it.severity == Severity::Error && subjects.contains(&Some(it.subject.to_string())));
         assert!(is_error || concern.severity == ConcernSeverity::Decision, "doctor lacks {text:?}: {findings:?}");
         // A run for one group does not trouble another that it only waits for.
         let task = if let Subject::Rollout(id) = &concern.subject { state.tasks().get(id) } else { None };
@@ -72,7 +73,9 @@ fn assert_views_agree(state: &State) {
     }
     let of_concerns = ["group_down", "rollout_blocked", "rollout_paused", "stuck_lock", "node_departed"];
     for finding in findings.iter().filter(|it| it.severity == Severity::Error && of_concerns.contains(&it.check)) {
-        let is_it = |it: &Concern| it.severity == ConcernSeverity::Error && it.text(state).subject == finding.subject;
+        let is_it = |it: &Concern| {
+            it.severity == ConcernSeverity::Error && it.text(state).subject == finding.subject.to_string()
+        };
         assert!(list.iter().any(is_it), "{list:?} lacks {finding:?}");
     }
     let rollouts = state.rollouts().values().map(|it| (it.id, it.status, it.is_blocked(state)));

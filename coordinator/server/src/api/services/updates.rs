@@ -28,11 +28,11 @@ impl Services {
         for node in select_among(state, None, &selector)?.iter().map(|id| &state.nodes()[id]) {
             let is_managed = node.task_support.as_ref().is_some_and(|support| support.is_managed);
             if node.pending.is_none() && !is_managed {
-                known.push(last_reported(node, "silent", ""));
+                known.push(last_reported(state, node, "silent", ""));
             } else if node.session().is_none() {
-                known.push(last_reported(node, "unanswered", NOT_CONNECTED));
+                known.push(last_reported(state, node, "unanswered", NOT_CONNECTED));
             } else if request.counts_only || caller.authorize_task(state, JobKind::Patch, [&node.id]).is_err() {
-                known.push(last_reported(node, if node.pending.is_some() { "counted" } else { "silent" }, ""));
+                known.push(last_reported(state, node, if node.pending.is_some() { "counted" } else { "silent" }, ""));
             } else {
                 to_ask.push(node);
             }
@@ -45,8 +45,8 @@ impl Services {
     }
 }
 
-fn last_reported(node: &Node, answer: &str, problem: &str) -> v1::NodeUpdates {
-    let counts = convert::pending(node);
+fn last_reported(state: &State, node: &Node, answer: &str, problem: &str) -> v1::NodeUpdates {
+    let counts = convert::pending(state, node);
     v1::NodeUpdates {
         node_id: node.id.to_string(),
         node_name: node.name.to_string(),
@@ -63,10 +63,16 @@ fn answered(state: &State, answer: v1::InspectResponse) -> Option<v1::NodeUpdate
     let node = state.nodes().get(&answer.node_id.parse::<NodeId>().ok()?)?;
     let v1::Inventory { updates, problem, .. } = answer.inventory.unwrap_or_default();
     Some(match updates {
-        Some(list) => {
-            v1::NodeUpdates { list: Some(with_barred_versions(list, state, node)), ..last_reported(node, "named", "") }
+        Some(mut list) => {
+            list.counts
+                .iter_mut()
+                .for_each(|counts| counts.is_unknown_to_schedule = state.is_unknown_to_schedule(node));
+            v1::NodeUpdates {
+                list: Some(with_barred_versions(list, state, node)),
+                ..last_reported(state, node, "named", "")
+            }
         }
-        None => last_reported(node, "unanswered", &problem),
+        None => last_reported(state, node, "unanswered", &problem),
     })
 }
 

@@ -13,7 +13,7 @@ use crate::consensus::raft::Consensus;
 use crate::duties::doctor::{self, Doctor};
 use crate::host::task::spawn;
 
-/// The pause between two runs is this many times the duration of one, within the two limits.
+/// The pause between two runs is this many times the duration of the scan, within the two limits.
 const PAUSE_FACTOR: u32 = 100;
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_mins(2);
@@ -29,6 +29,8 @@ const MAX_FINDINGS: usize = 30;
 
 struct Run {
     response: v1::DoctorResponse,
+    /// The peers that were reachable at its start. Its findings hold only for as long as the same ones are.
+    reachable: Vec<u64>,
     ended_at: Instant,
     pause: Duration,
 }
@@ -45,41 +47,51 @@ impl Checks {
         Self { doctor, latest: watch::Sender::new(None), is_running: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Starts a run if one is due, and returns the latest findings unless they are too old to show.
-    pub async fn latest(&self, consensus: &Consensus, may_wait: bool) -> Option<v1::DoctorResponse> {
+    /// Starts a run if one is due, and returns the latest findings unless they are too old or a peer has come or gone since.
+    pub async fn latest(
+        &self,
+        consensus: &Consensus,
+        peers: &[v1::Peer],
+        may_wait: bool,
+    ) -> Option<v1::DoctorResponse> {
         let mut runs = self.latest.subscribe();
-        let is_due =
-            runs.borrow_and_update().as_ref().is_none_or(|run| run.is_outdated(consensus.applied().revision()));
+        let reachable: Vec<u64> = peers.iter().filter(|peer| peer.reachable).map(|peer| peer.peer_id).collect();
+        let is_due = runs
+            .borrow_and_update()
+            .as_ref()
+            .is_none_or(|run| run.reachable != reachable || run.is_outdated(consensus.applied().revision()));
         if is_due && let Ok(permit) = self.is_running.clone().try_acquire_owned() {
             let (consensus, doctor, latest) = (consensus.clone(), self.doctor.clone(), self.latest.clone());
+            let reachable = reachable.clone();
             spawn(async move {
-                latest.send_replace(Run::make(&consensus, &doctor).await);
+                latest.send_replace(Run::make(&consensus, &doctor, reachable).await);
                 drop(permit);
             });
         }
         if is_due && may_wait {
             let _ = timeout(FIRST_WAIT, runs.changed()).await;
         }
-        runs.borrow().as_ref().filter(|run| run.ended_at.elapsed() < 2 * LONGEST_PAUSE).map(|run| run.response.clone())
+        let holds = |run: &&Run| run.reachable == reachable && run.ended_at.elapsed() < 2 * LONGEST_PAUSE;
+        runs.borrow().as_ref().filter(holds).map(|run| run.response.clone())
     }
 }
 
 impl Run {
-    async fn make(consensus: &Consensus, doctor: &Doctor) -> Option<Self> {
-        let began_at = Instant::now();
+    async fn make(consensus: &Consensus, doctor: &Doctor, reachable: Vec<u64>) -> Option<Self> {
         let mut diagnosis = doctor.examine(consensus, false).await.ok()?;
         // The overview shows the concerns from its own revision, with buttons.
         let state = consensus.state().state;
-        let is_problem =
-            |it: &Finding| state.problems().keys().any(|key| key.check == it.check && key.subject == it.subject);
-        diagnosis.findings.retain(|finding| !CHECKS_OF_CONCERNS.contains(&finding.check) && !is_problem(finding));
+        let is_concern = |finding: &Finding| {
+            CHECKS_OF_CONCERNS.contains(&finding.check) || state.has_problem(finding.check, &finding.subject)
+        };
+        diagnosis.findings.retain(|finding| !is_concern(finding));
         let more_count = diagnosis.findings.len().saturating_sub(MAX_FINDINGS);
         diagnosis.findings.truncate(MAX_FINDINGS);
         if let Some(last) = diagnosis.findings.last_mut().filter(|_| more_count > 0) {
             last.text += &format!("; `rollcall doctor` has {more_count} more");
         }
-        let pause = (began_at.elapsed() * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
-        Some(Self { response: doctor::diagnosis(diagnosis), ended_at: Instant::now(), pause })
+        let pause = (diagnosis.scan_time * PAUSE_FACTOR).clamp(SHORTEST_PAUSE, LONGEST_PAUSE);
+        Some(Self { response: doctor::diagnosis(diagnosis), reachable, ended_at: Instant::now(), pause })
     }
 
     fn is_outdated(&self, applied: Revision) -> bool {

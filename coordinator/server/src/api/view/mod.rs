@@ -137,7 +137,7 @@ impl Reader {
         let (filter, found) = match (content, &self.query) {
             (Content::Overview(overview), _) => {
                 overview.peers = sample.peers.iter().map(|peer| convert::peer(peer, &sample.view.state)).collect();
-                overview.doctor = self.sources.checks.latest(&self.consensus, earlier.is_none()).await;
+                overview.doctor = self.sources.checks.latest(&self.consensus, &overview.peers, earlier.is_none()).await;
                 return Ok(());
             }
             (Content::History(found), Query::History(filter)) => {

@@ -57,7 +57,7 @@ impl Context<'_> {
     pub(super) fn pending_totals(&self, only: Option<&GroupName>) -> Option<v1::PendingTotals> {
         let nodes =
             self.state.nodes().values().filter(|node| only.is_none_or(|group| node.services.contains_key(group)));
-        *lock(&self.pending.of_nodes).entry(only.cloned()).or_insert_with(|| totals(nodes, self.wall_time))
+        *lock(&self.pending.of_nodes).entry(only.cloned()).or_insert_with(|| totals(self.state, nodes, self.wall_time))
     }
 
     pub(super) fn own_updates(&self, group: &GroupName) -> OwnUpdates {
@@ -69,8 +69,7 @@ impl Context<'_> {
 fn own_updates(state: &State, now: WallTime) -> BTreeMap<GroupName, OwnUpdates> {
     let mut groups: BTreeMap<GroupName, OwnUpdates> = BTreeMap::new();
     for (node, pending) in state.nodes().values().filter_map(|node| Some((node, node.pending.as_deref()?))) {
-        let is_unknown =
-            node.session().is_none() || !pending.problem.is_empty() || Need::NewLists.holds_for(pending, now);
+        let is_unknown = state.has_unknown_updates(node) || Need::NewLists.holds_for(pending, now);
         // It can't tell whose packages its updates are.
         if !node.knows(Feature::UpdateEvidence) && pending.package_groups.is_empty() {
             node.services.keys().for_each(|group| groups.entry(group.clone()).or_default().unknown_count += 1);
@@ -88,7 +87,7 @@ fn own_updates(state: &State, now: WallTime) -> BTreeMap<GroupName, OwnUpdates> 
     groups
 }
 
-fn totals<'a>(nodes: impl Iterator<Item = &'a Node>, now: WallTime) -> Option<v1::PendingTotals> {
+fn totals<'a>(state: &State, nodes: impl Iterator<Item = &'a Node>, now: WallTime) -> Option<v1::PendingTotals> {
     let mut totals = v1::PendingTotals::default();
     for node in nodes {
         let Some(pending) = node.pending.as_deref() else {
@@ -98,7 +97,7 @@ fn totals<'a>(nodes: impl Iterator<Item = &'a Node>, now: WallTime) -> Option<v1
         let (has, is_present) = (|need: Need| u32::from(need.holds_for(pending, now)), node.session().is_some());
         totals.reporting += u32::from(is_present);
         totals.away += u32::from(!is_present);
-        totals.unknown += u32::from(is_present && !pending.problem.is_empty());
+        totals.unknown += u32::from(is_present && state.has_unknown_updates(node) && has(Need::NewLists) == 0);
         totals.with_left_out += u32::from(pending.left_out_count() > 0);
         totals.with_old_agent += u32::from(!node.knows(Feature::UpdateEvidence));
         totals.with_updates += has(Need::Updates);

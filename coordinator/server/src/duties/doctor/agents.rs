@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rollcall_ident::{NodeName, PREVIOUS_RELEASE};
-use rollcall_rollout::{Finding, Node, Severity, State, few};
+use rollcall_rollout::{Finding, Node, ProblemSubject, Severity, State, few};
 
 pub(super) const CHECK_COUNT: usize = 1;
 
@@ -20,7 +20,7 @@ pub(super) fn agent_too_old(state: &State, refused: Vec<NodeName>) -> Option<Fin
     Some(Finding {
         severity: Severity::Error,
         check: "agent_too_old",
-        subject: "agents".to_owned(),
+        subject: ProblemSubject::Other("agents".to_owned()),
         text: format!("the agents of {names} are older than {PREVIOUS_RELEASE}, so this release refuses them"),
         advice: "upgrade rollcall-node on those machines by hand; their services keep running".into(),
     })

@@ -1,6 +1,6 @@
 //! Checks that every turn would get its silences, whichever peer is the leader.
 
-use rollcall_rollout::{Finding, Group, Node, Severity, State};
+use rollcall_rollout::{Finding, Group, Node, ProblemSubject, Severity, State};
 
 use crate::consensus::raft::Consensus;
 use crate::messages::matcher::Matchers;
@@ -20,7 +20,7 @@ pub(super) async fn missing_keys(consensus: &Consensus, state: &State) -> Vec<Fi
     let findings = surveyed.into_iter().filter(|(_, missing)| !missing.is_empty()).map(|(peer, _)| Finding {
         severity: Severity::Warning,
         check: "alertmanager_key_missing",
-        subject: format!("peer {peer}"),
+        subject: ProblemSubject::Peer(peer),
         text: "as the leader, it could not use Alertmanager, because it lacks the key of the credentials".to_owned(),
         advice: "give it the `notify_key_file` of the other peers, or connect Alertmanager again".into(),
     });
@@ -60,7 +60,10 @@ fn incomplete<'a>(
     Some(Finding {
         severity: Severity::Warning,
         check: "matchers_incomplete",
-        subject: group.map_or_else(|| "alertmanager".to_owned(), |group| format!("group {}", group.name)),
+        subject: group.map_or_else(
+            || ProblemSubject::Other("alertmanager".to_owned()),
+            |group| ProblemSubject::Group(group.name.clone()),
+        ),
         text: format!("{name} {problem}, so {result} for `{text}`{others}"),
         advice: "add the label to the agent's config, or change the matchers".into(),
     })

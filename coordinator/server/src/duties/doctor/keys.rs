@@ -1,7 +1,7 @@
 //! `doctor`'s checks of the peers' keys and certificates.
 
 use rollcall_ident::{Millis, PeerId, WallTime};
-use rollcall_rollout::{Advice, AdviceList, Finding, Severity, State};
+use rollcall_rollout::{Advice, AdviceList, Finding, ProblemSubject, Severity, State};
 
 use crate::consensus::raft::{Examined, KeyReport};
 
@@ -37,7 +37,7 @@ fn finding(
     text: &str,
     advice: impl Into<AdviceList>,
 ) -> Finding {
-    Finding { severity, check, subject: format!("peer {peer}"), text: text.to_owned(), advice: advice.into() }
+    Finding { severity, check, subject: ProblemSubject::Peer(peer), text: text.to_owned(), advice: advice.into() }
 }
 
 /// A peer lacks the current CA key. Severity: error.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_rollout::{Finding, SealingKeyId, Severity, State};
+use rollcall_rollout::{Finding, ProblemSubject, SealingKeyId, Severity, State};
 
 use crate::consensus::raft::Consensus;
 
@@ -33,7 +33,7 @@ pub(super) async fn examine(consensus: &Consensus, state: &State) -> Vec<Finding
         found.push(Finding {
             severity: Severity::Warning,
             check: "receiver_key_missing",
-            subject: format!("peer {peer}"),
+            subject: ProblemSubject::Peer(peer),
             text: format!("as the leader, it could send nothing to {}, because it lacks their key", names.join(", ")),
             advice: advice.into(),
         });

@@ -1,7 +1,7 @@
 //! Checks that the stored releases have enough copies.
 
 use rollcall_ident::{PeerId, StableSort as _};
-use rollcall_rollout::{Finding, Severity, Store};
+use rollcall_rollout::{Finding, ProblemSubject, Severity, Store};
 
 use crate::consensus::raft::Consensus;
 use crate::duties::releases::{self, majority};
@@ -35,7 +35,8 @@ pub(super) async fn examine(consensus: &Consensus, store: &Store) -> Vec<Finding
         advice: advice.into(),
     };
     let of_release = |(release, holders): (_, &Vec<PeerId>)| {
-        let (subject, count) = (format!("release {release}"), holders.iter().filter(|it| voters.contains(it)).count());
+        let subject = ProblemSubject::Other(format!("release {release}"));
+        let count = holders.iter().filter(|it| voters.contains(it)).count();
         if holders.is_empty() {
             let advice = "start the peers that are down, upload it again with `rollcall package upload`, or remove it";
             let text = "no peer that answers has its file".to_owned();
@@ -55,7 +56,7 @@ pub(super) async fn examine(consensus: &Consensus, store: &Store) -> Vec<Finding
         let lacking = holders.iter().filter(|holders| !holders.is_empty() && !holders.contains(&peer)).count();
         if lacking > 0 {
             let text = format!("it lacks {lacking} of {} stored releases", files.len());
-            found.push(finding(Severity::Note, "peer_lacks_releases", format!("peer {peer}"), text, LOOK_AT_PEERS));
+            found.push(finding(Severity::Note, "peer_lacks_releases", ProblemSubject::Peer(peer), text, LOOK_AT_PEERS));
         }
     }
     found

@@ -23,7 +23,7 @@ fn finding(finding: Finding) -> v1::Finding {
     v1::Finding {
         severity: severity.to_string(),
         check: check.to_owned(),
-        subject,
+        subject: subject.to_string(),
         text,
         advice: advice.to_string(),
         advice_list: advice_list(&advice),

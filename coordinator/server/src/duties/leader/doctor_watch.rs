@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rollcall_rollout::{Command, LastingErrors, ProblemChanges};
-use tokio::time::{Instant, sleep};
+use rollcall_rollout::{Command, LastingErrors, PeerStanding, ProblemChanges, State};
+use tokio::time::{Instant, timeout};
 
 use crate::consensus::proposals::propose;
 use crate::consensus::raft::Consensus;
@@ -19,8 +19,14 @@ const LONGEST_PAUSE: Duration = Duration::from_mins(1);
 pub(super) async fn run(consensus: Consensus, doctor: Doctor) {
     let mut errors = LastingErrors::default();
     let mut pause = SHORTEST_PAUSE;
+    let mut applied = consensus.applied();
+    let mut silent_count = 0;
     loop {
-        sleep(pause).await;
+        // The concern about a peer ends when the peer is back, however long the pause is.
+        if timeout(pause, applied.wait_until(|state| silent_peers(state) < silent_count)).await == Ok(false) {
+            return;
+        }
+        silent_count = silent_peers(&consensus.state().state);
         let Ok(diagnosis) = doctor.examine(&consensus, true).await else { continue };
         let began_at = Instant::now();
         let changes = {
@@ -32,4 +38,8 @@ pub(super) async fn run(consensus: Consensus, doctor: Doctor) {
             propose(&consensus, Command::NoteProblems(Box::new(changes))).await;
         }
     }
+}
+
+fn silent_peers(state: &State) -> usize {
+    state.peers().values().filter(|peer| peer.standing == PeerStanding::Silent).count()
 }

@@ -15,6 +15,7 @@ pub fn concern(state: &State, concern: &Concern) -> v1::Concern {
         group: group.map(|group| group.to_string()).unwrap_or_default(),
         rollout_id: rollout.map(|id| id.to_string()).unwrap_or_default(),
         node: node.map(|node| node.to_string()).unwrap_or_default(),
+        schedule: concern.subject.schedule().map(ToString::to_string).unwrap_or_default(),
         since: since.map(moment),
         summary: message.summary,
         cause: message.cause,

@@ -36,7 +36,7 @@ pub fn node(state: &State, node: &Node) -> v1::Node {
         health_override: node.health_override.as_ref().map(health_override),
         lost_peer_id: node.lost_peer.map_or(0, |peer| peer.0),
         hosted_peer_ids: state.peers_on(node).into_iter().map(|peer| peer.0).collect(),
-        pending: pending(node),
+        pending: pending(state, node),
         last_patch: node.last_patch().map(last_patch),
         drained: node.is_drained(),
         drain_problem: node.drain_problem().unwrap_or_default(),

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{Feature, GroupName, WallTime};
 use rollcall_proto::v1;
-use rollcall_rollout::{Installation, LastPatch, Node, PackageChange, PendingUpdates, day_of};
+use rollcall_rollout::{Installation, LastPatch, Node, PackageChange, PendingUpdates, State, day_of};
 
 use super::agent::{MAX_DETAIL_BYTES, MAX_SERVICES, at_most};
 use super::facts::{MAX_PLAN_ITEMS, count_beyond};
@@ -45,11 +45,12 @@ pub(super) fn parse_pending(given: v1::PendingUpdates) -> Result<PendingUpdates,
 }
 
 /// What an agent has last reported.
-pub fn pending(node: &Node) -> Option<v1::PendingUpdates> {
+pub fn pending(state: &State, node: &Node) -> Option<v1::PendingUpdates> {
     let pending = node.pending.as_deref()?;
     let names = |groups: &[GroupName]| groups.iter().map(ToString::to_string).collect();
     Some(v1::PendingUpdates {
         omits_left_out: !node.knows(Feature::UpdateEvidence),
+        is_unknown_to_schedule: state.is_unknown_to_schedule(node),
         updates: pending.update_count,
         security: pending.security_count,
         unclassified: pending.unclassified_count,

@@ -95,6 +95,10 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
     )
     .await;
 
+    expect(peer, "/", &["1 concern<", "its last night has left work for you"], &[]).await;
+    let concern = r#"{kind="problem",severity="decision",problem="schedule nightly: night needs person"} 1"#;
+    expect(peer, "/metrics", &[concern], &[]).await;
+
     let (_, page) = get(peer, VIEW).await;
     let statuses = page.split("tabindex=\"-1\" aria-label=\"").skip(1).filter_map(|rest| rest.split('"').next());
     assert_eq!(

@@ -11,6 +11,7 @@ mod remainders;
 mod reminder;
 mod rollbacks;
 mod same_package;
+mod schedule_concerns;
 mod schedule_year;
 mod scheduled_upgrades;
 pub mod schedules;
@@ -45,6 +46,7 @@ pub fn logs() -> Vec<Log> {
         .chain(needless_groups::logs())
         .chain(rollbacks::logs())
         .chain(remainders::logs())
+        .chain(schedule_concerns::logs())
         .chain(scheduled_upgrades::upgrades_after_a_security_update())
         .chain([same_package::held_up_upgrade()])
         .collect()

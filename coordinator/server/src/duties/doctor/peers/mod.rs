@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollcall_ident::{Millis, PeerId, Revision};
-use rollcall_rollout::{Action, Advice, AdviceList, Finding, Severity, State};
+use rollcall_rollout::{Action, Advice, AdviceList, Finding, ProblemSubject, Severity, State};
 
 use crate::consensus::raft::{Capacity, Checkup, Examined, MemberStatus, PeerProblem};
 use crate::host::open_files::{FileBudget, MAX_SESSIONS};
@@ -123,19 +123,15 @@ impl Evidence {
 fn finding(
     severity: Severity,
     check: &'static str,
-    subject: String,
+    subject: ProblemSubject,
     text: String,
     advice: impl Into<AdviceList>,
 ) -> Finding {
     Finding { severity, check, subject, text, advice: advice.into() }
 }
 
-fn of(peer: PeerId) -> String {
-    format!("peer {peer}")
-}
-
-fn cluster() -> String {
-    "cluster".to_owned()
+fn of(peer: PeerId) -> ProblemSubject {
+    ProblemSubject::Peer(peer)
 }
 
 /// The peer that you asked was removed. It reports nothing else. Severity: error.
@@ -164,7 +160,7 @@ fn peers_moved(evidence: &Evidence, found: &mut Vec<Finding>) {
     );
     let advice = "on each peer, set `find_peers` in the config to the new addresses of all peers, and restart it; that loses \
                   nothing. Then give each agent a new address in its `endpoints`, and run one command with `--endpoints`";
-    found.push(finding(Severity::Error, "peers_moved", cluster(), text, advice.to_owned()));
+    found.push(finding(Severity::Error, "peers_moved", ProblemSubject::Cluster, text, advice.to_owned()));
 }
 
 /// No majority answers. Severity: error.
@@ -183,7 +179,13 @@ fn no_leader(evidence: &Evidence, found: &mut Vec<Finding>) {
          newest. Changes that only the lost peers had are then gone, and if those still run, you have two clusters",
     );
     let recover = evidence.lacks_majority().then(|| recover.when("only if a majority is lost for good,"));
-    found.push(finding(Severity::Error, "no_leader", cluster(), text, Advice::manual(advice).or(recover)));
+    found.push(finding(
+        Severity::Error,
+        "no_leader",
+        ProblemSubject::Cluster,
+        text,
+        Advice::manual(advice).or(recover),
+    ));
 }
 
 /// The cluster can't lose another voter. Severity: error; warning with one or two voters.
@@ -211,7 +213,7 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
         ),
         _ => return,
     };
-    found.push(finding(severity, "quorum", cluster(), text, advice));
+    found.push(finding(severity, "quorum", ProblemSubject::Cluster, text, advice));
 }
 
 /// A peer does not answer. Severity: error.
@@ -349,7 +351,7 @@ fn open_files(evidence: &Evidence, found: &mut Vec<Finding>) {
 /// has another name.
 fn cloned_node(evidence: &Evidence, found: &mut Vec<Finding>) {
     if let Some((text, advice)) = evidence.refused_clone.clone() {
-        found.push(finding(Severity::Warning, "cloned_node", cluster(), text, advice));
+        found.push(finding(Severity::Warning, "cloned_node", ProblemSubject::Cluster, text, advice));
     }
 }
 
@@ -380,7 +382,7 @@ fn peer_versions(evidence: &Evidence, found: &mut Vec<Finding>) {
         let each: Vec<String> = evidence.answers().map(describe).collect();
         let text = format!("the peers run different versions: {}", each.join(", "));
         let advice = "finish the update, one peer after the other".to_owned();
-        found.push(finding(Severity::Warning, "peer_versions", cluster(), text, advice));
+        found.push(finding(Severity::Warning, "peer_versions", ProblemSubject::Cluster, text, advice));
     }
 }
 

@@ -52,7 +52,11 @@ fn evidence() -> Evidence {
 fn found(change: impl FnOnce(&mut Evidence)) -> Vec<(&'static str, Severity, String)> {
     let mut evidence = evidence();
     change(&mut evidence);
-    evidence.findings().into_iter().map(|finding| (finding.check, finding.severity, finding.subject)).collect()
+    evidence
+        .findings()
+        .into_iter()
+        .map(|finding| (finding.check, finding.severity, finding.subject.to_string()))
+        .collect()
 }
 
 fn of_last(change: impl FnOnce(&mut Checkup)) -> impl FnOnce(&mut Evidence) {
