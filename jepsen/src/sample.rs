@@ -109,6 +109,7 @@ pub fn agent_config(name: &str, endpoints: &[String], depot: &Depot, witness: &W
         config,
     };
     AgentConfig {
+        http: None,
         hosts_peer: None,
         machine_id: None,
         managed: false,

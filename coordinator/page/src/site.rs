@@ -105,7 +105,7 @@ impl Site {
 
     fn request(&self, route: &Route) -> Result<v1::ViewRequest, Problem> {
         let (actor, query) = (self.actor.clone().unwrap_or_default(), Some(route.query()?));
-        Ok(v1::ViewRequest { actor, with_actions: self.has_actions(), query })
+        Ok(v1::ViewRequest { actor, with_actions: self.has_actions(), counts_only: !self.has_actions(), query })
     }
 
     /// `outcome` is that of an action that has just failed.

@@ -31,6 +31,9 @@ pub struct AgentConfig {
     pub endpoints: Vec<String>,
     /// Filled in by [`Agent::create`].
     pub data_dir: PathBuf,
+    /// The address of its HTTP port.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http: Option<String>,
     /// The peer on the same machine, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hosts_peer: Option<String>,

@@ -46,6 +46,7 @@ mod promises;
 mod reboots;
 mod restarts;
 mod rollbacks;
+mod secrets;
 mod secure_clocks;
 mod secure_foreign_clients;
 mod secure_join;

@@ -15,8 +15,8 @@ const GATES: [(&str, usize); 9] = [
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it. Two
-    // say which guards new work gets.
-    ("coordinator/server/src", 6),
+    // say which guards new work gets. One keeps a run's masked arguments from a peer that can't read them.
+    ("coordinator/server/src", 7),
     // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on.
     ("coordinator/cli/src", 3),
     // A plan says that an older agent leaves a release readable.

@@ -283,7 +283,7 @@ features! {
         TurnGuards,
         /// Patches and upgrades share their suspect versions, and a night takes either back. A version may get one retry.
         OneWayBack,
-        /// Events store commands and settings with their secrets masked.
+        /// A run comes with a masked copy of its arguments, and its events store that.
         MaskedEvents,
         /// A new group's releases are closed to a machine's other accounts, and agents report what starts each service.
         PrivateReleases,

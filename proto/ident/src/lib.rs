@@ -63,7 +63,7 @@ pub use known_units::{
 pub use left_out::LeftOutReason;
 pub use log_filter::normalize_log_filter;
 pub use machine::{MachineId, is_same_machine, public_machine_id};
-pub use mask::mask_secrets;
+pub use mask::{MASK, has_masked_secret, is_secret_setting, mask_arguments, mask_secrets, setting_has_secret};
 pub use name::{ChannelName, GroupName, NodeName, RequestId};
 pub use node_pattern::NodePattern;
 pub use order::natural_key;

@@ -1,10 +1,13 @@
-//! Masks the secrets in the output of hooks and services, before it reaches an event, a message or another machine.
+//! Masks the secrets in output, commands and settings, before they reach an event, a message or another machine.
 //!
-//! It knows secrets only by the text around them. A password that a program prints alone stays visible.
+//! It knows secrets only by the text around them. A password that stands alone stays visible.
+//!
+//! DETERMINISM: `apply` never calls this module, so its rules may change without a feature level.
 
 use std::ops::Range;
 
-const MASK: &str = "***";
+/// What stands in the place of a secret.
+pub const MASK: &str = "***";
 
 /// The endings of names whose values are secret, in lower case and without `_` and `-`.
 const SECRET_NAMES: [&str; 11] = [
@@ -24,8 +27,15 @@ const SECRET_NAMES: [&str; 11] = [
 /// These endings count only as a part of their own, as in `DB_PASS`. Many words end in them.
 const SECRET_LAST_PARTS: [&str; 3] = ["pass", "pwd", "auth"];
 
+/// The names of settings that hold several secrets.
+const SECRET_TABLES: [&str; 4] = ["passwords", "secrets", "tokens", "credentials"];
+
 /// Programs, and the short option with which each takes a password.
-const PASSWORD_OPTIONS: [(&str, &str); 3] = [("redis-cli", "-a"), ("valkey-cli", "-a"), ("curl", "-u")];
+const PASSWORD_OPTIONS: [(&str, &str); 4] =
+    [("redis-cli", "-a"), ("valkey-cli", "-a"), ("curl", "-u"), ("sshpass", "-p")];
+
+/// These programs take a password as `-pSECRET`.
+const MYSQL_CLIENTS: [&str; 6] = ["mysql", "mysqladmin", "mysqldump", "mariadb", "mariadb-admin", "mariadb-dump"];
 
 /// Redis's directives. Their value follows after a space.
 const DIRECTIVES: [&str; 2] = ["requirepass", "masterauth"];
@@ -44,6 +54,42 @@ const QUOTES: [char; 2] = ['"', '\''];
 #[must_use]
 pub fn mask_secrets(text: &str) -> String {
     text.split_inclusive('\n').map(mask_line).collect()
+}
+
+/// Masks a program and its arguments. Unlike in a text, a secret reaches to the end of its argument.
+#[must_use]
+pub fn mask_arguments(arguments: &[String]) -> Vec<String> {
+    let mut context = Context::default();
+    let mut masked = Vec::with_capacity(arguments.len());
+    for argument in arguments {
+        let start = context.secret_in_argument(argument).filter(|start| *start < argument.len());
+        masked.push(start.map_or_else(|| mask_secrets(argument), |start| mask_secrets(&argument[..start]) + MASK));
+        context.note_argument(argument, start == Some(0));
+    }
+    masked
+}
+
+/// Whether one of these arguments has the mask where a secret belongs, as in a copy of what a viewer sees.
+#[must_use]
+pub fn has_masked_secret(arguments: &[String]) -> bool {
+    let stand_in = "x".repeat(SHORTEST_TOKEN_BYTES);
+    let filled = Vec::from_iter(arguments.iter().map(|argument| argument.replace(MASK, &stand_in)));
+    mask_arguments(&filled).iter().zip(arguments).any(|(masked, given)| given.contains(MASK) && masked == given)
+}
+
+/// Whether the whole value of a setting with this name is a secret.
+#[must_use]
+pub fn is_secret_setting(key: &str) -> bool {
+    let name = key.rsplit('.').next().unwrap_or(key);
+    let word = word_of(name);
+    is_secret_name(name, &word)
+        || SECRET_LAST_PARTS.iter().chain(&DIRECTIVES).chain(&SECRET_TABLES).any(|known| *known == word)
+}
+
+/// Whether a setting holds a secret, by its name or by its value.
+#[must_use]
+pub fn setting_has_secret(key: &str, value: &str) -> bool {
+    is_secret_setting(key) || mask_secrets(value) != value
 }
 
 fn mask_line(line: &str) -> String {
@@ -79,16 +125,27 @@ fn secret_in_url(after_scheme: &str) -> Option<Range<usize>> {
     (!is_port).then_some(user.len() + 1..login.len())
 }
 
+fn is_in_name(c: char) -> bool {
+    c.is_ascii_alphanumeric() || matches!(c, '_' | '-')
+}
+
+/// A name in lower case, and without `_` and `-`.
+fn word_of(name: &str) -> String {
+    name.replace(['_', '-'], "").to_ascii_lowercase()
+}
+
 fn mask_named_values(line: &str) -> String {
-    let is_in_name = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     let mut masked = String::with_capacity(line.len());
     let mut context = Context::default();
     let mut rest = line;
     while let Some(start) = rest.find(is_in_name) {
         let (before, from_name) = rest.split_at(start);
-        let (name, after) = from_name.split_at(from_name.find(|c| !is_in_name(c)).unwrap_or(from_name.len()));
+        let attached = context.attached_password(from_name);
+        let length = attached.or_else(|| from_name.find(|c| !is_in_name(c)));
+        let (name, after) = from_name.split_at(length.unwrap_or(from_name.len()));
         masked.push_str(before);
-        let secret = value_after(&masked, name, after, &context).and_then(|value| secret_at(after, value));
+        let value = if attached.is_some() { Some(after) } else { value_after(&masked, name, after, &context) };
+        let secret = value.and_then(|value| secret_at(after, value));
         context.note(name);
         masked.push_str(name);
         rest = after;
@@ -106,6 +163,9 @@ struct Context<'a> {
     previous: &'a str,
     /// The option with which a program that the line has named takes a password.
     password_option: Option<&'static str>,
+    has_mysql_client: bool,
+    /// The previous argument has announced a secret.
+    awaits_secret: bool,
 }
 
 impl<'a> Context<'a> {
@@ -113,6 +173,39 @@ impl<'a> Context<'a> {
         self.previous = word;
         let option = PASSWORD_OPTIONS.iter().find(|(program, _)| *program == word).map(|(_, option)| *option);
         self.password_option = option.or(self.password_option);
+        self.has_mysql_client |= MYSQL_CLIENTS.contains(&word);
+    }
+
+    fn note_argument(&mut self, argument: &'a str, is_secret: bool) {
+        let word = word_of(argument);
+        let is_option = argument.starts_with('-') && argument.chars().all(is_in_name);
+        let is_directive = DIRECTIVES.contains(&word.as_str()) && (is_option || self.follows("set"));
+        let names_secret =
+            is_directive || (is_option && is_secret_name(argument, &word) && !argument.starts_with("--no-"));
+        self.awaits_secret = !is_secret && (names_secret || self.password_option == Some(argument));
+        self.note(argument.rsplit('/').next().unwrap_or(argument));
+    }
+
+    /// Where the secret begins, if it fills the rest of this argument.
+    fn secret_in_argument(&self, argument: &str) -> Option<usize> {
+        if self.awaits_secret && !argument.starts_with("--") {
+            return Some(0);
+        }
+        // After `sh -ec`, the argument is a whole command line.
+        if self.previous.starts_with('-') && !self.previous.starts_with("--") && self.previous.ends_with('c') {
+            return None;
+        }
+        let assigned = argument.split_once('=').map(|(name, _)| name);
+        let assigned = assigned.filter(|name| name.chars().all(|c| is_in_name(c) || c == '.'));
+        let is_secret =
+            |name: &&str| is_secret_name(name, &word_of(name)) || DIRECTIVES.contains(&word_of(name).as_str());
+        self.attached_password(argument).or(assigned.filter(is_secret).map(|name| name.len() + 1))
+    }
+
+    /// The length of the option with which `text` begins, if a password follows it without a space.
+    fn attached_password(&self, text: &str) -> Option<usize> {
+        let is_known = self.has_mysql_client || self.password_option == Some("-p");
+        (is_known && text.strip_prefix("-p")?.starts_with(|c: char| !c.is_whitespace())).then_some("-p".len())
     }
 
     fn follows(&self, word: &str) -> bool {
@@ -122,7 +215,7 @@ impl<'a> Context<'a> {
 
 /// The end of `after` that begins with a secret value, if `name` announces one.
 fn value_after<'a>(before: &str, name: &str, after: &'a str, context: &Context<'_>) -> Option<&'a str> {
-    let word = name.replace(['_', '-'], "").to_ascii_lowercase();
+    let word = word_of(name);
     let is_option = name.starts_with('-');
     let after = without_colours(after);
     let after_quote = after.trim_start_matches('\\').strip_prefix(QUOTES);
@@ -216,7 +309,7 @@ mod tests {
     use super::*;
 
     /// Texts in which `§` stands for a secret.
-    const FORMS: [&str; 36] = [
+    const FORMS: [&str; 38] = [
         "postgres://app:§@db:5432/shop",
         "(redis://:§@10.0.0.1)",
         "amqp://a:§@mq1,amqp://b:§@mq2",
@@ -253,6 +346,8 @@ mod tests {
         "REDISCLI_AUTH=§",
         "SECRET_KEY_BASE=§",
         "redis-cli -p 7000 -a §",
+        "mysql -u root -p§",
+        "sshpass -p §",
     ];
 
     #[test]
@@ -268,6 +363,7 @@ mod tests {
             "PWD=/srv bypass=on PASS: all",
             "at auth::token::verify",
             "ls -a /srv",
+            "mysql -p shop",
             "psql --no-password -h db",
             "ssh://git@example.com/repo",
             "http://registry:5000/app@sha256:ab",
@@ -290,6 +386,58 @@ mod tests {
         ] {
             assert_eq!(mask_secrets(text), masked);
         }
+    }
+
+    fn arguments(line: &str) -> Vec<String> {
+        line.split('|').map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn a_secret_is_masked_to_the_end_of_its_argument() {
+        for form in [
+            "env|PGPASSWORD=§|psql",
+            "tool|--api-key=§|-v",
+            "tool|--password|§|next",
+            "java|-Ddb.password=§",
+            "/usr/bin/redis-cli|-a|§|config|set|requirepass|§",
+            "mysql|-p§|shop",
+            "sh|-ec|PGPASSWORD='§' psql -h db",
+            "psql|-c|ALTER ROLE app PASSWORD '§'",
+        ] {
+            let masked = arguments(&form.replace('§', MASK));
+            let whole = arguments(&form.replace('§', "two \"words\""));
+            assert_eq!(mask_arguments(&whole), masked);
+            assert_eq!(mask_arguments(&masked), masked);
+            assert!(has_masked_secret(&masked) && !has_masked_secret(&whole), "{form}");
+        }
+    }
+
+    #[test]
+    fn arguments_without_a_secret_stay_as_they_are() {
+        for line in [
+            "ls|-a|/srv",
+            "grep|requirepass|redis.conf",
+            "psql|--no-password|-h|db",
+            "mysql|--password|--host=db",
+            "env|PGPASSWORD=|PWD=/srv",
+        ] {
+            assert_eq!(mask_arguments(&arguments(line)), arguments(line));
+        }
+    }
+
+    #[test]
+    fn stars_that_replace_no_secret_are_no_mask() {
+        for line in ["echo|***", "env|PGPASSWORD=a***b", "sed|s/password=.*/password=***/"] {
+            assert!(!has_masked_secret(&arguments(line)), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_setting_is_secret_by_its_name() {
+        assert!(
+            ["db_password", "apiKey", "pass", "requirepass", "smtp.auth", "secrets"].into_iter().all(is_secret_setting)
+        );
+        assert!(!["password_file", "bypass", "max_tokens", "port"].into_iter().any(is_secret_setting));
     }
 
     proptest! {

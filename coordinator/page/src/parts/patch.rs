@@ -155,10 +155,11 @@ pub fn plan(plan: &v1::PatchPlan) -> Markup {
     ];
     html! {
         dl.changes {
-            @for (label, lines, more_count) in rows.iter().filter(|(_, lines, _)| !lines.is_empty()) {
+            @for (label, lines, more_count) in rows.iter().filter(|(_, lines, more_count)| !lines.is_empty() || *more_count > 0) {
                 dt { (label) }
                 @for line in lines { dd { (plain(line)) } }
-                @if *more_count > 0 { dd.soft { "and " (more_count) " more" } }
+                @if lines.is_empty() { dd { (counted(*more_count, "update")) } }
+                @else if *more_count > 0 { dd.soft { "and " (more_count) " more" } }
             }
         }
     }

@@ -35,7 +35,7 @@ impl Concern {
     /// Describes a concern that is open in `state`. This may read every step of a rollout.
     #[must_use]
     pub fn text(&self, state: &State) -> ConcernText {
-        let notice = notice_of_concern(state, self);
+        let notice = notice_of_concern(state, self).masked();
         let (subject, group, rollout, node) = match &self.subject {
             Subject::Group(name) => (format!("group {name}"), Some(name.clone()), None, None),
             Subject::Rollout(id) => {

@@ -6,9 +6,11 @@
 
 pub(crate) mod advice;
 pub(crate) mod concerns;
+pub(crate) mod counts_only;
 pub(crate) mod doctor;
 pub(crate) mod downgrades;
 pub(crate) mod explain;
+pub(crate) mod masked;
 pub(crate) mod message;
 pub(crate) mod orders;
 pub(crate) mod plan;

@@ -21,6 +21,7 @@ mod identity;
 mod level_change;
 mod machine;
 mod maintenance;
+mod masking;
 mod natural_order;
 mod orders;
 mod ordinary;

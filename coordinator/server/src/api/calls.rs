@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rollcall_ident::{GroupName, NodeId, NodeName, RequestId, Revision};
+use rollcall_ident::{GroupName, NodeId, NodeName, RequestId, Revision, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AccessRejection, Actor, Command, JobKind, LogEntry, Node, Proof, Proposal, Reply, SecurityMode, Stamp, State,
@@ -341,7 +341,7 @@ fn reason(given: String) -> Result<Option<String>, Status> {
     if reason.chars().any(|c| c.is_control() && !matches!(c, '\n' | '\t')) {
         return Err(convert::FieldError::new("reason", "has control characters other than line breaks and tabs").into());
     }
-    Ok(Some(reason).filter(|reason| !reason.is_empty()))
+    Ok(Some(mask_secrets(&reason)).filter(|reason| !reason.is_empty()))
 }
 
 /// Checks the length of a text for the audit trail, and removes any invitation or bearer key from it.

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_client::TaskServiceClient;
+use rollcall_proto::v1::view_request::Query;
+use rollcall_proto::v1::view_service_client::ViewServiceClient;
 use rollcall_proto::v1::{job, report, task_report};
 
 use crate::app_support::agent::{Identity, Session};
@@ -48,6 +50,15 @@ pub async fn expect(peer: &TestPeer, path: &str, shown: &[&str], hidden: &[&str]
     }
     for part in hidden {
         assert!(!text.contains(part), "{path} has {part}: {text}");
+    }
+}
+
+/// Checks the peer's answer itself, so that no way of drawing it can show the names.
+pub async fn expect_names_unless_counts_only(peer: &TestPeer, query: Query, names: &[&str]) {
+    for counts_only in [false, true] {
+        let request = v1::ViewRequest { query: Some(query.clone()), counts_only, ..Default::default() };
+        let view = format!("{:?}", ViewServiceClient::new(peer.channel().await).get(request).await.unwrap());
+        assert!(names.iter().all(|name| view.contains(name) != counts_only), "{view}");
     }
 }
 
@@ -115,14 +126,28 @@ async fn approver_sees_the_whole_command_and_script_as_text() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn patch_shows_its_packages_its_machines_and_its_failure() {
+async fn page_of_an_open_cluster_masks_the_secrets_of_a_run() {
+    let cluster = Cluster::of(1).await;
+    let peer = &cluster.peers[0];
+    let _sessions = members(peer, 1).await;
+    let arguments = vec!["PGPASSWORD=sesame".into()];
+    let run = v1::RunJob { arguments, script: b"redis-cli -a sesame ping".to_vec(), ..Default::default() };
+    let id = start(peer, job::Kind::Run(run)).await;
+    for path in ["/", "/history", &format!("/rollout?id={id}")] {
+        expect(peer, path, &["PGPASSWORD=***"], &["sesame"]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn read_only_page_of_a_patch_counts_its_packages_and_shows_its_machines_and_its_failure() {
     let cluster = Cluster::of(1).await;
     let peer = &cluster.peers[0];
     let mut sessions = members(peer, 2).await;
     let sets = vec![v1::VersionSet { platform: PLATFORM.into(), versions: [("libssl3".into(), "3.1".into())].into() }];
     let id = start(peer, job::Kind::Patch(v1::PatchJob { sets, ..Default::default() })).await;
     let view = format!("/rollout?id={id}");
-    expect(peer, &view, &["libssl3 3.1 on debian-12/amd64", "It installs ", "2 queued"], &["no way back"]).await;
+    expect(peer, &view, &["1 package on debian-12/amd64", "It installs ", "2 queued"], &["no way back", "libssl3"])
+        .await;
     let options = Some(v1::WriteOptions { actor: "ben".into(), ..Default::default() });
     let approval = v1::RolloutVerbRequest { rollout_id: id.clone(), options, ..Default::default() };
     peer.rollouts().await.approve(approval).await.unwrap();
@@ -156,5 +181,10 @@ async fn patch_shows_its_packages_its_machines_and_its_failure() {
     let rows = [1, 2].map(|number| format!("machine-{}", Identity::new(number, "web.default").id));
     expect(peer, &format!("{view}&standing=failed"), &[&rows[1]], &[&rows[0]]).await;
     expect(peer, "/", &["patch: all updates", "1 queued, 1 failed"], &[]).await;
-    expect(peer, "/node?name=web-1", &["libssl3 3.0 → 3.1 (security)", "vim 9: held"], &[]).await;
+    let counts = ["Installs</dt><dd>1 update", "Leaves out</dt><dd>1 update"];
+    for path in ["/node?name=web-1", &format!("{view}&node=web-1")] {
+        expect(peer, path, &counts, &["libssl3", "vim"]).await;
+    }
+    let step = Query::Rollout(v1::RolloutQuery { rollout_id: id.clone(), node: "web-1".into(), ..Default::default() });
+    expect_names_unless_counts_only(peer, step, &["libssl3", "vim"]).await;
 }

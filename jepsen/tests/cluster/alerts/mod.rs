@@ -8,7 +8,7 @@ mod real;
 mod servers;
 mod silences;
 mod sources;
-mod stand_in;
+pub mod stand_in;
 mod surfaces;
 
 use rollcall_tls::files::write_private;

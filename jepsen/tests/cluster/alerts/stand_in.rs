@@ -84,6 +84,10 @@ impl StandIn {
         self.shared.lock().unwrap().requests.clone()
     }
 
+    pub fn silences(&self) -> Vec<Value> {
+        self.shared.lock().unwrap().silences.values().cloned().collect()
+    }
+
     pub fn silence_states(&self) -> Vec<Value> {
         self.shared.lock().unwrap().silences.values().map(|silence| silence["status"]["state"].clone()).collect()
     }

@@ -2,7 +2,7 @@
 
 mod changes;
 mod concerns;
-mod receiver;
+pub mod receiver;
 mod refusals;
 
 use std::path::Path;

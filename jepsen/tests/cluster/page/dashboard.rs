@@ -33,6 +33,16 @@ impl Dashboard {
         this
     }
 
+    /// The page without a login, with the rights of the cluster's admin.
+    pub fn read_only(cluster: &TracedCluster) -> Self {
+        let port = rollcall_harness::ports::free_port().unwrap().to_string();
+        let mut command = cluster.command();
+        let mut process =
+            command.args(["dashboard", "--read-only", "--port", &port]).stdout(Stdio::piped()).spawn().unwrap();
+        BufReader::new(process.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        Self { process, host: format!("127.0.0.1:{port}"), base: "/".to_owned(), cookie: String::new() }
+    }
+
     pub fn send(&self, method: &str, path: &str, body: &str) -> String {
         let (Self { host, base, cookie, .. }, length) = (self, body.len());
         let mut connection = TcpStream::connect(host).unwrap();

@@ -11,6 +11,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Json, Response};
 use axum::routing::get;
 use rollcall_daemon::browser;
+use rollcall_ident::mask_secrets;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -133,7 +134,7 @@ fn describe(status: &ServiceStatus) -> Value {
         "release": status.release.as_ref().map(ToString::to_string),
         "pid": status.instance.as_ref().map(|instance| instance.pid),
         "health": health,
-        "detail": status.detail,
+        "detail": mask_secrets(&status.detail),
         "primary": status.primary,
         "priority": status.priority,
         "prefetched": status.prefetched.as_ref().map(ToString::to_string),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rollcall_ident::ReleaseIdent;
+use rollcall_ident::{ReleaseIdent, setting_has_secret};
 use rollcall_upgrades::SettingChange;
 
 use super::catalog::{MANIFEST, Pack, README, REVISION_FILE, SCRIPT};
@@ -126,7 +126,7 @@ impl Recipe {
         let mut values = self.values();
         let mut byte_count = 0;
         for (key, value) in &mut values {
-            let has_credentials = key == "check_url" && value.contains(['@', '?']);
+            let has_credentials = setting_has_secret(key, value) || (key == "check_url" && value.contains(['@', '?']));
             let is_code = key.ends_with("_command") || key == "options";
             if is_code || has_credentials || byte_count + value.len() > MAX_PUBLIC_BYTES {
                 value.clear();

@@ -12,7 +12,7 @@ use crate::commands::node::out;
 use crate::display::group_file;
 use crate::display::view::{At, Changed, GroupDetailView};
 use crate::input::args::{ListArgs, ReadArgs, WriteArgs};
-use crate::input::failure::{Exit, Outcome};
+use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::groups;
 use crate::remote::groups::{fetch, fetch_all};
@@ -52,7 +52,7 @@ Examples:
         /// The group
         #[arg(value_name = "GROUP", value_parser = crate::input::args::parse_group)]
         name: GroupName,
-        /// Print the group as a file for `group apply -f`
+        /// Print the group as a file for `group apply -f`; refused if its secrets are masked for you
         #[arg(long)]
         as_file: bool,
         #[command(flatten)]
@@ -100,6 +100,12 @@ pub async fn run(command: GroupCommand, app: &App) -> Outcome {
 
 async fn get(name: &GroupName, as_file: bool, read: &ReadArgs, app: &App) -> Outcome {
     let view = fetch(name.as_str(), read, app).await?;
+    if as_file && view.item.config_masked {
+        return Err(Failure::Failed(format!(
+            "the [config] of {name} has secrets that you may not read, so its file would be incomplete\n  \
+             ask somebody who may change the group, or leave out --as-file to see it masked"
+        )));
+    }
     if as_file {
         app.output.verbatim(&group_file::to_file(&view.item))?
     } else {

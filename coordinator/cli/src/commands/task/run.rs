@@ -27,9 +27,9 @@ Examples:
   rollcall run --group web --restart --script ./set-workers.sh -- 8
   rollcall run --now --label zone=a -- sh -c 'df -h | tail -n +2'
 
-No shell reads the arguments. The command runs at most once on each machine. The audit trail keeps
-it, so leave secrets out. The exit code is 0 if it succeeds on all selected machines, and otherwise
-1. Ctrl-C ends only the watching.
+No shell reads the arguments. The command runs at most once on each machine. Viewers, receivers and
+events get it with its passwords masked. The exit code is 0 if it succeeds on all selected machines,
+and otherwise 1. Ctrl-C ends only the watching.
 
 The command has no input. Its environment has only PATH, LANG, HOME, USER, LOGNAME, ROLLCALL_NODE,
 ROLLCALL_ROLLOUT and ROLLCALL_FENCE. If it begins a reboot, the machine keeps its turn until it is

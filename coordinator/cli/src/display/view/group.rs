@@ -29,6 +29,9 @@ pub struct GroupView {
     pub windows: Vec<WindowView>,
     /// What its hooks are given, below each node's own; empty: nothing.
     pub config: toml::Table,
+    /// The caller may not read the secrets of `config`, which are `***`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub config_masked: bool,
     /// Nodes that an operator left out of the way to the present target.
     pub left_out_nodes: Vec<String>,
     /// How long a step takes here, by those of its rollouts.
@@ -163,6 +166,7 @@ impl From<v1::Group> for GroupView {
             policy: spec.policy.map(PolicyView::from).unwrap_or_default(),
             windows: spec.windows.unwrap_or_default().values.into_iter().map(WindowView::from).collect(),
             config: spec.config.and_then(|config| config.parse().ok()).unwrap_or_default(),
+            config_masked: group.config_masked,
             left_out_nodes: group.left_out_nodes,
             typical_step_ms: group.typical_step_ms,
             assignment: group.assignment.map(Into::into),

@@ -132,7 +132,7 @@ impl Transition<'_> {
         let id = task.id;
         self.state.tasks.insert(id, task.clone());
         self.state.open_tasks.insert(id, ());
-        let (job, machine_count) = (task.target.description(), task.steps.len() as u64);
+        let (job, machine_count) = (task.target.logged_description(), task.steps.len() as u64);
         self.emit_task(id, TaskChange::Started { job, machine_count });
         match task.target.rollback() {
             Some(rollback) => self.tie_to_patch(id, rollback.patch),

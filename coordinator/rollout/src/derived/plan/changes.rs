@@ -78,8 +78,8 @@ fn settings(state: &State, from: &ReleaseIdent, to: &ReleaseIdent) -> String {
     // A release of one's own lists only who may read it.
     let is_of_pack =
         |key: &String| ![ReleaseAccess::USER_SETTING, ReleaseAccess::READERS_SETTING].contains(&key.as_str());
-    let of = |release| Some(&state.store.get(release)?.settings).filter(|known| known.keys().any(is_of_pack));
-    let (old, new) = match (of(from), of(to)) {
+    let of = |release| Some(state.store.get(release)?.public_settings()).filter(|known| known.keys().any(is_of_pack));
+    let (old, new) = &match (of(from), of(to)) {
         _ if from.bare() == to.bare() => return String::new(),
         (None, None) => return String::new(),
         (Some(old), Some(new)) => (old, new),

@@ -205,6 +205,7 @@ impl Remainder {
         let named = Vec::from_iter(named).join(", ");
         match self.updates.len().saturating_sub(MAX_IN_SENTENCE) + self.more_update_count as usize {
             0 => named,
+            count if named.is_empty() => count.to_string(),
             more => format!("{named} and {more} more"),
         }
     }

@@ -1,7 +1,9 @@
 //! What a task does on each of its machines.
 
+use std::fmt;
+
 use bincode::{Decode, Encode, record};
-use rollcall_ident::{GroupName, Millis, WallTime};
+use rollcall_ident::{GroupName, Millis, WallTime, mask_arguments};
 
 use super::{PatchRollback, PatchRules, VersionSets};
 
@@ -47,7 +49,7 @@ pub struct PatchJob {
 }
 
 /// Runs a command.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default)]
 pub struct RunJob {
     /// The program and its arguments, or with a script only the arguments.
     pub arguments: Vec<String>,
@@ -63,6 +65,25 @@ pub struct RunJob {
     pub reloads: bool,
     /// The limit for one command. `None` leaves it to the agent.
     pub timeout: Option<Millis>,
+    /// The arguments for events, if they have a secret. The proposing peer masks them, so that peers whose rules for secrets
+    /// differ store the same. Since feature level 11.
+    pub masked_arguments: Option<Vec<String>>,
+}
+
+/// FORMAT: a peer recognises a retry by the hash of this text, so it has only what the client has asked for.
+impl fmt::Debug for RunJob {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { arguments, script, script_name, group, restarts, reloads, timeout, masked_arguments: _ } = self;
+        f.debug_struct("RunJob")
+            .field("arguments", arguments)
+            .field("script", script)
+            .field("script_name", script_name)
+            .field("group", group)
+            .field("restarts", restarts)
+            .field("reloads", reloads)
+            .field("timeout", timeout)
+            .finish()
+    }
 }
 
 /// Drains all services, and takes the node out.
@@ -81,7 +102,7 @@ record! { PatchJob {
 
 record! { RunJob {
     required: [],
-    optional: [1 arguments, 2 script, 3 script_name, 4 group, 5 restarts, 6 timeout, 7 reloads],
+    optional: [1 arguments, 2 script, 3 script_name, 4 group, 5 restarts, 6 timeout, 7 reloads, 8 masked_arguments],
 }}
 
 record! { DrainJob {
@@ -139,19 +160,16 @@ impl Job {
         }
     }
 
-    /// The job on one line, for the audit trail and for approvers. It has a run's whole command.
-    ///
-    /// FORMAT: events store this text.
+    /// The job on one line. It has all of a run's command, with the secrets masked.
     #[must_use]
     pub fn description(&self) -> String {
-        match self {
-            Self::Patch(job) => {
-                job.rollback.as_ref().map_or_else(|| job.rules.description(), PatchRollback::description)
-            }
-            Self::Run(job) => job.command_line(),
-            Self::Drain(_) => "take the node out".to_owned(),
-            Self::RunNow(job) => format!("without a turn: {}", job.command_line()),
-        }
+        self.describe(|run| mask_arguments(&run.arguments))
+    }
+
+    /// Its description with the secrets, for those who may start or approve it.
+    #[must_use]
+    pub fn whole_description(&self) -> String {
+        self.describe(|run| run.arguments.clone())
     }
 
     /// The beginning of its description.
@@ -160,19 +178,47 @@ impl Job {
         beginning_of(self.description())
     }
 
+    /// Its summary without the hash of a script, for headlines and lists.
+    #[must_use]
+    pub fn title(&self) -> String {
+        beginning_of(self.without_hash(&self.description()))
+    }
+
+    /// FORMAT: events store this text, and the next two.
+    pub(crate) fn logged_description(&self) -> String {
+        self.describe(|run| run.masked_arguments.as_ref().unwrap_or(&run.arguments).clone())
+    }
+
+    pub(crate) fn logged_summary(&self) -> String {
+        beginning_of(self.logged_description())
+    }
+
+    pub(crate) fn logged_title(&self) -> String {
+        beginning_of(self.without_hash(&self.logged_description()))
+    }
+
     /// The command of a run, with or without a turn.
-    pub(crate) fn run(&self) -> Option<&RunJob> {
+    #[must_use]
+    pub fn run(&self) -> Option<&RunJob> {
         match self {
             Self::Run(job) | Self::RunNow(job) => Some(job),
             Self::Patch(_) | Self::Drain(_) => None,
         }
     }
 
-    /// Its summary without the hash of a script, for headlines and lists.
-    #[must_use]
-    pub fn title(&self) -> String {
-        let hash = self.run().map(RunJob::script_hash).unwrap_or_default();
-        beginning_of(self.description().replacen(&hash, "", 1))
+    fn describe(&self, arguments_of: fn(&RunJob) -> Vec<String>) -> String {
+        match self {
+            Self::Patch(job) => {
+                job.rollback.as_ref().map_or_else(|| job.rules.description(), PatchRollback::description)
+            }
+            Self::Run(job) => job.command_line(&arguments_of(job)),
+            Self::Drain(_) => "take the node out".to_owned(),
+            Self::RunNow(job) => format!("without a turn: {}", job.command_line(&arguments_of(job))),
+        }
+    }
+
+    fn without_hash(&self, description: &str) -> String {
+        description.replacen(&self.run().map(RunJob::script_hash).unwrap_or_default(), "", 1)
     }
 }
 
@@ -184,10 +230,10 @@ fn beginning_of(mut text: String) -> String {
 }
 
 impl RunJob {
-    fn command_line(&self) -> String {
+    fn command_line(&self, arguments: &[String]) -> String {
         let script =
             (!self.script.is_empty()).then(|| format!("script {}{}", quoted(&self.script_name), self.script_hash()));
-        script.into_iter().chain(self.arguments.iter().map(|it| quoted(it))).collect::<Vec<_>>().join(" ")
+        script.into_iter().chain(arguments.iter().map(|it| quoted(it))).collect::<Vec<_>>().join(" ")
     }
 
     /// What follows the script's name in a description.

@@ -232,7 +232,7 @@ impl Rules<'_> {
     }
 
     /// Like `may_operate`, but what belongs to no group needs an operator without a limit.
-    fn may_operate_or_all<'g>(&self, groups: impl IntoIterator<Item = &'g GroupName>) -> Verdict {
+    pub(super) fn may_operate_or_all<'g>(&self, groups: impl IntoIterator<Item = &'g GroupName>) -> Verdict {
         let mut groups = groups.into_iter().peekable();
         let is_global = groups.peek().is_none();
         self.may_operate(groups)?;

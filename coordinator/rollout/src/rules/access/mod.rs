@@ -14,6 +14,7 @@ mod identity;
 mod packages;
 mod pending;
 mod schedules;
+mod secrets;
 mod store;
 mod tasks;
 mod upgrades;

@@ -112,6 +112,9 @@ pub(crate) fn feature_of_command(command: &Command) -> Option<Feature> {
         Command::StartFinalize { .. } | Command::StartRollout { kind: RolloutKind::Finalize, .. } => {
             Feature::Finalization
         }
+        Command::StartTask(request) if request.job.run().is_some_and(|run| run.masked_arguments.is_some()) => {
+            Feature::MaskedEvents
+        }
         Command::StartTask(request) if request.job.rollback().is_some() => Feature::PatchRollbacks,
         Command::StartTask(request) if request.terms.are_set() => Feature::KeepGoing,
         Command::StartUpgrade(upgrade) if upgrade.copy.is_some() || upgrade.request.is_some() => {

@@ -154,7 +154,10 @@ pub(crate) fn task_notice(kind: NoticeKind, task: &Task, facts: TaskFacts) -> No
 }
 
 pub(crate) fn task_facts(state: &State, task: &Task) -> TaskFacts {
-    facts_of(task, if state.has(Feature::TitlesWithoutHashes) { task.target.title() } else { task.target.summary() })
+    facts_of(
+        task,
+        if state.has(Feature::TitlesWithoutHashes) { task.target.logged_title() } else { task.target.logged_summary() },
+    )
 }
 
 pub(crate) fn task_failure_facts(state: &State, task: &Task, node: NodeId) -> TaskFacts {

@@ -25,11 +25,12 @@ impl AssignmentService for Services {
                 &Api::dry_run(&caller, &view, request.options, command).await?,
                 view.revision,
                 &group,
+                &caller,
                 limit,
             );
         }
         let written = self.api.write(&caller, request.options, command).await?;
-        answer(&written.view.state, written.revision, &group, limit)
+        answer(&written.view.state, written.revision, &group, &caller, limit)
     }
 
     async fn approve(
@@ -41,7 +42,7 @@ impl AssignmentService for Services {
         let v1::ApproveAssignmentRequest { group, options } = request.into_inner();
         let group: GroupName = convert::required("group", &group)?;
         let written = self.api.write(&caller, options, Command::ApproveAssignment { group: group.clone() }).await?;
-        answer(&written.view.state, written.revision, &group, limit)
+        answer(&written.view.state, written.revision, &group, &caller, limit)
     }
 
     type InspectStream = ResponseStream<v1::InspectResponse>;
@@ -61,6 +62,7 @@ fn answer(
     state: &State,
     revision: Revision,
     name: &GroupName,
+    caller: &Caller,
     limit: AnswerLimit,
 ) -> Result<Response<v1::AssignResponse>, Status> {
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
@@ -74,6 +76,6 @@ fn answer(
         nodes: nodes.map(|node| node.name.to_string()).collect(),
         catch_ups: catch_ups.collect(),
     };
-    let group = Some(limit.beside(&answer).fit_group(convert::group(state, group)));
+    let group = Some(limit.beside(&answer).fit_group(super::group::show(state, group, caller)));
     Ok(Response::new(v1::AssignResponse { group, ..answer }))
 }

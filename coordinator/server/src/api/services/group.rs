@@ -3,7 +3,7 @@
 use rollcall_ident::{GroupName, Revision, RolloutId};
 use rollcall_proto::v1;
 use rollcall_proto::v1::group_service_server::GroupService;
-use rollcall_rollout::{Command, KeyTooNew, Rejection, State, hidden_alerts_warning};
+use rollcall_rollout::{Command, Group, KeyTooNew, Rejection, State, hidden_alerts_warning};
 use tonic::{Request, Response, Status};
 
 use super::Services;
@@ -31,7 +31,7 @@ impl GroupService for Services {
         Ok(Response::new(v1::ApplyGroupResponse {
             revision: written.revision.0,
             // If this is a retry, the group may have been deleted since the first attempt.
-            group: state.groups().get(&name).map(|group| limit.fit_group(convert::group(state, group))),
+            group: state.groups().get(&name).map(|group| limit.fit_group(show(state, group, &caller))),
             started_rollout_id: started.as_ref().map(|started| started.rollout_id.clone()).unwrap_or_default(),
             started,
             warnings: warnings_on(state, &name),
@@ -64,12 +64,12 @@ impl GroupService for Services {
         let started = started_at(&after, &name, after.revision());
         let answer = v1::PreviewGroupResponse {
             revision: view.revision.0,
-            current: view.state.groups().get(&name).map(convert::group_spec),
+            current: view.state.groups().get(&name).and_then(|group| show(&view.state, group, &caller).spec),
             group: None,
             warnings: warnings_on(&after, &name),
             started: started.map(|started| v1::StartedRollout { rollout_id: String::new(), ..started }),
         };
-        let group = Some(limit.beside(&answer).fit_group(find(&after, &name)?));
+        let group = Some(limit.beside(&answer).fit_group(find(&after, &name, &caller)?));
         Ok(Response::new(v1::PreviewGroupResponse { group, ..answer }))
     }
 
@@ -79,7 +79,7 @@ impl GroupService for Services {
         let v1::GetGroupRequest { name, options } = request.into_inner();
         let name = convert::required("name", &name)?;
         let view = self.api.read(&caller, options).await?;
-        let group = limit.fit_group(find(&view.state, &name)?);
+        let group = limit.fit_group(find(&view.state, &name, &caller)?);
         let trusted = view.state.groups().get(&name).into_iter().flat_map(|own| view.state.groups_trusted_by(own));
         let trusted_groups = trusted.map(|other| other.to_string()).collect();
         Ok(Response::new(v1::GetGroupResponse { revision: view.revision.0, group: Some(group), trusted_groups }))
@@ -94,7 +94,7 @@ impl GroupService for Services {
         let view = self.api.read(&caller, options).await?;
         let groups = view.state.groups();
         let behind = groups.values().filter(|group| after.as_ref().is_none_or(|after| group.name > *after));
-        let send = |group| limit.in_page().fit_group(convert::group(&view.state, group));
+        let send = |group| limit.in_page().fit_group(show(&view.state, group, &caller));
         let (groups, next_page_token) = convert::page(behind, size, |group| group.name.to_string(), send);
         Ok(Response::new(v1::ListGroupsResponse { revision: view.revision.0, groups, next_page_token }))
     }
@@ -140,7 +140,11 @@ fn warnings_on(state: &State, name: &GroupName) -> Vec<String> {
     Vec::from_iter(state.groups().get(name).and_then(|group| hidden_alerts_warning(state, group)))
 }
 
-fn find(state: &State, name: &GroupName) -> Result<v1::Group, Status> {
+fn find(state: &State, name: &GroupName, caller: &Caller) -> Result<v1::Group, Status> {
     let group = state.groups().get(name).ok_or_else(|| convert::refused(&Rejection::UnknownGroup(name.clone())))?;
-    Ok(convert::group(state, group))
+    Ok(show(state, group, caller))
+}
+
+pub(super) fn show(state: &State, group: &Group, caller: &Caller) -> v1::Group {
+    convert::reveal_config(convert::group(state, group), state, caller.proof())
 }

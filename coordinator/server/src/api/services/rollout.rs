@@ -134,6 +134,7 @@ impl RolloutService for Services {
         if let Some(task) = view.state.tasks().get(&id) {
             convert::add_script(&mut rollout, task);
         }
+        let rollout = convert::reveal_command(rollout, &view.state, caller.proof());
         let now = self.api.now(&self.api.consensus()?, &view);
         Ok(Response::new(v1::GetRolloutResponse {
             revision: view.revision.0,
@@ -157,8 +158,9 @@ impl RolloutService for Services {
         let now = self.api.now(&self.api.consensus()?, &view);
         let behind = listed(&view.state, group.as_ref()).into_iter().filter(|id| after.is_none_or(|after| *id < after));
         let send = |id| {
-            let shown = convert::rollout_or_task(&view.state, id, now.cluster_time);
-            limit.in_page().fit_rollout(shown.expect("the ids are from this state"))
+            let shown =
+                convert::rollout_or_task(&view.state, id, now.cluster_time).expect("the ids are from this state");
+            limit.in_page().fit_rollout(convert::reveal_command(shown, &view.state, caller.proof()))
         };
         let (rollouts, next_page_token) = convert::page(behind, size, |id| id.to_string(), send);
         Ok(Response::new(v1::ListRolloutsResponse { revision: view.revision.0, rollouts, next_page_token }))
@@ -177,7 +179,8 @@ impl RolloutService for Services {
         let view = self.api.read(&caller, None).await?;
         let id = selector.find(&view.state)?;
         let consensus = self.api.consensus()?;
-        let watch = Watch { api: self.api.clone(), consensus, id, limit, wants_changes: changes_only };
+        let whole_job = convert::readable_run(&view.state, id, caller.proof());
+        let watch = Watch { api: self.api.clone(), consensus, id, limit, wants_changes: changes_only, whole_job };
         let changes = watch.stream(&self.rollout_feeds, view.revision);
         Ok(Response::new(self.sessions.while_connected(Box::pin(changes))))
     }
@@ -286,7 +289,9 @@ impl Services {
         let written = self.api.write(&caller, options, Command::Steer { rollout, verb }).await?;
         let effects = effects_of(&self.api, &caller, &written).await;
         let answer = v1::RolloutVerbResponse { revision: written.revision.0, rollout: None, effects };
-        let rollout = limit.beside(&answer).fit_rollout(show(&self.api, &written.view, rollout)?);
+        let rollout =
+            convert::reveal_command(show(&self.api, &written.view, rollout)?, &written.view.state, caller.proof());
+        let rollout = limit.beside(&answer).fit_rollout(rollout);
         Ok(Response::new(v1::RolloutVerbResponse { rollout: Some(rollout), ..answer }))
     }
 }
@@ -309,7 +314,8 @@ pub(super) async fn start_with(
     let started = started.or_else(|| state.tasks().get(&id).map(|task| convert::started_task(state, task)));
     let effects = effects_of(api, caller, &written).await;
     let answer = v1::StartRolloutResponse { revision: written.revision.0, rollout: None, started, effects };
-    let rollout = limit.beside(&answer).fit_rollout(show(api, &written.view, id)?);
+    let rollout = convert::reveal_command(show(api, &written.view, id)?, state, caller.proof());
+    let rollout = limit.beside(&answer).fit_rollout(rollout);
     Ok(Response::new(v1::StartRolloutResponse { rollout: Some(rollout), ..answer }))
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::Stream;
 use rollcall_ident::{Revision, RolloutId};
 use rollcall_proto::v1;
-use rollcall_rollout::State;
+use rollcall_rollout::{Job, State};
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tonic::Status;
 
@@ -51,6 +51,8 @@ pub struct Watch {
     pub id: RolloutId,
     pub limit: AnswerLimit,
     pub wants_changes: bool,
+    /// Frames are masked. This is the job of a run whose secrets the caller may read.
+    pub whole_job: Option<Arc<Job>>,
 }
 
 impl Feeds {
@@ -123,10 +125,17 @@ impl Watch {
     /// Only the changes since `known`, if they fit the caller's limit.
     fn message(&self, sample: &Sample, known: Option<&Sample>) -> v1::GetRolloutResponse {
         let frame = &sample.frame;
+        let reveal = |mut rollout| {
+            if let Some(job) = &self.whole_job {
+                convert::reveal_job(&mut rollout, job);
+            }
+            rollout
+        };
         let changes = known.and_then(|known| frame.changes_since(&known.frame));
+        let changes = changes.map(|(head, changes)| (reveal(head), changes));
         let (rollout, changes) = match changes.filter(|(head, changes)| self.limit.beside(head).allows(changes)) {
             Some((head, changes)) => (head, Some(changes)),
-            None => (self.limit.fit_rollout(frame.whole()), None),
+            None => (self.limit.fit_rollout(reveal(frame.whole())), None),
         };
         v1::GetRolloutResponse { revision: sample.revision.0, now: Some(sample.now), rollout: Some(rollout), changes }
     }

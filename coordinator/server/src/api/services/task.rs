@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use prost::Message as _;
-use rollcall_ident::{Accepted, Feature, NodeId, RolloutId, WallTime};
+use rollcall_ident::{Accepted, Feature, NodeId, RolloutId, WallTime, mask_arguments};
 use rollcall_proto::v1;
 use rollcall_proto::v1::task_service_server::TaskService;
 use rollcall_rollout::{Command, Job, PatchJob, PatchTerms, StartTask, State, TaskRejection};
@@ -99,6 +99,11 @@ impl Services {
             let now = self.api.now(&self.api.consensus()?, &view);
             patch.sets = versions_like(state, like, request.min_age_ms, now.wall_time)?;
             expect_known_platforms(state, like, &patch.sets, &nodes)?;
+        }
+        if let Job::Run(run) | Job::RunNow(run) = &mut job
+            && state.has(Feature::MaskedEvents)
+        {
+            run.masked_arguments = Some(mask_arguments(&run.arguments)).filter(|masked| *masked != run.arguments);
         }
         let is_all_at_once = request.parallel == 0 && !job.kind().takes_turns();
         let parallel = if is_all_at_once { u32::try_from(nodes.len()).unwrap_or(u32::MAX) } else { request.parallel };

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rollcall_ident::{NodeId, NodeName, RolloutId};
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Command, Group, Node, Phase, Proposal, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task,
+    Command, Group, Node, Phase, Proof, Proposal, Rollout, RolloutOf, RolloutStatus, RolloutVerb, State, Task,
 };
 
 use crate::api::calls::Caller;
@@ -35,6 +35,11 @@ impl Offers {
 
     pub fn caller(&self) -> &Caller {
         &self.caller
+    }
+
+    /// The proof of a caller who is one person. A page without actions may have many readers.
+    pub fn personal_proof(&self) -> Option<Proof> {
+        self.actor.as_ref().map(|_| self.caller.proof())
     }
 
     pub fn pause<Of: RolloutOf>(&self, state: &State, rollout: &Rollout<Of>) -> Option<v1::Action> {

@@ -11,6 +11,7 @@ mod alerts;
 mod census;
 mod checks;
 mod concerns;
+mod counts_only;
 mod course;
 mod history;
 mod nodes;
@@ -60,6 +61,7 @@ pub struct Reader {
     consensus: Consensus,
     sources: Arc<Sources>,
     query: Query,
+    is_counts_only: bool,
     offers: Arc<Offers>,
     search: Option<Search>,
     last: Option<Arc<Sample>>,
@@ -72,6 +74,8 @@ struct Context<'a> {
     concerns: &'a SampledConcerns,
     pending: &'a SampledTotals,
     offers: &'a Offers,
+    /// The answer names no update of a patch or a schedule.
+    is_counts_only: bool,
     now: ClusterTime,
     wall_time: WallTime,
 }
@@ -80,10 +84,10 @@ impl Reader {
     /// # Errors
     /// The peer has no cluster.
     pub fn new(api: Api, sources: Arc<Sources>, caller: Caller, request: v1::ViewRequest) -> Result<Self, Status> {
-        let v1::ViewRequest { actor, with_actions, query } = request;
+        let v1::ViewRequest { actor, with_actions, counts_only: is_counts_only, query } = request;
         let query = query.unwrap_or(Query::Overview(v1::OverviewQuery::default()));
         let offers = Arc::new(Offers::new(caller, with_actions.then_some(actor)));
-        Ok(Self { consensus: api.consensus()?, api, sources, query, offers, search: None, last: None })
+        Ok(Self { consensus: api.consensus()?, api, sources, query, is_counts_only, offers, search: None, last: None })
     }
 
     /// Answers at once the first time, and later when the next answer is due.
@@ -100,6 +104,7 @@ impl Reader {
         self.api.confirm(caller, state)?;
         let now = self.api.now(&self.consensus, &sample.view);
         let (query, offers, input) = (self.query.clone(), self.offers.clone(), sample.clone());
+        let is_counts_only = self.is_counts_only;
         let building = run_blocking(move || {
             let context = Context {
                 state: &input.view.state,
@@ -107,6 +112,7 @@ impl Reader {
                 concerns: &input.concerns,
                 pending: &input.pending,
                 offers: &offers,
+                is_counts_only,
                 now: now.cluster_time,
                 wall_time: now.wall_time,
             };
@@ -114,6 +120,9 @@ impl Reader {
         });
         let mut content = building.await.map_err(|error| Status::internal(format!("the view failed: {error}")))??;
         self.add_what_the_state_lacks(&mut content, &sample, earlier.as_deref()).await?;
+        if is_counts_only {
+            counts_only::remove_update_names(&mut content, state);
+        }
         Ok(v1::View {
             revision: sample.view.revision.0,
             now: Some(convert::moment(now)),

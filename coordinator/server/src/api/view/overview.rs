@@ -55,7 +55,7 @@ impl Context<'_> {
         Ok(v1::Overview {
             tasks,
             active_tasks_total,
-            schedules: if only.is_none() { convert::schedule::all(state, state.now().wall_time) } else { Vec::new() },
+            schedules: if only.is_none() { self.schedules() } else { Vec::new() },
             alerts: Some(self.alerts_of_overview(only.as_ref().map(|name| &state.groups()[name]))),
             pending: self.pending_totals(only.as_ref()),
             needing: needing.iter().take(NEEDING).map(in_need).collect(),

@@ -9,6 +9,7 @@ use rollcall_rollout::{Phase, State, Step, Subject, Task, explain, task_steps_in
 use tonic::Status;
 
 use super::census::MAX_LINKS;
+use super::counts_only::count_packages;
 use super::rollout::{ROLLOUTS, choice, failures, timeline};
 use super::{Context, contains, count, page_of};
 use crate::host::mutex::lock;
@@ -87,6 +88,9 @@ impl Context<'_> {
         let concerns = self.in_words(self.all_concerns().iter().filter(|it| it.subject == Subject::Rollout(task.id)));
         let mut head = v1::Rollout { notes: scan.notes.clone(), ..convert::task_head(state, task) };
         convert::add_script(&mut head, task);
+        if let Some(proof) = self.offers.personal_proof() {
+            head = convert::reveal_command(head, state, proof);
+        }
         let summary = v1::GroupSummary {
             rollout: Some(head),
             chain: scan.chain.clone(),
@@ -156,9 +160,6 @@ impl Context<'_> {
 
 /// Keeps only the number of a plan's packages. The node's own view names them.
 fn without_packages(mut step: v1::Step) -> v1::Step {
-    if let Some(plan) = step.machine.as_mut().and_then(|machine| machine.plan.as_mut()) {
-        plan.more_changes = plan.more_changes.saturating_add(count(std::mem::take(&mut plan.changes).len()));
-        plan.more_left_out = plan.more_left_out.saturating_add(count(std::mem::take(&mut plan.left_out).len()));
-    }
+    step.machine.iter_mut().filter_map(|machine| machine.plan.as_mut()).for_each(count_packages);
     step
 }

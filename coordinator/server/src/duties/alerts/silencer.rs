@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use rollcall_ident::{ClusterTime, Millis, StableSort as _, WallTime};
+use rollcall_ident::{ClusterTime, Millis, StableSort as _, WallTime, mask_secrets};
 use rollcall_rollout::{AlertCommand, Map, Silence, SilenceStage, State};
 use tokio::time::{Instant, timeout_at};
 
@@ -134,7 +134,7 @@ impl<'a> Silencer<'a> {
                 let is_made =
                     before.is_some() && silence.stage == SilenceStage::Held && silences.iter().all(|it| it.1.is_some());
                 let wanted = Wanted {
-                    comment: format!("Rollcall: {}", silence.comment),
+                    comment: format!("Rollcall: {}", mask_secrets(&silence.comment)),
                     end: if let SilenceStage::Grace(end) = silence.stage { end } else { silence.latest_end },
                     silences,
                     problem: None,

@@ -42,6 +42,7 @@ impl Payload {
         notice: &Notice,
         state: &State,
     ) -> Self {
+        let notice = &notice.masked();
         let rollout_id = notice.rollout_id().map(|id| id.to_string());
         let progress = notice.rollout().map(Progress::of).or_else(|| notice.task().map(Progress::of));
         let progress = progress.as_ref();

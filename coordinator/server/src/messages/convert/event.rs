@@ -1,6 +1,6 @@
 //! Events.
 
-use rollcall_ident::escape_controls;
+use rollcall_ident::{escape_controls, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     ChainHead, ChainedRecord, Event, EventCause, HistoryRecord, Phase, StepChange, canonical_bytes,
@@ -8,8 +8,13 @@ use rollcall_rollout::{
 
 use super::moment;
 
-/// One event of `record`.
+/// One event of `record`, with its secrets masked.
 pub fn event(record: &HistoryRecord, event: &Event) -> v1::Event {
+    let shown = as_stored(record, &event.clone().masked());
+    v1::Event { reason: mask_secrets(&shown.reason), ..shown }
+}
+
+fn as_stored(record: &HistoryRecord, event: &Event) -> v1::Event {
     let node = event.node();
     v1::Event {
         revision: record.revision.0,
@@ -47,14 +52,16 @@ pub fn kind(event: &Event) -> &'static str {
     }
 }
 
-/// A record of the audit trail.
-pub fn audit_record(chained: &ChainedRecord) -> v1::AuditRecord {
+/// A record of the audit trail. Only an admin gets its texts as they are stored. Every caller gets its bytes, to verify the chain.
+pub fn audit_record(chained: &ChainedRecord, is_for_admin: bool) -> v1::AuditRecord {
     let ChainedRecord { previous, record, hash } = chained;
+    let event = if is_for_admin { as_stored } else { event };
+    let reason = record.reason.clone().unwrap_or_default();
     v1::AuditRecord {
         revision: record.revision.0,
         at: Some(moment(record.stamp)),
         actor: record.actor.0.clone(),
-        reason: record.reason.clone().unwrap_or_default(),
+        reason: if is_for_admin { reason } else { mask_secrets(&reason) },
         proof: record.proof().map(|proof| proof.to_string()).unwrap_or_default(),
         events: record.events.iter().filter(|each| !each.is_proof()).map(|each| event(record, each)).collect(),
         record: canonical_bytes(record),

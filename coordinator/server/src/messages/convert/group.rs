@@ -7,6 +7,7 @@ use rollcall_rollout::{Group, GroupPatch, Policy, PolicyPatch, State, UpdateCond
 use super::assignment::assignment;
 use super::policy::{one_of, policy, policy_patch};
 use super::rollout::waiting_of;
+use super::secrets::{key_with_mask, mask_config};
 use super::window::{window, windows};
 use super::{FieldError, member, optional, required};
 
@@ -41,6 +42,10 @@ fn group_config(text: String) -> Result<Option<String>, FieldError> {
     }
     let table: toml::Table =
         text.parse().map_err(|error| FieldError::new("config", format!("isn't TOML: {}", one_line(&error))))?;
+    if let Some(key) = key_with_mask(&table) {
+        let problem = format!("has the mask *** in place of a secret in {key:?}; write the secret itself");
+        return Err(FieldError::new("config", problem));
+    }
     Ok((!table.is_empty()).then_some(text))
 }
 
@@ -48,12 +53,15 @@ fn one_line(error: &toml::de::Error) -> String {
     error.message().replace('\n', "; ")
 }
 
-/// Converts a group with its members.
+/// Converts a group with its members. The secrets of its configuration are masked.
 pub fn group(state: &State, group: &Group) -> v1::Group {
     let active = state.active_rollout(&group.name);
     let name_of = |id| state.nodes().get(id).map(|node| node.name.to_string());
+    let config = group.config_text().cloned().unwrap_or_default();
+    let masked = mask_config(&config);
     v1::Group {
-        spec: Some(group_spec(group)),
+        config_masked: masked.is_some(),
+        spec: Some(group_spec(group, masked.unwrap_or(config))),
         target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
         active_rollout_id: group.active_rollout.map(|id| id.to_string()).unwrap_or_default(),
         members: state.members(group).map(|(node, service)| member(Some(group), node, service)).collect(),
@@ -72,7 +80,7 @@ pub fn group(state: &State, group: &Group) -> v1::Group {
 }
 
 /// Converts the declaration of a group. Every field is set.
-pub fn group_spec(group: &Group) -> v1::GroupSpec {
+fn group_spec(group: &Group, config: String) -> v1::GroupSpec {
     v1::GroupSpec {
         name: group.name.to_string(),
         package: Some(group.package.to_string()),
@@ -80,7 +88,7 @@ pub fn group_spec(group: &Group) -> v1::GroupSpec {
         update_condition: Some(group.update_condition.to_string()),
         policy: Some(policy(&group.policy)),
         windows: Some(v1::WindowList { values: windows(group) }),
-        config: Some(group.config_text().cloned().unwrap_or_default()),
+        config: Some(config),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rollcall_ident::{Millis, WallTime};
+use rollcall_ident::{Millis, WallTime, has_masked_secret, mask_arguments};
 use rollcall_proto::v1;
 use rollcall_proto::v1::job::Kind;
 use rollcall_rollout::{DrainJob, Job, PatchJob, RunJob};
@@ -69,6 +69,9 @@ fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
     }
     at_most("arguments", arguments.iter().map(|argument| argument.len() + 1).sum(), MAX_COMMAND_BYTES)?;
     at_most("script", script.len(), MAX_COMMAND_BYTES)?;
+    if has_masked_secret(&arguments) {
+        return Err(FieldError::new("arguments", "have the mask *** in place of a secret; write the secret itself"));
+    }
     Ok(RunJob {
         arguments,
         script,
@@ -77,6 +80,7 @@ fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
         restarts: restart,
         reloads: reload,
         timeout: parse_timeout(timeout_ms)?,
+        masked_arguments: None,
     })
 }
 
@@ -87,11 +91,11 @@ fn parse_timeout(timeout_ms: u64) -> Result<Option<Millis>, FieldError> {
     Ok((timeout_ms > 0).then_some(Millis(timeout_ms)))
 }
 
-/// The job without its versions and its script, which are large.
+/// The job without its versions and its script, which are large. The secrets of a run are masked.
 pub(super) fn job_outline(job: &Job) -> v1::Job {
     let in_ms = |timeout: Option<Millis>| timeout.map_or(0, |limit| limit.0);
     let run_outline = |run: &RunJob| v1::RunJob {
-        arguments: run.arguments.clone(),
+        arguments: mask_arguments(&run.arguments),
         script: Vec::new(),
         script_name: run.script_name.clone(),
         group: run.group.as_ref().map(ToString::to_string).unwrap_or_default(),
@@ -120,7 +124,7 @@ pub(super) fn job_outline(job: &Job) -> v1::Job {
     v1::Job { kind: Some(kind) }
 }
 
-/// The job with its script, and with the versions of `platform`. A platform that the patch lacks gets an empty set.
+/// The whole job for an agent, with the versions of `platform`. A platform that the patch lacks gets an empty set.
 pub(super) fn job_for(job: &Job, platform: Option<&str>) -> v1::Job {
     let mut wire = job_outline(job);
     match (job, &mut wire.kind) {
@@ -129,6 +133,7 @@ pub(super) fn job_for(job: &Job, platform: Option<&str>) -> v1::Job {
             wire.sets.extend(platform.map(|own| version_set(own, patch.sets.get(own).unwrap_or(&none))));
         }
         (Job::Run(run) | Job::RunNow(run), Some(Kind::Run(wire) | Kind::RunNow(wire))) => {
+            wire.arguments.clone_from(&run.arguments);
             wire.script.clone_from(&run.script);
         }
         _ => {}

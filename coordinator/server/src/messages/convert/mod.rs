@@ -36,6 +36,7 @@ mod rollback;
 mod rollout;
 pub mod scan;
 pub mod schedule;
+mod secrets;
 mod started;
 mod status;
 pub mod store;
@@ -60,7 +61,7 @@ pub use event::{audit_head, audit_record, event, kind as event_kind};
 pub use explain::explanations;
 pub use facts::package_plan;
 pub use fewer_guards::warning_of_fewer_guards;
-pub use group::{group, group_patch, group_spec, with_defaults};
+pub use group::{group, group_patch, with_defaults};
 pub use job::parse_job;
 pub use lock::locks;
 pub use moment::{moment, timestamp, wall_time};
@@ -73,6 +74,7 @@ pub use preview::preview;
 pub use quarantine::{quarantined, suspects};
 pub use rollback::rollback_preview;
 pub use rollout::{reason as wait_reason, rollout_head, rollout_notes, rollout_or_task, step, unchanged_nodes};
+pub use secrets::{readable_run, reveal_command, reveal_config, reveal_job};
 pub use started::{started_rollout, started_task};
 pub use status::{
     compacted, for_people, not_changed, not_exported, not_found, not_initialized, not_proposed, not_read, problem,

@@ -1,6 +1,6 @@
 //! Rollouts and their steps.
 
-use rollcall_ident::{ClusterTime, RolloutId};
+use rollcall_ident::{ClusterTime, RolloutId, mask_secrets};
 use rollcall_proto::v1;
 use rollcall_rollout::{
     AlarmKey, Phase, Presence, Rollout, RolloutOf, RolloutStatus, Source, State, Step, StepFailure, StepTimings,
@@ -66,7 +66,7 @@ pub(super) fn any_head(state: &State, rollout: &Rollout<impl RolloutOf>) -> v1::
             Source::Delay => "finalize_after".to_owned(),
         },
         started_by: rollout.started_by.0.clone(),
-        reason: rollout.reason.clone().unwrap_or_default(),
+        reason: rollout.reason.as_deref().map(mask_secrets).unwrap_or_default(),
         started_at: Some(moment(rollout.started_at)),
         ended_at: rollout.ended.as_ref().map(|ended| moment(ended.at)),
         waiting_on: waiting_of(state, rollout),

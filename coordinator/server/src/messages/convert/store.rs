@@ -68,7 +68,7 @@ pub fn stored_release(release: &ReleaseIdent, stored: &StoredRelease) -> v1::Sto
         uploader: stored.uploader.0.clone(),
         uploaded_at: Some(moment(stored.uploaded_at)),
         needed_by: Vec::new(),
-        settings: stored.settings.clone().into_iter().collect(),
+        settings: stored.public_settings().into_iter().collect(),
         hops: stored.hops.iter().cloned().map(hop_to_wire).collect(),
     }
 }

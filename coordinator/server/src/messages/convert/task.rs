@@ -2,14 +2,16 @@
 
 use rollcall_ident::ClusterTime;
 use rollcall_proto::v1;
+use rollcall_proto::v1::job::Kind;
 use rollcall_rollout::{
     JobKind, Phase, State, Step, Task, service_notes_of_task, task_notes, task_step_waits_on, task_steps_in_order,
 };
 
-use super::job::{job_for, job_outline};
+use super::job::job_outline;
 use super::patch::plan;
 use super::preview::note;
 use super::rollout::{any_head, any_step, left_step};
+use super::secrets::mask_script;
 
 /// Converts a task, with its steps in the order of their turns.
 pub fn task(state: &State, task: &Task, now: ClusterTime) -> v1::Rollout {
@@ -25,10 +27,11 @@ pub fn notes_of_task(state: &State, task: &Task) -> Vec<v1::PlanNote> {
     task_notes(state, task).into_iter().chain(service_notes_of_task(state, task)).map(note).collect()
 }
 
-/// Adds a run's script, which an approver must be able to read.
+/// Adds a run's script, which an approver must be able to read. Its secrets are masked.
 pub fn add_script(shown: &mut v1::Rollout, task: &Task) {
-    if let Some(details) = &mut shown.task {
-        details.job = Some(job_for(&task.target, None));
+    let kind = shown.task.as_mut().and_then(|details| details.job.as_mut()?.kind.as_mut());
+    if let (Some(run), Some(Kind::Run(wire) | Kind::RunNow(wire))) = (task.target.run(), kind) {
+        wire.script = mask_script(&run.script);
     }
 }
 

@@ -29,6 +29,8 @@ pub struct Setup {
     /// Its commands run until its session ends.
     pub is_slow: bool,
     pub lacks_systemd: bool,
+    /// The updates that it lacks. With any, it can install none.
+    pub scan: Option<v1::UpdateList>,
 }
 
 impl Setup {
@@ -36,6 +38,7 @@ impl Setup {
         let hello = Identity::new(number, group).hello();
         Self {
             hello,
+            scan: None,
             is_managed: true,
             platform: DEBIAN,
             offer: "3.0.2",
@@ -165,6 +168,8 @@ impl Agent {
             number: self.sequence_number,
             fence: order.fence,
             services: services.collect(),
+            // Only an agent of version 0.7 or later is asked for a scan.
+            agent_level: if self.setup.scan.is_some() { 10 } else { 0 },
             ..Default::default()
         };
         report::Kind::Machine(v1::MachineReport { lock: None, sequence: Some(sequence) })
@@ -188,6 +193,9 @@ impl Agent {
     }
 
     fn plan(&self, sets: &[v1::VersionSet]) -> v1::PatchPlan {
+        if self.setup.scan.is_some() {
+            return v1::PatchPlan { platform: self.setup.platform.to_owned(), ..Default::default() };
+        }
         let own = sets.iter().find(|set| set.platform == self.setup.platform);
         let to = own.map_or(self.setup.offer, |set| &set.versions[PACKAGE]).to_owned();
         v1::PatchPlan {
@@ -201,7 +209,8 @@ impl Agent {
     fn inventory_for(&self, query: v1::InventoryQuery) -> agent_message::Kind {
         let problem = self.setup.problem.to_owned();
         let patch = query.patch.as_ref().filter(|_| problem.is_empty()).map(|patch| self.plan(&patch.sets));
-        let inventory = v1::Inventory { number: query.number, patch, problem, ..Default::default() };
+        let updates = query.updates.as_ref().and(self.setup.scan.clone());
+        let inventory = v1::Inventory { number: query.number, patch, updates, problem, ..Default::default() };
         self.diary.lock().unwrap().queries.push(query);
         agent_message::Kind::Inventory(inventory)
     }

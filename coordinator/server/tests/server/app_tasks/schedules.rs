@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
+use rollcall_proto::v1::view_request::Query;
 
 use super::GROUP;
 use super::machine::Setup;
 use crate::app_support::cluster::{Cluster, TestPeer, declare, get};
 use crate::app_support::{eventually, in_time};
-use crate::app_task_views::expect;
+use crate::app_task_views::{expect, expect_names_unless_counts_only};
 
 const NAME: &str = "nightly";
 const VIEW: &str = "/schedule?name=nightly";
@@ -100,6 +101,7 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
     expect(peer, "/metrics", &[concern], &[]).await;
 
     let (_, page) = get(peer, VIEW).await;
+    assert!(!page.contains("libssl3"), "{page}");
     let statuses = page.split("tabindex=\"-1\" aria-label=\"").skip(1).filter_map(|rest| rest.split('"').next());
     assert_eq!(
         Vec::from_iter(statuses),
@@ -111,6 +113,37 @@ async fn picture_has_the_worst_machine_first_and_each_cell_leads_to_its_step_or_
     let (reasons, anchor) = links[2].split_once('#').unwrap();
     expect(peer, reasons, &[&format!("id=\"{anchor}\""), "agent accepts no patches"], &["\"row-web-1\""]).await;
     assert_eq!(links[4], format!("/rollout?id={}&node=web-1", first.rollout_id));
-    expect(peer, &links[4], &["The step of", "libssl3 new → 3.0.2"], &[]).await;
+    expect(peer, &links[4], &["The step of", "Installs</dt><dd>1 update"], &["libssl3"]).await;
     expect(peer, &format!("{VIEW}&node=web-1"), &["its step in"], &["row-web-10"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn read_only_page_counts_the_security_updates_that_a_machine_lacks() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    declare(peer, GROUP).await;
+    let lacked = |name: &str, status: &str, obstacle: &str| v1::PackageUpdate {
+        name: name.to_owned(),
+        offered: "9.9".to_owned(),
+        class: "security".to_owned(),
+        status: status.to_owned(),
+        obstacle: obstacle.to_owned(),
+        ..Default::default()
+    };
+    let packages =
+        vec![lacked("sudo", "held", ""), lacked("openssh", "held", ""), lacked("exim4", "blocked", "exim4 needs more")];
+    let setup = Setup { scan: Some(v1::UpdateList { packages, ..Default::default() }), ..Setup::new(1, GROUP) };
+
+    let _machine = setup.start(&cluster.addresses()).await;
+    set(peer).await;
+    run_until(peer, "incomplete").await;
+
+    let names = ["sudo", "openssh", "exim4"];
+    for path in [VIEW, &format!("{VIEW}&node=web-1")] {
+        expect(peer, path, &["security updates are pending (2)", "security updates are pending (1)"], &names).await;
+    }
+    let schedule = Query::Schedule(v1::ScheduleQuery { name: NAME.to_owned(), ..Default::default() });
+    for query in [schedule, Query::Overview(v1::OverviewQuery::default())] {
+        expect_names_unless_counts_only(peer, query, &names).await;
+    }
 }

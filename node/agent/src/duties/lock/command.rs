@@ -9,7 +9,7 @@ use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use rollcall_ident::{Acceptance, Millis};
+use rollcall_ident::{Acceptance, Millis, mask_secrets};
 use rustix::io::{FdFlags, fcntl_dupfd_cloexec, fcntl_setfd};
 
 use super::child::{self, Signals};
@@ -110,7 +110,7 @@ pub fn run(data_dir: &Path, args: &LockArgs, secrets: Vec<(OsString, OsString)>)
     // The arguments stay on this machine, because they may hold a secret.
     let purpose = args.reason.clone().unwrap_or_else(|| program.display().to_string());
     let request = Request {
-        purpose: purpose.chars().take(MAX_PURPOSE_CHARS).collect(),
+        purpose: mask_secrets(&purpose).chars().take(MAX_PURPOSE_CHARS).collect(),
         skips_drain: args.skip_drain,
         accepted: args.accept.clone(),
     };

@@ -228,7 +228,7 @@ impl TaskRunner {
     /// Journals an event.
     async fn record(&self, id: TaskId, event: TaskEvent) {
         if let TaskEvent::Ended(TaskOutcome::Failed(failure)) | TaskEvent::Refused(_, _, failure) = &event {
-            tracing::error!(rollout = %id.rollout, reason = failure.fault.name(), "{}", failure.detail);
+            tracing::error!(rollout = %id.rollout, reason = failure.fault.name(), "{}", rollcall_ident::mask_secrets(&failure.detail));
         }
         let store = || {
             let journal = self.node.sequencer.read(|sequence| sequence.tasks.record_in(self.lane, id, event.clone()));
