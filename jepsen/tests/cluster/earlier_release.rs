@@ -5,6 +5,7 @@ use std::path::Path;
 use rollcall_harness::binaries::Binaries;
 use rollcall_harness::earlier_release;
 
+use crate::peers_upgrade::upgrade_and_go_back;
 use crate::support::{Peers, done};
 
 /// Two voters need each other's vote. With these timeouts, only a hand-over can end the leader's lease.
@@ -25,6 +26,18 @@ fn leadership_is_handed_over_in_both_directions_without_a_timeout() {
         assert_eq!(peers.await_leader(), successor);
         done(&peers.rollcall(&["channel", "create", &format!("round-{round}")]));
     }
+}
+
+#[test]
+#[ignore = "needs the previous release, which only --slow and --full build"]
+fn previous_release_restores_the_snapshot_from_before_the_upgrade() {
+    let mut peers = Peers::blank(0);
+    let today = std::mem::replace(&mut peers.programs, earlier_release::find().unwrap());
+    for _ in 0..3 {
+        peers.add_blank();
+    }
+    peers.init_secure();
+    upgrade_and_go_back(peers, &today);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | entries, vote, committed index | `log/`, [`LogStore`] | the peer stops; it is rebuilt from the others |
 //! | state up to a log id | `snapshots/`, [`SnapshotStore`] | the log, where it is whole; else as above |
+//! | the state before the last upgrade | `before-upgrade/` | nothing; only an operator reads it |
 //! | events by revision | `history/`, [`History`] | put aside, filled again from snapshot and log |
 //! | the archives of stored releases | `releases/`, [`ReleaseFolder`] | fetched again from the other peers |
 //! | which peer this is | `identity`, [`DataDir`] | the peer stops |
@@ -51,6 +52,7 @@ mod snapshot_store;
 mod state_machine;
 mod sync_times;
 pub mod types;
+mod upgrade_backup;
 mod view;
 mod wal;
 

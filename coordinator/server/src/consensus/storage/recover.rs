@@ -16,6 +16,7 @@ use super::snapshot_build::restorable_floor;
 use super::snapshot_file::{Loaded, SnapshotFile};
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::{AppliedState, StateMachine};
+use super::upgrade_backup::UpgradeBackup;
 use crate::host::environment::simulated;
 
 pub(super) const LOG_DIR: &str = "log";
@@ -80,7 +81,8 @@ impl Storage {
         drop_overruled(&log, &start)?;
         check_snapshot_covers_purged(dir, &log, &start)?;
         rebuild_history_if_needed(&history, sizes.history_revisions, &log, &snapshots, loaded.as_ref(), &start)?;
-        let state_machine = StateMachine::new(start, history.clone(), snapshots.clone());
+        let backup = UpgradeBackup::in_data_dir(dir.path());
+        let state_machine = StateMachine::new(start, history.clone(), snapshots.clone(), backup);
         let applied = state_machine.subscribe();
         Ok(Self { log, state_machine, applied, history, snapshots })
     }

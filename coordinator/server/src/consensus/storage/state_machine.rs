@@ -14,7 +14,7 @@ use futures::{Stream, StreamExt as _};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 use rollcall_ident::{ClusterTime, Revision};
-use rollcall_rollout::{Applied, ChainedRecord, Rejection, State};
+use rollcall_rollout::{Applied, ChainedRecord, Command, Rejection, State, known_level, next_level};
 use tokio::sync::watch;
 
 use super::error::StorageError;
@@ -25,6 +25,7 @@ use super::snapshot_build::SnapshotBuilder;
 use super::snapshot_file::SnapshotFile;
 use super::snapshot_store::{SnapshotStore, run_blocking};
 use super::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, WriteOutcome};
+use super::upgrade_backup::UpgradeBackup;
 use crate::host::environment::simulated;
 use crate::host::shared::Shared;
 
@@ -83,13 +84,24 @@ pub struct StateMachine {
     publish: watch::Sender<AppliedState>,
     history: History,
     snapshots: SnapshotStore,
+    backup: UpgradeBackup,
+    /// The last raise has left a further one due. The backup stays that from before the first.
+    is_between_raises: bool,
     observer: Option<ApplyObserver>,
 }
 
 impl StateMachine {
-    pub(super) fn new(start: AppliedState, history: History, snapshots: SnapshotStore) -> Self {
+    pub(super) fn new(start: AppliedState, history: History, snapshots: SnapshotStore, backup: UpgradeBackup) -> Self {
         let state = State::clone(&start.state);
-        Self { state, publish: watch::Sender::new(start), history, snapshots, observer: None }
+        Self {
+            state,
+            publish: watch::Sender::new(start),
+            history,
+            snapshots,
+            backup,
+            is_between_raises: false,
+            observer: None,
+        }
     }
 
     /// Sets the observer of apply times.
@@ -148,6 +160,23 @@ impl StateMachine {
         }
     }
 
+    /// Applies a raise of the feature level, after a backup of the state that it finds.
+    async fn apply_raise(&mut self, raise: EntryResponder<TypeConfig>) {
+        if !self.is_between_raises && next_level(&self.state).is_some() {
+            self.keep_backup().await;
+        }
+        let before = self.state.feature_level();
+        self.apply_batch(vec![raise]).await;
+        if self.state.feature_level() > before {
+            self.is_between_raises = next_level(&self.state).is_some();
+        }
+    }
+
+    async fn keep_backup(&mut self) {
+        let builder = self.get_snapshot_builder().await;
+        self.backup.keep(&self.state, builder).await;
+    }
+
     fn apply_entry(&mut self, entry: Entry, membership: &mut Option<StoredMembership>) -> Option<Applied> {
         match entry.payload {
             EntryPayload::Blank => None,
@@ -175,6 +204,10 @@ fn check_level(item: EntryResponder<TypeConfig>) -> io::Result<EntryResponder<Ty
     Ok(item)
 }
 
+fn is_raise(entry: &Entry) -> bool {
+    matches!(&entry.payload, EntryPayload::Normal(logged) if matches!(logged.0.proposal.command, Command::RaiseFeatureLevel { .. }))
+}
+
 impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotData = SnapshotFile;
     type SnapshotBuilder = SnapshotBuilder;
@@ -193,6 +226,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let (mut batch, mut failure) = (Vec::with_capacity(items.len()), None);
             for item in items {
                 match item.and_then(check_level) {
+                    Ok(entry) if failure.is_none() && is_raise(&entry.0) => {
+                        self.apply_batch(std::mem::take(&mut batch)).await;
+                        self.apply_raise(entry).await;
+                    }
                     Ok(entry) if failure.is_none() => batch.push(entry),
                     Ok(_) => {}
                     Err(error) => failure = failure.or(Some(error)),
@@ -211,6 +248,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFile) -> Result<(), io::Error> {
+        // A peer that was away during the raise may never apply its entry.
+        if !self.is_between_raises && self.state.cluster_id().is_some() && self.state.feature_level() < known_level() {
+            let received = snapshot.clone();
+            let level = run_blocking(move || Ok(received.load(|_| Ok(()))?.state.feature_level())).await?;
+            if level > self.state.feature_level() {
+                self.keep_backup().await;
+            }
+        }
+        self.is_between_raises = false;
         let (store, history, announced) = (self.snapshots.clone(), self.history.clone(), meta.clone());
         let state = run_blocking(move || {
             let (contents, file) = store.install(&announced, &snapshot)?;
