@@ -97,12 +97,12 @@ def server(command: list[str], log: Path, ready: str) -> Iterator[str]:
 
 
 class Cluster:
-    """A cluster that `rollcall dev` runs."""
+    """A cluster that `rollcall dev` runs. It is open until `use_revoked_key`."""
 
     def __init__(self, stack: ExitStack, programs: Path, folder: Path) -> None:
         self.program = str(programs / "rollcall")
         self.folder = folder / "dev"
-        command = [self.program, "dev", "-o", "json", "--nodes", "2", "--data-dir", str(self.folder)]
+        command = [self.program, "dev", "--open", "-o", "json", "--nodes", "2", "--data-dir", str(self.folder)]
         report = json.loads(stack.enter_context(server(command, folder / "dev.log", r'(\{"endpoints":.*)\n')))
         self.endpoints = ",".join(report["endpoints"])
 

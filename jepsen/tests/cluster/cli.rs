@@ -1,6 +1,9 @@
 //! The `rollcall` command against real peers and agents.
 
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
@@ -21,18 +24,23 @@ struct DevCluster {
     process: Process,
     endpoints: String,
     http: String,
+    /// What it has printed once it was ready.
+    report: Value,
     /// Provides the programs and the folder. It has no peers of its own.
     workspace: Peers,
 }
 
 impl DevCluster {
     fn start(peers: &str, nodes: &str) -> Self {
-        let workspace = Peers::blank(0);
+        Self::start_in(Peers::blank(0), &["--open", "--peers", peers, "--nodes", nodes])
+    }
+
+    fn start_in(workspace: Peers, options: &[&str]) -> Self {
         let group = format!("{GROUP}channel = \"stable\"\n[policy]\nmin_healthy_time = \"0s\"\n");
         fs::write(workspace.path().join("hello.toml"), group).unwrap();
-        let arguments =
-            ["dev", "-o", "json", "--peers", peers, "--nodes", nodes, "--data-dir", workspace.path().to_str().unwrap()];
+        let arguments = [&["dev", "-o", "json", "--data-dir", workspace.path().to_str().unwrap()], options].concat();
         let log = workspace.path().join("dev.log");
+        fs::write(&log, "").unwrap();
         let mut process = Process::start(&workspace.programs.cli().unwrap(), &arguments, &log).unwrap();
         let report: Value = eventually("dev is ready", || {
             let log = fs::read_to_string(&log).unwrap();
@@ -40,7 +48,20 @@ impl DevCluster {
             serde_json::from_str(log.lines().find(|line| line.starts_with("{\"endpoints\""))?).ok()
         });
         let endpoints = serde_json::from_value::<Vec<String>>(report["endpoints"].clone()).unwrap().join(",");
-        Self { process, endpoints, http: report["http"][0].as_str().unwrap().replace("http://", ""), workspace }
+        Self { process, endpoints, http: report["http"][0].as_str().unwrap().replace("http://", ""), report, workspace }
+    }
+
+    /// Ends it as Ctrl-C does, and returns its folder.
+    fn stop(mut self) -> Peers {
+        kill(Pid::from_raw(self.process.id().try_into().unwrap()), Signal::SIGINT).unwrap();
+        eventually("dev ends", || self.process.ended());
+        self.workspace
+    }
+
+    /// Runs a command with the key that `dev` has named.
+    fn run_as_admin(&self, line: &str) -> Output {
+        let file = |name: &str| self.report[name].as_str().unwrap();
+        self.run(&format!("--key {} --cert {} {line}", file("key"), file("cert")))
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -81,6 +102,44 @@ fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part:?} is missing in:\n{text}");
     }
+}
+
+#[test]
+fn dev_admits_only_the_key_in_its_private_folder_also_after_a_restart() {
+    let dev = DevCluster::start_in(Peers::blank(0), &["--nodes", "1"]);
+    assert_has(&fails(&dev.run("channel create intruder"), 1), &["rollcall login"]);
+    assert_eq!(dev.report["key"], json!(dev.path("admin/key.pem")));
+    assert_eq!(dev.path("admin").metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    assert_has(&done(&dev.run_as_admin("whoami")), &["admin"]);
+    for path in ["/", "/metrics"] {
+        let mut connection = TcpStream::connect(&dev.http).unwrap();
+        write!(connection, "GET {path} HTTP/1.0\r\n\r\n").unwrap();
+        let answer = std::io::read_to_string(connection).unwrap();
+        assert!(answer.starts_with("HTTP/1.0 4"), "{path}: {answer}");
+    }
+
+    let dev = DevCluster::start_in(dev.stop(), &["--nodes", "2"]);
+    assert_has(&done(&dev.run_as_admin("group get hello.default")), &["node-1", "node-2"]);
+    fails(&dev.run("group list"), 1);
+    assert!(!fs::read_to_string(dev.path("dev.log")).unwrap().contains("warning"));
+    let workspace = dev.stop();
+    let reopened =
+        rollcall(&workspace.programs, "", &["dev", "--open", "--data-dir", workspace.path().to_str().unwrap()]);
+    assert_has(&fails(&reopened, 2), &["has a secure cluster"]);
+}
+
+#[test]
+fn folder_with_an_open_cluster_stays_open_with_a_warning() {
+    let warning = ["warning: this cluster is open"];
+    let dev = DevCluster::start("1", "1");
+    assert_has(&fs::read_to_string(dev.path("dev.log")).unwrap(), &warning);
+    let workspace = dev.stop();
+    // Version 0.7 writes no such line.
+    let record = workspace.path().join("dev.toml");
+    fs::write(&record, fs::read_to_string(&record).unwrap().replace("secure = false", "")).unwrap();
+    let dev = DevCluster::start_in(workspace, &[]);
+    assert_has(&fs::read_to_string(dev.path("dev.log")).unwrap(), &warning);
+    done(&dev.run("group list"));
 }
 
 #[test]

@@ -12,24 +12,26 @@ use crate::flows::live;
 use crate::input::args::{ReadArgs, RolloutSubject, WriteArgs};
 use crate::input::failure::{Failure, Outcome};
 use crate::remote::app::App;
-use crate::remote::client::{channels, clusters, groups, read_options};
+use crate::remote::client::{Client, channels, clusters, groups, read_options};
 
 /// Start-up takes seconds. This allows for a debug build on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Makes a cluster of the peers, unless they are one already.
-pub async fn form_cluster(folder: &Folder, dev: &App) -> Result<(), Failure> {
-    let status = status(dev).await?;
-    if status.condition == "uninitialized" {
+/// Makes an open cluster of the peers, unless they are one already.
+pub async fn form_open_cluster(folder: &Folder, client: &Client) -> Result<(), Failure> {
+    if status(client).await?.condition == "uninitialized" {
         let peers = folder.endpoints().iter().skip(1).map(ToString::to_string).collect();
         let request = v1::InitClusterRequest { peers, options: options("make the cluster") };
-        dev.client.call_first(request, async |channel, request| clusters(channel).init(request).await).await?;
+        client.call_first(request, async |channel, request| clusters(channel).init(request).await).await?;
     }
-    until("the peers have elected no leader", async || {
-        Ok((self::status(dev).await?.condition == "serving").then_some(()))
-    })
-    .await
+    await_leader(client).await
+}
+
+/// Waits until the cluster serves.
+pub async fn await_leader(client: &Client) -> Result<(), Failure> {
+    until("the peers have elected no leader", async || Ok((status(client).await?.condition == "serving").then_some(())))
+        .await
 }
 
 /// Rolls out the sample service. Skips the steps that a kept folder has already done.
@@ -59,12 +61,12 @@ pub async fn provide_service(folder: &Folder, dev: &App) -> Result<(), Failure> 
 
 /// Returns the current revision.
 pub async fn revision(dev: &App) -> Result<u64, Failure> {
-    Ok(status(dev).await?.revision)
+    Ok(status(&dev.client).await?.revision)
 }
 
-async fn status(dev: &App) -> Result<v1::ClusterStatusResponse, Failure> {
+async fn status(client: &Client) -> Result<v1::ClusterStatusResponse, Failure> {
     let request = v1::ClusterStatusRequest { options: read_options(&ReadArgs::default()) };
-    dev.client.call(request, async |channel, request| clusters(channel).status(request).await).await
+    client.call(request, async |channel, request| clusters(channel).status(request).await).await
 }
 
 async fn group(dev: &App) -> Result<Option<GroupView>, Failure> {
@@ -113,12 +115,12 @@ async fn watch_first_rollout(dev: &App) -> Result<(), Failure> {
     outcome.map(|_| ())
 }
 
-fn options(reason: &str) -> Option<v1::WriteOptions> {
+pub fn options(reason: &str) -> Option<v1::WriteOptions> {
     Some(WriteArgs { reason: Some(format!("rollcall dev: {reason}")), ..WriteArgs::default() }.into_wire())
 }
 
 /// Polls until `look` returns a value. Fails with the message `what` after the timeout.
-async fn until<T>(what: &str, look: impl AsyncFn() -> Result<Option<T>, Failure>) -> Result<T, Failure> {
+pub async fn until<T>(what: &str, look: impl AsyncFn() -> Result<Option<T>, Failure>) -> Result<T, Failure> {
     let deadline = Instant::now() + START_TIMEOUT;
     loop {
         if let Some(found) = look().await? {

@@ -6,10 +6,13 @@
 use std::fs;
 use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
+use nix::unistd::geteuid;
 use rollcall_ident::Endpoint;
+use rollcall_tls::files;
 use rollcall_toml::TomlSource;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -28,6 +31,8 @@ pub struct Folder {
     temporary: Option<TempDir>,
     /// Held as long as this process runs.
     _lock: Flock<fs::File>,
+    /// Whether its cluster admits only holders of a key.
+    pub is_secure: bool,
     pub peers: Vec<Process>,
     pub nodes: Vec<Process>,
 }
@@ -36,6 +41,7 @@ pub struct Folder {
 pub struct Process {
     pub name: String,
     pub config: PathBuf,
+    pub data: PathBuf,
     pub log: PathBuf,
     pub ports: Ports,
 }
@@ -53,6 +59,9 @@ pub struct Ports {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
+    /// A folder from version 0.7 lacks it.
+    #[serde(default)]
+    secure: bool,
     #[serde(default)]
     peer: Vec<Ports>,
     #[serde(default)]
@@ -61,7 +70,12 @@ struct Record {
 
 impl Folder {
     /// Opens or creates the folder for the given number of peers and nodes.
-    pub fn open(kept: Option<&Path>, peers: Option<usize>, nodes: Option<usize>) -> Result<Self, Failure> {
+    pub fn open(
+        kept: Option<&Path>,
+        peers: Option<usize>,
+        nodes: Option<usize>,
+        is_open: bool,
+    ) -> Result<Self, Failure> {
         let temporary = match kept {
             Some(_) => None,
             None => Some(tempfile::Builder::new().prefix("rollcall-dev-").tempdir().map_err(Failure::failed)?),
@@ -69,11 +83,12 @@ impl Folder {
         let path = kept.or(temporary.as_ref().map(TempDir::path)).ok_or_else(|| Failure::Failed("no folder".into()))?;
         let lock = lock(path)?;
         let path = path.canonicalize().map_err(|error| io_failure(path, error))?;
-        let record = open_record(&path, peers, nodes)?;
+        let record = open_record(&path, peers, nodes, is_open)?;
         sample::write(&path)?;
         let folder = Self {
             peers: record.peer.iter().enumerate().map(|(index, ports)| process(&path, "peer", index, *ports)).collect(),
             nodes: record.node.iter().enumerate().map(|(index, ports)| process(&path, "node", index, *ports)).collect(),
+            is_secure: record.secure,
             path,
             temporary,
             _lock: lock,
@@ -84,6 +99,16 @@ impl Folder {
 
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// The private folder with the admin's key and certificate.
+    pub fn admin_folder(&self) -> PathBuf {
+        self.path.join("admin")
+    }
+
+    /// The file with the invitation that new agents join with.
+    pub fn node_invitation(&self) -> PathBuf {
+        self.path.join("config/node.invitation")
     }
 
     /// The peers' gRPC addresses.
@@ -109,11 +134,14 @@ impl Folder {
             write_file(&notify_key, data_encoding::HEXLOWER.encode(&rand::random::<[u8; 32]>()).as_bytes())?;
         }
         for process in self.peers.iter().chain(&self.nodes) {
-            let data = self.path.join("data").join(&process.name);
-            fs::create_dir_all(&data).map_err(|error| io_failure(&data, error))?;
-            let text = match process.ports.grpc {
-                Some(grpc) => sample::peer_config(&data, grpc, process.ports.http, &notify_key),
-                None => sample::node_config(&process.name, &data, process.ports.http, &self.endpoints(), &self.path),
+            let Process { name, data, ports, .. } = process;
+            fs::create_dir_all(data).map_err(|error| io_failure(data, error))?;
+            let invitation = self.is_secure.then(|| self.node_invitation());
+            let text = match ports.grpc {
+                Some(grpc) => sample::peer_config(data, grpc, ports.http, &notify_key),
+                None => {
+                    sample::node_config(name, data, ports.http, &self.endpoints(), &self.path, invitation.as_deref())
+                }
             };
             write_file(&process.config, text.as_bytes())?;
         }
@@ -125,14 +153,16 @@ fn process(path: &Path, kind: &str, index: usize, ports: Ports) -> Process {
     let name = format!("{kind}-{}", index + 1);
     let config = path.join("config").join(format!("{name}.toml"));
     let log = path.join("logs").join(format!("{name}.log"));
-    Process { name, config, log, ports }
+    let data = path.join("data").join(&name);
+    Process { name, config, data, log, ports }
 }
 
 /// Locks the folder against a second `dev`.
 fn lock(path: &Path) -> Result<Flock<fs::File>, Failure> {
-    for folder in ["config", "logs", "data"] {
+    // A service with a `user` must get to its release in `data`.
+    for (folder, mode) in [("data", 0o755), ("config", 0o700), ("logs", 0o700)] {
         let folder = path.join(folder);
-        fs::create_dir_all(&folder).map_err(|error| io_failure(&folder, error))?;
+        fs::DirBuilder::new().recursive(true).mode(mode).create(&folder).map_err(|error| io_failure(&folder, error))?;
     }
     let file = path.join("dev.lock");
     let opened = fs::File::create(&file).map_err(|error| io_failure(&file, error))?;
@@ -142,13 +172,25 @@ fn lock(path: &Path) -> Result<Flock<fs::File>, Failure> {
 }
 
 /// Reads or creates the record, and adds nodes if more are requested.
-fn open_record(path: &Path, peers: Option<usize>, nodes: Option<usize>) -> Result<Record, Failure> {
+fn open_record(path: &Path, peers: Option<usize>, nodes: Option<usize>, is_open: bool) -> Result<Record, Failure> {
     let file = path.join(RECORD);
     let mut record = match fs::read_to_string(&file) {
         Ok(text) => TomlSource::new(&file, &text).parse::<Record>()?,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Record::default(),
         Err(error) => return Err(io_failure(&file, error)),
     };
+    if record.peer.is_empty() {
+        record.secure = !is_open;
+    } else if record.secure && is_open {
+        return Err(Failure::Usage(format!("--open: {} has a secure cluster; choose another folder", path.display())));
+    }
+    // A peer puts its local socket under /run if the path in its folder is too long, and only root may write there.
+    if record.secure && !files::local_socket(&path.join("data/peer-1")).starts_with(path) && !geteuid().is_root() {
+        return Err(Failure::Usage(format!(
+            "{} is too long for a socket; choose a shorter --data-dir",
+            path.display()
+        )));
+    }
     let peer_count = peers.unwrap_or(if record.peer.is_empty() { DEFAULT_COUNT } else { record.peer.len() });
     let node_count = nodes.unwrap_or(if record.node.is_empty() { DEFAULT_COUNT } else { record.node.len() });
     if !record.peer.is_empty() && record.peer.len() != peer_count {

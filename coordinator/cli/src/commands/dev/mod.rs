@@ -14,6 +14,7 @@ mod orphans;
 mod report;
 mod restarted;
 mod sample;
+mod secure;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,6 +26,7 @@ use crate::commands::dashboard::Dashboard;
 use crate::commands::events;
 use crate::flows::binaries::Binaries;
 use crate::input::failure::{Exit, Failure, Outcome};
+use crate::input::transport::Transport;
 use crate::input::write::operator;
 use crate::remote::app::App;
 use crate::remote::client::Client;
@@ -41,7 +43,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 #[command(after_help = "\
 Examples:
   rollcall dev
-  rollcall dev --nodes 5 --data-dir ./rollcall-dev    keep the data for the next start")]
+  rollcall dev --nodes 5 --data-dir ./rollcall-dev    keep the data for the next start
+
+The cluster is secure, and the printed `export` line names its admin's key. A DIR that holds an open
+cluster stays open.")]
 pub struct DevArgs {
     /// How many peers: 1, 3 or 5 [default: 3, or as many as DIR has]
     #[arg(long, value_name = "N", value_parser = parse_peer_count)]
@@ -52,6 +57,9 @@ pub struct DevArgs {
     /// Folder to keep the data in [default: a temporary folder]
     #[arg(long, value_name = "DIR", env = "ROLLCALL_DEV_DATA_DIR", hide_env_values = true)]
     pub data_dir: Option<PathBuf>,
+    /// Make an open cluster, in which every account on this machine can run commands as you
+    #[arg(long)]
+    pub open: bool,
 }
 
 fn parse_peer_count(text: &str) -> Result<usize, String> {
@@ -65,7 +73,7 @@ fn parse_node_count(text: &str) -> Result<usize, String> {
 /// Runs the command.
 pub async fn run(args: DevArgs, app: &App) -> Outcome {
     let binaries = Binaries::find()?;
-    let folder = Folder::open(args.data_dir.as_deref(), args.peers, args.nodes)?;
+    let folder = Folder::open(args.data_dir.as_deref(), args.peers, args.nodes, args.open)?;
     orphans::adopt_all()?;
     let mut interrupts = Interrupts::listen()?;
     let mut children = Children::default();
@@ -91,27 +99,37 @@ pub async fn run(args: DevArgs, app: &App) -> Outcome {
 
 /// Starts everything and prints events. Fails if a child dies during start-up.
 async fn start_and_follow(folder: &Folder, binaries: &Binaries, children: &mut Children, app: &App) -> Outcome {
-    let client = Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT);
-    let dev = app.with_client(client);
-    dev.output.note(&format!(
+    let plain_client = || Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT);
+    app.output.note(&format!(
         "starting {} peers and {} nodes in {}",
         folder.peers.len(),
         folder.nodes.len(),
         folder.path().display()
     ));
+    if !folder.is_secure {
+        app.output.note(
+            "warning: this cluster is open, so every account on this machine can run commands as you; for a secure one, \
+             use a new folder without --open",
+        );
+    }
     for peer in &folder.peers {
         children.start(&peer.name, &binaries.coordinator, &peer.config, &peer.log)?;
     }
-    children.while_alive(bring_up::form_cluster(folder, &dev)).await?;
+    let transport = if folder.is_secure {
+        children.while_alive(secure::form_cluster(folder)).await?
+    } else {
+        children.while_alive(bring_up::form_open_cluster(folder, &plain_client())).await?;
+        Transport::Plain
+    };
+    let dev = app.with_client(plain_client().through(transport.clone()));
     for node in &folder.nodes {
         children.start(&node.name, &binaries.node, &node.config, &node.log)?;
     }
     children.while_alive(bring_up::provide_service(folder, &dev)).await?;
-    let dashboard =
-        Dashboard::bind(0, None, Client::with_endpoints(&folder.endpoints(), CALL_TIMEOUT), operator()).await?;
+    let dashboard = Dashboard::bind(0, None, plain_client().through(transport), operator()).await?;
     report::show(folder, dashboard.link(), &dev)?;
     if !app.client.is_plain() {
-        dev.output.note("You are logged in elsewhere: commands reach this cluster only with ROLLCALL_ENDPOINTS set.");
+        dev.output.note("You are logged in elsewhere: commands reach this cluster only after the `export` line.");
     }
     let follow = events::follow(bring_up::revision(&dev).await?, events::Filter::default(), &dev);
     tokio::select! {

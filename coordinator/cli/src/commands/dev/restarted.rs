@@ -44,10 +44,7 @@ fn is_peer_or_agent(pid: Pid, folder: &Folder) -> bool {
 
 fn is_hook_or_service(pid: Pid, folder: &Folder) -> bool {
     let releases = proc_list(pid, "environ", "ROLLCALL_PKG_PATH=");
-    folder
-        .nodes
-        .iter()
-        .any(|node| releases.iter().any(|path| path.starts_with(folder.path().join("data").join(&node.name))))
+    folder.nodes.iter().any(|node| releases.iter().any(|path| path.starts_with(&node.data)))
 }
 
 /// Reads a NUL-separated file of `/proc/PID`. Returns the items that start with `prefix`, without the prefix.

@@ -94,6 +94,11 @@ impl Client {
         }
     }
 
+    /// The same client with other credentials.
+    pub fn through(self, transport: Transport) -> Self {
+        Self { transport, ..self }
+    }
+
     /// Creates a client for one peer, with the same credentials.
     pub fn for_peer(&self, address: &Endpoint) -> Self {
         Self { transport: self.transport.clone(), ..Self::with_endpoints(std::slice::from_ref(address), self.timeout) }

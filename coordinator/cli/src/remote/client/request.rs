@@ -127,5 +127,5 @@ writes! {
 }
 
 membership_changes! {
-    AddPeerRequest, AuthorityRequest, InitClusterRequest, RemovePeerRequest, TransferLeaderRequest,
+    AddPeerRequest, AuthorityRequest, InitClusterRequest, JoinRequest, RemovePeerRequest, TransferLeaderRequest,
 }

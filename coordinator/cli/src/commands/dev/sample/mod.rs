@@ -58,7 +58,15 @@ pub fn peer_config(data: &Path, grpc: SocketAddr, http: SocketAddr, notify_key: 
 }
 
 /// Builds an agent's config. Each agent gets its own machine id, and a reboot command that only fails.
-pub fn node_config(name: &str, data: &Path, http: SocketAddr, endpoints: &[Endpoint], path: &Path) -> String {
+pub fn node_config(
+    name: &str,
+    data: &Path,
+    http: SocketAddr,
+    endpoints: &[Endpoint],
+    path: &Path,
+    invitation: Option<&Path>,
+) -> String {
+    let join_file = invitation.map(|file| format!("join_file = {}\n", quoted(file))).unwrap_or_default();
     let endpoints: Vec<_> = endpoints.iter().map(|endpoint| format!("\"{endpoint}\"")).collect();
     let depot = path.join("depot");
     format!(
@@ -68,6 +76,7 @@ pub fn node_config(name: &str, data: &Path, http: SocketAddr, endpoints: &[Endpo
          http = \"{http}\"\n\
          machine_id = \"dev-{name}\"\n\
          managed = true\n\
+         {join_file}\
          reboot_command = [\"sh\", \"-c\", \"echo rollcall dev reboots no machine >&2; exit 1\"]\n\
          \n\
          [[service]]\n\
@@ -112,6 +121,6 @@ mod tests {
         let address = "127.0.0.1:1".parse().unwrap();
         let odd = Path::new("/tmp/a \"quoted\" \\ path");
         toml::from_str::<toml::Table>(&peer_config(odd, address, address, odd)).unwrap();
-        toml::from_str::<toml::Table>(&node_config("node-1", odd, address, &[address.into()], odd)).unwrap();
+        toml::from_str::<toml::Table>(&node_config("node-1", odd, address, &[address.into()], odd, Some(odd))).unwrap();
     }
 }
