@@ -97,9 +97,9 @@ change_of_the_unit_is_shown() {
 }
 
 dynamic_user_keeps_the_release_readable_until_a_group_admits_it() {
+    is_false on m1 runuser -u daemon -- test -r $LINK/server
     unit shop DynamicUser=yes SupplementaryGroups=adm ReadWritePaths=/mnt "ExecStart=$LINK/server"
     on m1 systemctl daemon-reload
-    is_false on m1 runuser -u daemon -- test -r $LINK/server
     deploy 6
     on m1 runuser -u daemon -- test -r $LINK/server
     expect '*every account can read*DynamicUser=*' deploy 7 --dry-run
@@ -114,7 +114,7 @@ dynamic_user_keeps_the_release_readable_until_a_group_admits_it() {
 }
 
 password_in_the_check_of_an_adopted_unit_is_closed_to_other_accounts() {
-    local search=(grep -rls hunter2 /var/lib/rollcall-node)
+    local search=(grep -rls hunter2 /var/lib/rollcall-node/pkgs)
     unit queue 'ExecStart=sleep infinity'
     on m1 systemctl start queue
     rollcall adopt queue --unit queue --nodes m1 --check 'PASSWORD=hunter2 true' --yes

@@ -13,6 +13,7 @@ pub mod old_undrains;
 mod packages;
 mod planned_stops;
 mod properties;
+mod readers;
 mod restore;
 pub mod tasks;
 mod waves;
