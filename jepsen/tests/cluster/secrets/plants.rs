@@ -78,6 +78,9 @@ impl Planted {
                 eventually("the receiver hears of the run", || is_told().then_some(()));
             }
         }
+        cluster.touch("slow");
+        cluster
+            .until("the check warns", |cluster| cluster.json("node get node-1").to_string().contains("@cache is slow"));
         Self { _lock: lock, cluster, receivers, alertmanager, agent_http, failed_run, awaiting_run }
     }
 }
@@ -130,9 +133,10 @@ fn start_services(cluster: &mut TracedCluster) -> String {
     done(&cluster.run(&["group", "apply", "-f", &group_file(cluster, "web", SILENCE, &config)]));
     cluster.group("db", "");
     let init = "echo $ROLLCALL_CONFIG_DB_PASSWORD >> $SHARED/trace; echo password=$ROLLCALL_CONFIG_DB_PASSWORD";
+    let check = "[ ! -e $SHARED/slow ] || { echo $ROLLCALL_CONFIG_CACHE is slow; exit 1; }";
     // The release of a service that runs as root stays readable.
     let manifest = if nix::unistd::geteuid().is_root() { "[service]\nuser = 'nobody'" } else { "" };
-    cluster.release("web", 1, manifest, &[("init", init), ("health-check", "echo $ROLLCALL_CONFIG_CACHE answers")]);
+    cluster.release("web", 1, manifest, &[("init", init), ("health-check", check)]);
     cluster.release("db", 1, "", &[]);
     let in_release = |service, file| cluster.path("depot").join(ident(service, 1)).join(file);
     fs::write(in_release("web", ".env"), format!("PASSWORD={SECRET}env")).unwrap();

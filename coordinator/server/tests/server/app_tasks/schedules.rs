@@ -130,15 +130,18 @@ async fn read_only_page_counts_the_security_updates_that_a_machine_lacks() {
         obstacle: obstacle.to_owned(),
         ..Default::default()
     };
-    let packages =
-        vec![lacked("sudo", "held", ""), lacked("openssh", "held", ""), lacked("exim4", "blocked", "exim4 needs more")];
+    let packages = vec![
+        lacked("polkitd", "held", ""),
+        lacked("openssh", "held", ""),
+        lacked("exim4", "blocked", "exim4 needs more"),
+    ];
     let setup = Setup { scan: Some(v1::UpdateList { packages, ..Default::default() }), ..Setup::new(1, GROUP) };
 
     let _machine = setup.start(&cluster.addresses()).await;
     set(peer).await;
     run_until(peer, "incomplete").await;
 
-    let names = ["sudo", "openssh", "exim4"];
+    let names = ["polkitd", "openssh", "exim4"];
     for path in [VIEW, &format!("{VIEW}&node=web-1")] {
         expect(peer, path, &["security updates are pending (2)", "security updates are pending (1)"], &names).await;
     }
