@@ -36,5 +36,20 @@ await sees(page, "needs an approval");
 assert.equal(await page.locator("form[method=post]").count(), 0);
 
 await killLeader();
-await sees(page, "No majority of the peers is reachable.");
+const warning = page.locator(".note", { hasText: "No majority of the peers is reachable." });
+await warning.waitFor();
+
+// The warning stays in view at the end of the page.
+await page.setViewportSize({ width: 1200, height: 250 });
+await page.locator("#part-stamp").scrollIntoViewIfNeeded();
+const box = await warning.boundingBox();
+assert.ok(box && box.y >= 0 && (await page.evaluate(() => scrollY)) > 100, JSON.stringify(box));
+
+// The time stands still, also in a page that is loaded in a later second.
+const asOf = await page.locator(".stamp time").innerText();
+await page.waitForFunction((start) => Date.now() > start + 2000, Date.now());
+assert.equal(await page.locator(".stamp time").innerText(), asOf);
+await page.reload();
+assert.equal(await page.locator(".stamp time").innerText(), asOf);
+await inspect(page, "no-majority");
 await finish(browser);

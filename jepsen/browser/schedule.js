@@ -24,6 +24,8 @@ for (let index = 0; index < OCCURRENCES; index++) {
   await Promise.all([page, ofPeer].map((each) => each.locator(results).nth(index).waitFor()));
 }
 assert.deepEqual(await ofPeer.getByRole("rowheader").allInnerTexts(), ["Result", "node-2", "node-1"]);
+// No scan has said what the machines lack.
+assert.equal(await page.locator('.picture [aria-label="unknown"]').count(), 2 * OCCURRENCES);
 await inspect(page, "schedule");
 
 // A phone shows the names and the newest occurrence.

@@ -30,14 +30,19 @@ pub fn events(site: Site, route: Route, request: v1::ViewRequest) -> Response {
     let event = |name: &str, data: &str| Ok::<_, Infallible>(Event::default().event(name).data(data.replace('\r', "")));
     let events = async_stream::stream! {
         let (mut shown, mut revision) = (HashMap::new(), 0);
+        let mut current_at = None;
         loop {
             let mut pause = PAUSE_AFTER_FAILURE;
             match site.api.watch(request.clone()).await {
                 Err(problem) => yield event("lost", &problem.text),
-                Ok(mut stream) => while let Ok(Ok(Some(view))) = timeout(SILENCE, stream.message()).await {
+                Ok(mut stream) => while let Ok(Ok(Some(mut view))) = timeout(SILENCE, stream.message()).await {
                     // A peer without a leader may know less than the one before it.
                     if view.current || view.revision >= revision {
                         revision = view.revision;
+                        // The time that the page shows must not go back and forth between peers without a leader.
+                        let known = current_at.filter(|_| !view.current).into_iter().chain(view.current_at);
+                        current_at = known.max_by_key(|at: &prost_types::Timestamp| at.seconds);
+                        view.current_at = current_at;
                         for (id, html) in views::live_parts(&route, &view, site.has_actions()) {
                             if shown.get(id) != Some(&html) {
                                 yield event("part", &html);

@@ -51,7 +51,7 @@ pub use derived::plan::{
     parallel_limits, plan, plan_ahead, preview, preview_rollback, preview_upgrade, service_effects,
     service_notes_of_rollout, service_notes_of_task, task_notes, time_left, waves_ahead,
 };
-pub use derived::schedule::{schedule_effects, schedule_obstacles, sentences_about};
+pub use derived::schedule::{schedule_effects, schedule_obstacles, sentences_about, upgraded_groups};
 pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};
 pub use derived::schedule_warnings::schedule_warnings;
 pub use derived::status::{
@@ -81,8 +81,8 @@ pub use model::log::{
 pub use model::map::{Map, MapKey, MapValue};
 pub use model::notify::{
     EndedConcern, Ending, GroupFacts, LostPart, MAX_RECEIVERS, MessageFormat, MessageId, Notice, NoticeKind,
-    NotifyCommand, NotifyEvent, NotifyRejection, OutageFacts, Queued, Receiver, Refusal, RolloutFacts, SealingKeyId,
-    Subscription, SubscriptionPatch, TaskFacts, Topic,
+    NotifyCommand, NotifyEvent, NotifyRejection, OutageFacts, Queued, Receiver, Recipients, Refusal, RolloutFacts,
+    SealingKeyId, SmtpRefusal, Subscription, SubscriptionPatch, TaskFacts, Topic,
 };
 pub use model::placement::SetReport;
 pub use model::policy::{

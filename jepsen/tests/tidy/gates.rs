@@ -11,14 +11,15 @@ const GATES: [(&str, usize); 9] = [
     ("coordinator/rollout/src/apply", 131),
     ("coordinator/rollout/src/legacy", 19),
     ("coordinator/rollout/src/model", 17),
-    ("coordinator/rollout/src/rules", 133),
+    ("coordinator/rollout/src/rules", 134),
     // A snapshot has the encoding of its level.
     ("coordinator/server/src/consensus/storage", 2),
     // These say what is unknown, because the stored report of an old agent or the history of an old level lacks it. Two
-    // say which guards new work gets. One keeps a run's masked arguments from a peer that can't read them.
-    ("coordinator/server/src", 7),
-    // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on.
-    ("coordinator/cli/src", 3),
+    // say which guards new work gets. Three keep a run's masked arguments, and mail's new settings and records, from a peer
+    // that can't read them.
+    ("coordinator/server/src", 9),
+    // Beside a peer of the previous release, the CLI and `doctor` turn no rollback on, and the CLI names no CA for mail.
+    ("coordinator/cli/src", 4),
     // A plan says that an older agent leaves a release readable.
     ("coordinator/rollout/src/derived", 2),
     // A peer of the previous release can't read the report of a machine's losses or differences, that it lacks systemd, or

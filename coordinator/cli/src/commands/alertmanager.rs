@@ -1,12 +1,12 @@
 //! `rollcall alertmanager`: connects Alertmanager, and sets how long silences last.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 use rollcall_ident::Millis;
 use rollcall_proto::v1;
 
-use crate::commands::notify::settings::{read, read_if_named};
+use crate::commands::notify::settings::{read, read_ca, read_if_named, read_pem};
 use crate::display::view::{AlertmanagerTests, AlertmanagerView, Changed};
 use crate::input::args::{ReadArgs, WriteArgs};
 use crate::input::failure::{Exit, Failure, Outcome};
@@ -128,7 +128,7 @@ async fn connect(args: ConnectArgs, app: &App) -> Outcome {
         headers: args.headers()?,
         client_certificate: certificate.transpose()?.unwrap_or_default(),
         client_key: read_if_named("client key", args.client_key_file.as_deref())?,
-        ca: args.ca_file.as_deref().map(read_ca).transpose()?.unwrap_or_default(),
+        ca: args.ca_file.as_deref().map(|file| read_ca("--ca-file", file)).transpose()?.unwrap_or_default(),
         urls: args.urls.into_iter().filter(|url| !url.trim().is_empty()).collect(),
         options: Some(args.write.into_wire()),
     };
@@ -160,29 +160,6 @@ impl ConnectArgs {
         }
         Ok(format!("Basic {}", data_encoding::BASE64.encode(credentials.as_bytes())))
     }
-}
-
-fn read_ca(file: &Path) -> Result<String, Failure> {
-    let text = read_pem("--ca-file", file)?;
-    // The certificates are stored in the log, which must not get a key.
-    if text.contains("PRIVATE KEY") {
-        let why = "it holds a private key; give a file with the CA's certificates only";
-        return Err(Failure::Usage(format!("--ca-file {}: {why}", file.display())));
-    }
-    Ok(text)
-}
-
-fn read_pem(option: &str, file: &Path) -> Result<String, Failure> {
-    let wrong = |why: String| Failure::Usage(format!("{option} {}: {why}", file.display()));
-    let bytes = std::fs::read(file).map_err(|error| wrong(error.to_string()))?;
-    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
-    if is_malformed {
-        return Err(wrong("it is not valid UTF-8".to_owned()));
-    }
-    if text.trim().is_empty() {
-        return Err(wrong("it is empty".to_owned()));
-    }
-    Ok(text.into_owned())
 }
 
 async fn test(app: &App) -> Outcome {

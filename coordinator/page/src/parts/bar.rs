@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use rollcall_proto::v1;
 
-use super::words::{brief, counted, duration, tone_of};
+use super::words::{brief, builds_of, counted, duration, tone_of, version_among};
 use crate::route::Route;
 
 /// The least width of a segment, in percent. One failed member among 10,000 must be visible.
@@ -73,6 +73,17 @@ pub fn facts(group: &v1::GroupSummary) -> Markup {
                     }
                     @if group.other_versions > 0 { ", others" span.soft { " ×" (group.other_versions) } }
                     @if group.versions.is_empty() { "none" }
+                }
+            }
+            @if !group.builds.is_empty() {
+                div {
+                    dt { "Builds" }
+                    dd {
+                        @for (index, build) in group.builds.iter().enumerate() {
+                            @if index > 0 { ", " }
+                            (version_among(&build.name, builds_of(group))) span.soft { " ×" (build.count) }
+                        }
+                    }
                 }
             }
             @if let Some(updated) = group.updated.filter(|_| is_active) {

@@ -104,7 +104,8 @@ pub fn summary(kind: &str, step: &v1::Step, now: Option<v1::Moment>) -> String {
 }
 
 fn in_words(kind: &str, step: &v1::Step, spans: &[Span]) -> String {
-    let [from, to] = [&step.from, &step.to].map(|release| configured_version(release));
+    let [from, to] =
+        [&step.from, &step.to].map(|release| configured_version(release, [step.from.as_str(), step.to.as_str()]));
     let mut facts = match &step.machine {
         Some(machine) => result(machine),
         None if from.is_empty() || from == to => vec![to],

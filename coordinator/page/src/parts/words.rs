@@ -87,10 +87,34 @@ pub fn version(release: &str) -> &str {
     release.split('/').nth(2).unwrap_or(release)
 }
 
-/// `1.2`, or `1.2 with config c42`.
-pub fn configured_version(release: &str) -> String {
+/// `build 20270101120000`, if one of `others` is another build of the same version.
+pub fn build_among<'a>(release: &str, others: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    fn split(release: &str) -> Option<(&str, &str)> {
+        release.split('@').next()?.rsplit_once('/')
+    }
+    let (version, build) = split(release)?;
+    let mut others = others.into_iter().filter_map(split);
+    others.any(|other| other.0 == version && other.1 != build).then(|| format!("build {build}"))
+}
+
+/// `1.2`, with its build if that tells it from one of `others`.
+pub fn version_among<'a>(release: &str, others: impl IntoIterator<Item = &'a str>) -> String {
+    with_build(version(release), build_among(release, others))
+}
+
+pub fn with_build(version: &str, build: Option<String>) -> String {
+    build.map_or_else(|| version.to_owned(), |build| format!("{version} ({build})"))
+}
+
+/// The releases from which a group's page must tell each other one.
+pub fn builds_of(group: &v1::GroupSummary) -> impl Iterator<Item = &str> {
+    group.builds.iter().map(|build| build.name.as_str()).chain([group.target.as_str()])
+}
+
+/// Like [`version_among`], or `1.2 with config c42`.
+pub fn configured_version<'a>(release: &str, others: impl IntoIterator<Item = &'a str>) -> String {
     let config = release.split_once('@').map(|(_, config)| format!(" with config {config}"));
-    format!("{}{}", version(release), config.unwrap_or_default())
+    format!("{}{}", version_among(release, others), config.unwrap_or_default())
 }
 
 pub fn counted(count: u32, noun: &str) -> String {
@@ -144,10 +168,15 @@ pub fn status_in(group: &v1::GroupSummary, rollout: &v1::Rollout) -> String {
 
 /// `update to 1.2`, `restart`, or `run: fstrim -a`. A target with a `[config]` names it, because nothing else may differ.
 pub fn purpose(rollout: &v1::Rollout) -> String {
+    purpose_among(rollout, [])
+}
+
+/// Like [`purpose`], with the target's build if that tells it from one of `others`.
+pub fn purpose_among<'a>(rollout: &v1::Rollout, others: impl IntoIterator<Item = &'a str>) -> String {
     match (rollout.kind.as_str(), &rollout.task) {
         (kind @ ("restart" | "reboot" | "reload" | "finalize" | "drain"), _) => kind.to_owned(),
         (kind, Some(task)) => format!("{kind}: {}", plain(&task.title)),
-        (kind, None) => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target)),
+        (kind, None) => format!("{} to {}", kind.replace('_', "-"), configured_version(&rollout.target, others)),
     }
 }
 

@@ -8,7 +8,7 @@ use super::Input;
 use crate::parts::bar::standing_label;
 use crate::parts::filters;
 use crate::parts::timeline::phase_badge;
-use crate::parts::words::{badge, brief, node_link, status_in, tone_of, version};
+use crate::parts::words::{badge, brief, build_among, builds_of, node_link, status_in, tone_of, version, with_build};
 use crate::route::{Route, ViewName};
 
 const STANDINGS: [&str; 9] = ["healthy", "updating", "queued", "outdated", "new", "held", "out", "unhealthy", "failed"];
@@ -79,7 +79,8 @@ fn tile(row: &v1::MemberRow, group: &v1::GroupSummary) -> Markup {
 /// The member's version. During an update, also whether that is the old release or the new one.
 fn release(member: &v1::Member, group: &v1::GroupSummary) -> String {
     let reported = member.facts.as_ref().map(|facts| facts.version.as_str()).filter(|version| !version.is_empty());
-    let shown = brief(reported.unwrap_or(version(&member.release)));
+    let build = build_among(&member.release, builds_of(group));
+    let shown = with_build(&brief(reported.unwrap_or(version(&member.release))), build);
     let is_update = |it: &&v1::Rollout| {
         it.ended_at.is_none() && !matches!(it.kind.as_str(), "restart" | "reboot" | "reload" | "finalize")
     };

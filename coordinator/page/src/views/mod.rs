@@ -16,7 +16,7 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
 
 use crate::parts::bar::patterns;
-use crate::parts::words::{advice, moment, plain};
+use crate::parts::words::{advice, moment, plain, time};
 use crate::route::{Route, ViewName};
 use crate::{Problem, ProblemKind, UpdateReport};
 pub use updates::DOWNLOAD as UPDATES_DOWNLOAD;
@@ -67,7 +67,7 @@ fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
         p.unseen role="status" data-title={ "Rollcall · " (title) } data-cluster=(plain(&view.cluster_name)) { (headline) }
         div role="alert" {
             @if !view.current {
-                p.note.bad { strong { "No majority of the peers is reachable." } " This is what one peer knows, and it may be out of date." }
+                p.note.bad { strong { "No majority of the peers is reachable." } " This is what one peer knew at " (as_of(view)) "." }
             }
         }
     };
@@ -76,10 +76,19 @@ fn draw(route: &Route, view: &v1::View, has_actions: bool) -> Drawn {
     Drawn { title, headline: String::new(), parts }
 }
 
+/// The time stands still while no leader confirms the view.
+fn as_of(view: &v1::View) -> Markup {
+    match view.current_at {
+        _ if view.current => moment(view.now),
+        None => html! { "an unknown time" },
+        at => time(at),
+    }
+}
+
 fn stamp(view: &v1::View, has_actions: bool) -> Markup {
     html! {
         p.stamp.soft {
-            "As of " (moment(view.now)) " · revision " (view.revision) " · peer " (view.answering_peer_id)
+            "As of " (as_of(view)) " · revision " (view.revision) " · peer " (view.answering_peer_id)
             " of cluster " (view.cluster_id)
             @if has_actions && !view.caller.is_empty() { " · you are " (plain(&view.caller)) }
             @if !has_actions { " · read-only; " code { "rollcall dashboard" } " has the actions" }
@@ -95,7 +104,9 @@ pub fn live_parts(route: &Route, view: &v1::View, has_actions: bool) -> Vec<(&'s
 /// `outcome` is that of an action that has just failed.
 pub fn document(route: &Route, view: &v1::View, has_actions: bool, outcome: Option<&str>) -> String {
     let Drawn { title, parts, .. } = draw(route, view, has_actions);
-    frame(route, &view.cluster_name, &title, true, outcome, &html! { @for (_, part) in parts { (part) } })
+    let ((_, banner), parts) = parts.split_first().expect("the banner is the first part");
+    let notes = html! { (banner) (notes(true, outcome)) };
+    frame(route, &view.cluster_name, &title, true, &notes, &html! { @for (_, part) in parts { (part) } })
 }
 
 /// The agents' answers. They are asked once, so this view is not live. `patterns` are those of the packages.
@@ -106,15 +117,31 @@ pub fn updates(
     patterns: &[String],
     has_actions: bool,
 ) -> Result<String, Problem> {
-    let content = html! { (updates::draw(route, report, patterns)?) (stamp(view, has_actions)) };
-    Ok(frame(route, &view.cluster_name, "Updates", false, None, &content))
+    let content = html! { (updates::draw(route, report, patterns, has_actions)?) (stamp(view, has_actions)) };
+    Ok(frame(route, &view.cluster_name, "Updates", false, &notes(false, None), &content))
 }
 
 /// The page in place of a view. If waiting may help, the script loads the view as soon as a peer has it.
 pub fn failure(route: &Route, problem: &Problem, outcome: Option<&str>) -> String {
     let may_pass =
         route.view != ViewName::Updates && !matches!(problem.kind, ProblemKind::NotFound | ProblemKind::Invalid);
-    frame(route, "", heading_of(problem), may_pass, outcome, &described(problem))
+    let form = match route.view {
+        _ if may_pass || problem.kind == ProblemKind::NoCluster => html! {},
+        ViewName::Nodes => nodes::form(route),
+        ViewName::History => history::form(route),
+        ViewName::Updates => updates::form(route, &route.by),
+        // No text in their forms is refused.
+        ViewName::Overview | ViewName::Rollout | ViewName::Node | ViewName::Schedule => html! {},
+    };
+    frame(route, "", heading_of(problem), may_pass, &notes(may_pass, outcome), &html! { (described(problem)) (form) })
+}
+
+/// Where the script says that a view is not live, and how an action has ended.
+fn notes(is_live: bool, outcome: Option<&str>) -> Markup {
+    html! {
+        p #age.note.bad.unscripted role="alert" { @if is_live { (NO_SCRIPT) } }
+        p #outcome.note.bad role="status" tabindex="-1" { (plain(outcome.unwrap_or_default())) }
+    }
 }
 
 fn heading_of(problem: &Problem) -> &'static str {
@@ -137,7 +164,8 @@ fn described(problem: &Problem) -> Markup {
     }
 }
 
-fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, outcome: Option<&str>, content: &Markup) -> String {
+/// `notes` stay in view while the content scrolls.
+fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, notes: &Markup, content: &Markup) -> String {
     let tabs = [
         (ViewName::Overview, "Overview"),
         (ViewName::Nodes, "Nodes"),
@@ -161,10 +189,7 @@ fn frame(route: &Route, cluster: &str, title: &str, is_live: bool, outcome: Opti
             }
         }
         main #main data-self=(route.href()) data-live=[is_live.then(|| format!("./live?{}", route.as_query()))] {
-            div.messages {
-                p #age.note.bad.unscripted role="alert" { @if is_live { (NO_SCRIPT) } }
-                p #outcome.note.bad role="status" tabindex="-1" { (plain(outcome.unwrap_or_default())) }
-            }
+            div.messages { (notes) }
             (content)
         }
     };

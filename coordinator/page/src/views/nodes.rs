@@ -8,7 +8,7 @@ use super::{Drawn, Input};
 use crate::parts::filters;
 use crate::parts::patch::pending_in_brief;
 use crate::parts::timeline::phase_badge;
-use crate::parts::words::{advice, badge, brief, counted, group_link, node_link, version};
+use crate::parts::words::{advice, badge, brief, counted, group_link, node_link, version_among};
 use crate::route::{Route, ViewName};
 
 /// BOUND: the services in one row. The node's own view has all.
@@ -27,19 +27,23 @@ const CONDITIONS: [(&str, &str); 10] = [
     ("old_lists", "has old package lists"),
 ];
 
-pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
-    let route = input.route;
-    let is_filtered = [&route.name, &route.group, &route.condition].iter().any(|filter| !filter.is_empty());
+pub(super) fn form(route: &Route) -> Markup {
     let fields = html! {
         (filters::text("Name", "name", &route.name))
         (filters::text("Group", "group", &route.group))
         (filters::choice("Condition", "condition", &route.condition, &CONDITIONS))
     };
+    filters::form(ViewName::Nodes, "Nodes", &fields)
+}
+
+pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
+    let route = input.route;
+    let is_filtered = [&route.name, &route.group, &route.condition].iter().any(|filter| !filter.is_empty());
     let headline = counted(content.range.map_or(0, |range| range.total), "node");
     let has_pending = content.nodes.iter().any(|node| node.pending.is_some());
     let list = html! {
         h1 { (headline) }
-        (filters::form(ViewName::Nodes, "Nodes", &fields))
+        (form(route))
         @if content.nodes.is_empty() {
             p.empty { @if is_filtered { "No node matches." } @else { (advice("No node has joined. `rollcall invite node` adds one to a secure cluster.")) } }
         } @else {
@@ -59,6 +63,8 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::NodesView) -> Drawn {
 fn row(input: &Input<'_>, content: &v1::NodesView, node: &v1::Node, has_pending: bool) -> Markup {
     let phase = content.get_phases(&node.node_id);
     let kind = content.task_kinds.get(&node.node_id).map_or("", String::as_str);
+    let services = || content.nodes.iter().flat_map(|node| &node.services);
+    let releases = || services().filter_map(|service| Some(service.member.as_ref()?.release.as_str()));
     html! {
         tr id={ "node-" (node.node_id) } {
             td { (node_link(&node.name)) }
@@ -66,7 +72,7 @@ fn row(input: &Input<'_>, content: &v1::NodesView, node: &v1::Node, has_pending:
             td.main {
                 @for service in node.services.iter().take(MAX_SERVICES) {
                     @let member = service.member.clone().unwrap_or_default();
-                    div { (group_link(&service.group)) " " (version(&member.release)) " " (badge(&member.health().short_name())) }
+                    div { (group_link(&service.group)) " " (version_among(&member.release, releases())) " " (badge(&member.health().short_name())) }
                 }
                 @if node.services.len() > MAX_SERVICES { div.soft { "and " (node.services.len() - MAX_SERVICES) " more" } }
             }

@@ -7,7 +7,8 @@ use super::{Drawn, Input, alerts, schedule};
 use crate::parts::chain::sentence;
 use crate::parts::codes::in_words;
 use crate::parts::words::{
-    advice, badge, brief, group_link, moment, node_link, plain, purpose, rollout_link, status_in, subject,
+    advice, badge, brief, builds_of, group_link, moment, node_link, plain, purpose, purpose_among, rollout_link,
+    status_in, subject,
 };
 use crate::parts::{bar, concerns, filters, patch};
 use crate::route::ViewName;
@@ -69,7 +70,7 @@ fn heading(group: &v1::GroupSummary) -> Markup {
         h3 {
             (group_link(&group.name))
             @if let Some(rollout) = &group.rollout {
-                " " (badge(&status_in(group, rollout))) " " span.soft { (rollout_link(&rollout.rollout_id)) " " (purpose(rollout)) }
+                " " (badge(&status_in(group, rollout))) " " span.soft { (rollout_link(&rollout.rollout_id)) " " (purpose_among(rollout, builds_of(group))) }
             }
         }
     }

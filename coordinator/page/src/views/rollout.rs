@@ -8,7 +8,7 @@ use super::{Drawn, Input, alerts};
 use crate::parts::chain::{causes, explanation};
 use crate::parts::changes::{MAX_NOTE_BYTES, changes};
 use crate::parts::timeline::{failure, step_badge, summary, timeline, was_cancelled};
-use crate::parts::words::{badge, moment, node_link, plain, purpose, rollout_link, spaced, status, status_in};
+use crate::parts::words::{badge, moment, node_link, plain, purpose_among, rollout_link, spaced, status, status_in};
 use crate::parts::{ahead, bar, concerns, patch};
 use crate::route::{Route, ViewName};
 
@@ -157,7 +157,7 @@ pub(super) fn people(group: &v1::GroupSummary, content: &v1::RolloutView) -> Mar
                     @for it in &content.rollouts {
                         tr {
                             td.soft { (moment(it.started_at)) }
-                            td.main { (rollout_link(&it.rollout_id)) " " (purpose(it)) }
+                            td.main { (rollout_link(&it.rollout_id)) " " (purpose_among(it, content.rollouts.iter().map(|other| other.target.as_str()))) }
                             td { (badge(&status(it))) }
                             td { (plain(&it.started_by)) }
                         }

@@ -1,13 +1,14 @@
 //! One schedule: its times, its machines by occurrences, and its results. Also the schedules of the overview.
 
 use maud::{Markup, html};
+use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 
 use super::{Drawn, Input};
 use crate::parts::codes::in_words;
 use crate::parts::filters;
 use crate::parts::picture::{anchor_of, picture};
-use crate::parts::words::{advice, badge, duration, group_link, node_link, plain, schedule_link, time};
+use crate::parts::words::{advice, badge, counted, duration, group_link, node_link, plain, schedule_link, time};
 use crate::route::Route;
 
 /// BOUND: the groups of each result but the newest.
@@ -17,7 +18,7 @@ pub(super) fn draw(input: &Input<'_>, content: &v1::ScheduleView) -> Option<Draw
     let schedule = content.schedule.as_ref()?;
     let chosen = schedule.machines.iter().find(|machine| machine.node == input.route.node);
     let parts = vec![
-        ("head", head(schedule)),
+        ("head", html! { (head(schedule)) (work(schedule, content)) }),
         ("picture", machines(input.route, schedule, content.range)),
         ("results", results(schedule, chosen)),
     ];
@@ -56,6 +57,46 @@ fn head(schedule: &v1::Schedule) -> Markup {
             }
         }
         div.card #times { (times(schedule)) }
+    }
+}
+
+/// What the schedule does. A peer of version 0.7 does not say what it installs or upgrades.
+fn work(schedule: &v1::Schedule, content: &v1::ScheduleView) -> Markup {
+    let spec = schedule.spec.clone().unwrap_or_default();
+    let rules = spec.patch.as_ref().and_then(|patch| patch.rules.clone()).unwrap_or_default();
+    let mut labels = Vec::from_iter(spec.labels.iter().map(|(key, value)| format!("{key}={value}")));
+    labels.stable_sort();
+    let names = if spec.nodes.is_empty() { "all".to_owned() } else { spec.nodes.join(", ") };
+    html! {
+        div.card #work {
+            @if !content.installs.is_empty() { p { "It installs " (plain(&content.installs)) "." } }
+            dl.facts {
+                div {
+                    dt { "Machines" }
+                    dd { (plain(&names)) @if !labels.is_empty() { " with " (plain(&labels.join(", "))) } }
+                }
+                div { dt { "At a time" } dd { "up to " (counted(spec.parallel.max(1), "machine")) } }
+                div {
+                    dt { "Reboots" }
+                    dd { @if matches!(rules.reboot.as_str(), "" | "if-needed") { "if needed" } @else { (rules.reboot) } }
+                }
+                div {
+                    dt { "If a patch breaks a machine" }
+                    dd { @if rules.on_failure == "rollback" { "takes it back" } @else { "pauses" } }
+                }
+                @if !content.upgraded_groups.is_empty() {
+                    div {
+                        dt { "Upgrades" }
+                        dd {
+                            @for (index, group) in content.upgraded_groups.iter().enumerate() { @if index > 0 { ", " } (group_link(group)) }
+                            @if content.more_upgraded_groups > 0 { " and " (content.more_upgraded_groups) " more" }
+                        }
+                    }
+                }
+                div { dt { "Other updaters" } dd { @if spec.exclusive { "blocked" } @else { "not blocked" } } }
+                div { dt { "Ping" } dd { @if schedule.has_ping { "yes" } @else { "none" } } }
+            }
+        }
     }
 }
 

@@ -17,10 +17,7 @@ const ROWS: usize = 100;
 const MAX_NAMES: usize = 6;
 const MAX_GAPS: usize = 10;
 
-pub(super) fn draw(route: &Route, report: &UpdateReport, patterns: &[String]) -> Result<Markup, Problem> {
-    let has_names = report.machines().iter().any(MachineUpdates::is_named);
-    let by = if has_names && route.by != "machine" { "package" } else { "machine" };
-    let (from, gaps) = (number("from", &route.from)?, report.gaps());
+pub(super) fn form(route: &Route, by: &str) -> Markup {
     let fields = html! {
         (filters::text("Nodes", "node", &route.node))
         (filters::text("Labels", "label", &route.label))
@@ -28,10 +25,44 @@ pub(super) fn draw(route: &Route, report: &UpdateReport, patterns: &[String]) ->
         (filters::choice("Class", "kind", &route.kind, &[("", "any"), ("security", "security or unclassified")]))
         (filters::choice("Arrange by", "by", by, &[("package", "package"), ("machine", "machine")]))
     };
+    filters::form(ViewName::Updates, "Updates", &fields)
+}
+
+/// Says which filters need the names of packages, if the page has none.
+fn unapplied_filters(route: &Route, has_actions: bool) -> Markup {
+    let filters = [
+        ("Packages", !route.package.trim().is_empty()),
+        ("Class", !route.kind.is_empty()),
+        ("Arrange by", route.by == "package"),
+    ];
+    let labels =
+        Vec::from_iter(filters.into_iter().filter(|(_, is_set)| *is_set).map(|(label, _)| format!("“{label}”")));
+    html! {
+        @if !labels.is_empty() {
+            p.note.warn #unapplied {
+                strong { "Not applied: " (labels.join(", ")) "." }
+                @if has_actions { " No machine has named its packages." } @else { " This page is read-only, and gets no names of packages." }
+                " The counts below are those of all updates."
+                @if !has_actions { " " code { "rollcall updates" } " has the names." }
+            }
+        }
+    }
+}
+
+pub(super) fn draw(
+    route: &Route,
+    report: &UpdateReport,
+    patterns: &[String],
+    has_actions: bool,
+) -> Result<Markup, Problem> {
+    let has_names = report.machines().iter().any(MachineUpdates::is_named);
+    let by = if has_names && route.by != "machine" { "package" } else { "machine" };
+    let (from, gaps) = (number("from", &route.from)?, report.gaps());
     let installed = Route { kind: "packages_installed".to_owned(), ..Route::to(ViewName::History) };
     Ok(html! {
         h1 { "Updates of " (counted(count(report.machines().len()), "machine")) }
-        (filters::form(ViewName::Updates, "Updates", &fields))
+        (form(route, by))
+        @if !has_names { (unapplied_filters(route, has_actions)) }
         @for (gap, nodes) in gaps.iter().take(MAX_GAPS) { p.note.warn { "Incomplete for " (some_nodes(nodes)) ": " (brief(gap)) } }
         @if gaps.len() > MAX_GAPS { p.note.warn { "Incomplete for more machines. The download names all." } }
         @for pattern in report.unmatched(patterns) { p.note.warn { "No machine that has answered has a package " (plain(pattern)) "." } }

@@ -94,8 +94,7 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
     let patch = Job::Patch(schedule.spec.patch.clone());
     let machines = schedule.machines_in(state).map(|node| (node, None));
     sentences.extend(parallel_limits(state, &patch, schedule.spec.parallel, machines));
-    let upgraded = state.groups.values().filter(|group| schedule.upgrades(state, group));
-    let upgraded: Vec<&Group> = upgraded.filter(|group| !only_guards(group)).collect();
+    let upgraded = upgraded_groups(state, schedule);
     let (databases, others): (Vec<&Group>, Vec<&Group>) =
         upgraded.iter().filter(|group| pauses_at_night(group)).partition(|group| is_database_group(state, group));
     let upgraded: Vec<&str> = upgraded.iter().map(|group| group.name.as_str()).collect();
@@ -123,6 +122,12 @@ pub fn schedule_effects(state: &State, schedule: &Schedule) -> Vec<String> {
             .push(format!("it leaves the packages of {} to `rollcall upgrade`", Vec::from_iter(adopted).join(", ")));
     }
     sentences
+}
+
+/// The adopted groups whose packages the schedule upgrades, by name.
+#[must_use]
+pub fn upgraded_groups<'a>(state: &'a State, schedule: &Schedule) -> Vec<&'a Group> {
+    state.groups.values().filter(|group| schedule.upgrades(state, group) && !only_guards(group)).collect()
 }
 
 /// Whether no package ships the group's unit.

@@ -2,7 +2,7 @@
 
 use rollcall_ident::{RolloutId, StableSort as _, natural_key};
 
-use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Remainder, Schedule};
+use crate::model::schedule::{MachineMark, MachineOutcome, OccurrenceResult, Remainder, RemainderKind, Schedule};
 use crate::model::state::{Node, State};
 use crate::rules::occurrence::groups::why_not_upgraded;
 
@@ -47,12 +47,15 @@ pub fn machine_results(state: &State, schedule: &Schedule, node: &Node) -> Vec<M
             return without_step(result.outcome.to_string(), format!("the schedule {}", result.summary()));
         }
         match marks.next() {
-            Some(mark) => MachineResult {
-                status: mark.outcome.to_string(),
-                rollout: mark.rollout.filter(has_step),
-                detail: remainders_in_words(schedule, result, node, *mark)
-                    .unwrap_or_else(|| detail_of(state, result, node, *mark)),
-            },
+            Some(mark) => {
+                let remainders = remainders_on(schedule, result, node);
+                MachineResult {
+                    status: shown_outcome(*mark, &remainders).to_string(),
+                    rollout: mark.rollout.filter(has_step),
+                    detail: remainders_in_words(&remainders, *mark)
+                        .unwrap_or_else(|| detail_of(state, result, node, *mark)),
+                }
+            }
             None => without_step("not_covered".to_owned(), "the schedule has no record of it".to_owned()),
         }
     });
@@ -60,18 +63,25 @@ pub fn machine_results(state: &State, schedule: &Schedule, node: &Node) -> Vec<M
 }
 
 /// Only the last result has the remainders of all machines.
-fn remainders_in_words(
-    schedule: &Schedule,
-    result: &OccurrenceResult,
-    node: &Node,
-    mark: MachineMark,
-) -> Option<String> {
-    let remainders: Vec<&Remainder> = if schedule.last_run().is_some_and(|last| std::ptr::eq(last, result)) {
+fn remainders_on<'a>(schedule: &'a Schedule, result: &'a OccurrenceResult, node: &Node) -> Vec<&'a Remainder> {
+    if schedule.last_run().is_some_and(|last| std::ptr::eq(last, result)) {
         schedule.remainders_of(node.id).iter().filter(|remainder| !remainder.is_unconfirmed).collect()
     } else {
         let listed = result.remainders.listed.iter().filter(|shared| shared.nodes.contains(&node.name));
         listed.map(|shared| &shared.remainder).collect()
-    };
+    }
+}
+
+/// A machine that the night could not see is unknown, also if it got no turn. It may have needed none.
+fn shown_outcome(mark: MachineMark, remainders: &[&Remainder]) -> MachineOutcome {
+    let worst = remainders.iter().map(|remainder| remainder.kind).min();
+    match mark.outcome {
+        MachineOutcome::Left | MachineOutcome::Out if worst == Some(RemainderKind::Unknown) => MachineOutcome::Unknown,
+        outcome => outcome,
+    }
+}
+
+fn remainders_in_words(remainders: &[&Remainder], mark: MachineMark) -> Option<String> {
     let troubles = remainders.iter().filter(|remainder| remainder.kind.is_trouble()).map(ToString::to_string);
     Some(Vec::from_iter(troubles).join("; ")).filter(|words| {
         !words.is_empty() && !matches!(mark.outcome, MachineOutcome::Failed | MachineOutcome::TakenBack)

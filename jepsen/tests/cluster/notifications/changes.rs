@@ -4,7 +4,7 @@ use rollcall_tls::files::write_private;
 use serde_json::json;
 
 use super::receiver::{Receiver, SECRET_PATH};
-use super::{add, await_empty_queue, files_with, start_and_stop, with_group};
+use super::{add, await_empty_queue, files_with, start_and_stop, try_add, with_group};
 use crate::support::secured::{assert_refused, run_with_input};
 use crate::support::{done, eventually};
 use crate::traced_cluster::{TracedCluster, assert_mentions};
@@ -56,4 +56,39 @@ fn changed_receiver_keeps_its_messages_which_name_the_cluster_and_link_to_their_
         files_with(cluster.peers.path(), &[SECRET_PATH, TOKEN, key.trim().trim_start_matches("whsec_")]),
         [""; 0]
     );
+}
+
+#[test]
+fn repeated_add_changes_nothing_and_makes_no_key() {
+    let cluster = TracedCluster::secure();
+    let url = Receiver::answering(&[]).url;
+    let key_file = cluster.path("signing.key");
+    let to_file = format!("pager --kinds paused,blocked --out {}", key_file.display());
+    let commands = [
+        ("ops", url.as_str()),
+        (&to_file, &url),
+        ("chat --format slack --groups web,db", &url),
+        ("mail --mail-to ops@example.org", "smtp://127.0.0.1:1"),
+    ];
+    commands.iter().for_each(|(arguments, url)| drop(done(&try_add(&cluster, arguments, url))));
+    let stored = || (cluster.json("notify list")["items"].clone(), std::fs::read(&key_file).unwrap());
+    let before = stored();
+
+    for (arguments, url) in commands {
+        let printed = done(&try_add(&cluster, arguments, url));
+        assert!(printed.contains("has these settings already") && !printed.contains("whsec_"), "{printed}");
+    }
+    let other_key = cluster.path("other.key");
+    write_private(&other_key, &format!("whsec_{}", "A".repeat(32))).unwrap();
+    for (arguments, url) in [
+        ("ops", format!("{url}2")),
+        ("ops --kinds paused", url.clone()),
+        ("ops --groups web", url.clone()),
+        ("ops --format slack", url.clone()),
+        (&format!("ops --signing-key-file {}", other_key.display()), url.clone()),
+        ("mail --mail-to dev@example.org", "smtp://127.0.0.1:1".to_owned()),
+    ] {
+        assert_refused(&try_add(&cluster, arguments, &url), &["receiver_exists"]);
+    }
+    assert_eq!((stored(), cluster.events("receiver_added").len()), (before, commands.len()));
 }

@@ -2,7 +2,10 @@
 
 mod changes;
 mod concerns;
+mod mail;
+mod mail_server;
 pub mod receiver;
+mod receiver;
 mod refusals;
 
 use std::path::Path;

@@ -10,15 +10,15 @@ use super::{add, await_empty_queue, open_cluster, start_and_stop, try_add};
 use crate::support::{done, eventually, get};
 use crate::traced_cluster::{TracedCluster, assert_mentions};
 
-fn listed(cluster: &TracedCluster, name: &str) -> Value {
+pub fn listed(cluster: &TracedCluster, name: &str) -> Value {
     cluster.items("notify list").into_iter().find(|receiver| receiver["name"] == name).unwrap()
 }
 
-fn await_problem(cluster: &TracedCluster, name: &str, problem: &str) {
+pub fn await_problem(cluster: &TracedCluster, name: &str, problem: &str) {
     eventually(problem, || (listed(cluster, name)["problem"] == problem).then_some(()));
 }
 
-fn test_problem(cluster: &TracedCluster, name: &str, timeout: &str) -> String {
+pub fn test_problem(cluster: &TracedCluster, name: &str, timeout: &str) -> String {
     let output = cluster.run(&["notify", "test", name, "-o", "json", "--timeout", timeout]);
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     serde_json::from_slice::<Value>(&output.stdout).unwrap()["problem"].as_str().unwrap().to_owned()

@@ -177,3 +177,49 @@ fn run_is_approved_where_its_command_stands_and_offers_only_the_verbs_of_a_task(
     assert_mentions(&page, &["while running: <strong>the command failed", "exit code 0", "class=\"timeline\""]);
     assert!(!page.contains("hidden-42") && !page.contains("installing"), "{page}");
 }
+
+#[test]
+fn mistyped_filter_keeps_its_form() {
+    let cluster = TracedCluster::running(1, "", "", &[]);
+    for (path, typed) in [
+        ("/nodes?group=a+b", "a b"),
+        ("/nodes?name=node&condition=odd", "node"),
+        ("/history?rollout=seven", "seven"),
+        ("/updates?label=zone", "zone"),
+        ("/updates?node=nod-1", "nod-1"),
+    ] {
+        assert_mentions(&get(&cluster.peers.machines[0], path), &["role=\"search\"", &format!("value=\"{typed}\"")]);
+    }
+}
+
+#[test]
+fn read_only_page_names_the_filters_that_it_cannot_apply() {
+    let cluster = TracedCluster::running(1, "", "", &[]);
+    let page = |path: &str| get(&cluster.peers.machines[0], path);
+    assert_mentions(
+        &page("/updates?package=openssl&kind=security"),
+        &["Not applied: “Packages”, “Class”.", "read-only"],
+    );
+    assert!(!page("/updates?node=node-1&by=machine").contains("Not applied"));
+}
+
+#[test]
+fn two_builds_of_one_version_can_be_told_apart() {
+    let mut cluster = TracedCluster::running(2, "max_unavailable = 2", "", &[]);
+    let page = |cluster: &TracedCluster, path: &str| get(&cluster.peers.machines[0], path);
+    assert!(!page(&cluster, "/nodes").contains("build"));
+    cluster.release("web", 2, "", &[]);
+    let second = "acme/web/1.1/20260202000000";
+    let folder = cluster.path("depot").join(second);
+    std::fs::rename(cluster.path("depot").join(ident("web", 2)), &folder).unwrap();
+    std::fs::write(folder.join("rollcall.toml"), format!("ident = '{second}'")).unwrap();
+    cluster.cli("node hold node-2");
+    let id = cluster.cli(&format!("rollout start web --to {second}")).trim().to_owned();
+    cluster.until_explained(&id, "it waits on node-2, which");
+
+    let [old, new] = ["1.1 (build 20260101000000)", "1.1 (build 20260202000000)"];
+    assert_mentions(&page(&cluster, "/nodes"), &[old, new]);
+    assert_mentions(&page(&cluster, "/"), &[old, &format!("update to {new}")]);
+    let phrases = [format!("old: {old}"), format!("{old} → {new}"), format!("update to {old}")];
+    assert_mentions(&page(&cluster, &format!("/{GROUP}&name=node-2")), &phrases.each_ref().map(String::as_str));
+}

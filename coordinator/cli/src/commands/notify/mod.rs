@@ -14,8 +14,8 @@ use crate::input::failure::{Exit, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::{notifications, read_options};
 
-/// How long a peer waits for a receiver.
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
+/// The extra time for a test message. A mail server may be slow, and a peer ends each call after a minute.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// The `notify` subcommands.
 #[derive(Debug, Subcommand)]
@@ -31,6 +31,14 @@ Examples:
 For mail, the URL is smtps://USER:PASSWORD@HOST (TLS, port 465), smtp://USER:PASSWORD@HOST
 (STARTTLS, port 587) or smtp://localhost (plain, port 25). A port may follow the host, and the login
 is optional. The sender is --mail-from, or the login if that is an address, or the first recipient.
+A relay without TLS on another machine needs smtp+insecure://HOST (port 25), and takes no login.
+
+If the server refuses one recipient, the others get the mail, and `notify list` names that one.
+After a 4xx it gets the mail later, and after a 5xx it does not. A 5xx for the mail's text drops
+that mail. After a 5xx for the login, the sender or all recipients, the mail waits, and is tried
+hourly; `notify change --enable` tries it at once.
+
+If the receiver exists with the same settings, the command changes nothing and makes no key.
 
 The kinds are needs_approval, paused, blocked, failed, finished, quorum_lost, and the names of the
 other concerns. A receiver that was told of a concern also hears of its end. A concern that may end

@@ -3,15 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use clap::{ArgGroup, Args};
+use rollcall_ident::Feature;
 use rollcall_proto::v1;
 use rollcall_tls::secret_input::read_secret;
 
 use crate::commands::access::pattern;
 use crate::commands::access::secret_output::{OutArgs, SecretFile};
-use crate::input::args::{WriteArgs, parse_group};
+use crate::input::args::{ReadArgs, WriteArgs, parse_group};
 use crate::input::failure::{Exit, Failure, Outcome};
 use crate::remote::app::App;
 use crate::remote::client::notifications;
+use crate::remote::peers::fetch_status;
 
 /// The arguments of `notify add`.
 #[derive(Debug, Args)]
@@ -25,7 +27,7 @@ pub struct AddArgs {
     /// Read the URL from this file (mode 0600) [default: standard input]
     #[arg(long, value_name = "FILE")]
     url_file: Option<PathBuf>,
-    /// Signed JSON, Slack's format, or mail [default: slack for hooks.slack.com, mail for smtp:// and smtps://, otherwise json]
+    /// Signed JSON, Slack's format, or mail [default: slack for hooks.slack.com, mail for the URL of a mail server, otherwise json]
     #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = ["json", "slack", "mail"])]
     format: Option<String>,
     /// The recipients of the mail; its URL is like smtps://USER:PASSWORD@HOST
@@ -34,6 +36,9 @@ pub struct AddArgs {
     /// The sender of the mail [default: the login if it is an address, otherwise the first recipient]
     #[arg(long, value_name = "ADDRESS")]
     mail_from: Option<String>,
+    /// Trust the CA in this PEM file for the mail server, and not those of the peers' systems
+    #[arg(long, value_name = "FILE")]
+    mail_ca_file: Option<PathBuf>,
     /// Groups that it hears of; * matches any text [default: all]
     #[arg(long, value_name = "GROUP,…", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
@@ -75,6 +80,12 @@ pub struct ChangeArgs {
     /// The sender of the mail
     #[arg(long, value_name = "ADDRESS", group = "changes")]
     mail_from: Option<String>,
+    /// Trust the CA in this PEM file for the mail server, and not those of the peers' systems
+    #[arg(long, value_name = "FILE", group = "changes")]
+    mail_ca_file: Option<PathBuf>,
+    /// Trust the CAs of the peers' systems again
+    #[arg(long, group = "changes", conflicts_with = "mail_ca_file")]
+    no_mail_ca: bool,
     /// Groups that it hears of; * matches any text
     #[arg(long, value_name = "GROUP,…", group = "changes", value_delimiter = ',', value_parser = group_pattern)]
     groups: Vec<String>,
@@ -117,6 +128,7 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
         format,
         mail_to,
         mail_from,
+        mail_ca_file,
         groups,
         kinds,
         header_file,
@@ -134,7 +146,9 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
     if format == "mail" && mail_to.is_empty() {
         return Err(Failure::Usage("mail needs its recipients: pass --mail-to ADDRESS".to_owned()));
     }
-    let new_key = (format == "json" && signing_key_file.is_none()).then(|| NewKey::make(&out, app)).transpose()?;
+    let mail_ca = read_mail_ca(mail_ca_file.as_deref(), app).await?;
+    let needs_key = format == "json" && signing_key_file.is_none() && !exists(&name, app).await?;
+    let new_key = needs_key.then(|| NewKey::make(&out, app)).transpose()?;
     let signing_key = signing_key(new_key.as_ref(), signing_key_file.as_deref())?;
     let header = read_if_named("header", header_file.as_deref())?;
     let kinds = without_empty(kinds);
@@ -151,17 +165,35 @@ pub async fn add(args: AddArgs, app: &App) -> Outcome {
         header,
         mail_from,
         mail_to,
+        mail_ca,
     };
     let call = app.client.call(request, async |channel, request| notifications(channel).add(request).await);
     let changed = call.await?;
     show(&name, "added", changed, new_key, app)
 }
 
+async fn exists(name: &str, app: &App) -> Result<bool, Failure> {
+    let request = v1::ListReceiversRequest::default();
+    let listed = app.client.call(request, async |channel, request| notifications(channel).list(request).await).await?;
+    Ok(listed.receivers.iter().any(|receiver| receiver.name == name))
+}
+
+/// Returns an empty text without a file. A peer of version 0.7 would ignore the CA, and trust its system's.
+async fn read_mail_ca(file: Option<&Path>, app: &App) -> Result<String, Failure> {
+    let Some(file) = file else { return Ok(String::new()) };
+    let pem = read_ca("--mail-ca-file", file)?;
+    if !Feature::MailDelivery.is_in(fetch_status(&ReadArgs::default(), app).await?.feature_level) {
+        let problem = "--mail-ca-file needs version 0.8 on every peer; see `rollcall cluster status`";
+        return Err(Failure::Failed(problem.to_owned()));
+    }
+    Ok(pem)
+}
+
 fn format_for(url: &str) -> &'static str {
     let url = url.to_ascii_lowercase();
     if url.starts_with("https://hooks.slack.com/") {
         "slack"
-    } else if url.starts_with("smtp://") || url.starts_with("smtps://") {
+    } else if ["smtp://", "smtps://", "smtp+insecure://"].iter().any(|scheme| url.starts_with(scheme)) {
         "mail"
     } else {
         "json"
@@ -186,6 +218,8 @@ pub async fn change(args: ChangeArgs, app: &App) -> Outcome {
         remove_header: args.no_header,
         mail_from: args.mail_from.unwrap_or_default(),
         mail_to: args.mail_to,
+        mail_ca: read_mail_ca(args.mail_ca_file.as_deref(), app).await?,
+        remove_mail_ca: args.no_mail_ca,
         options: Some(args.write.into_wire()),
     };
     let call = app.client.call(request, async |channel, request| notifications(channel).change(request).await);
@@ -194,11 +228,13 @@ pub async fn change(args: ChangeArgs, app: &App) -> Outcome {
 }
 
 fn show(name: &str, done: &str, changed: v1::ReceiverChanged, new_key: Option<NewKey>, app: &App) -> Outcome {
-    let v1::ReceiverChanged { revision, unmatched_groups } = changed;
+    let v1::ReceiverChanged { revision, unmatched_groups, unchanged } = changed;
     for pattern in unmatched_groups {
         app.output.note(&format!("warning: no group matches {pattern:?}; `rollcall group list` shows their names"));
     }
-    let line = format!("receiver {name} {done} at revision {revision}; `rollcall notify test {name}` tries it");
+    let outcome =
+        if unchanged { "has these settings already".to_owned() } else { format!("{done} at revision {revision}") };
+    let line = format!("receiver {name} {outcome}; `rollcall notify test {name}` tries it");
     let file = match new_key {
         Some(NewKey { key, file: None }) => {
             app.output.note(&format!("{line}\nThe receiver checks each message with this key. It is shown only once."));
@@ -208,7 +244,9 @@ fn show(name: &str, done: &str, changed: v1::ReceiverChanged, new_key: Option<Ne
         None => None,
     };
     let line = file.as_ref().map_or_else(|| line.clone(), |file| format!("{line}\nits signing key is in {file}"));
-    app.output.show_change(&serde_json::json!({ "revision": revision, "file": file }), &line).map(|()| Exit::Done)
+    app.output
+        .show_change(&serde_json::json!({ "revision": revision, "file": file, "unchanged": unchanged }), &line)
+        .map(|()| Exit::Done)
 }
 
 impl NewKey {
@@ -247,6 +285,31 @@ pub fn read(what: &str, file: Option<&Path>) -> Result<String, Failure> {
         }
         secret => Ok(secret.to_owned()),
     }
+}
+
+/// Reads the certificates in the file of this option.
+pub fn read_ca(option: &str, file: &Path) -> Result<String, Failure> {
+    let text = read_pem(option, file)?;
+    // The certificates are stored in the log, which must not get a key.
+    if text.contains("PRIVATE KEY") {
+        let why = "it holds a private key; give a file with the CA's certificates only";
+        return Err(Failure::Usage(format!("{option} {}: {why}", file.display())));
+    }
+    Ok(text)
+}
+
+/// Reads the file of this option as text.
+pub fn read_pem(option: &str, file: &Path) -> Result<String, Failure> {
+    let wrong = |why: String| Failure::Usage(format!("{option} {}: {why}", file.display()));
+    let bytes = std::fs::read(file).map_err(|error| wrong(error.to_string()))?;
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed {
+        return Err(wrong("it is not valid UTF-8".to_owned()));
+    }
+    if text.trim().is_empty() {
+        return Err(wrong("it is empty".to_owned()));
+    }
+    Ok(text.into_owned())
 }
 
 fn without_empty(kinds: Vec<String>) -> Vec<String> {

@@ -33,12 +33,15 @@ impl View for List<ReceiverView> {
             let header = receiver.header_name.as_ref().map(|name| format!(" with {name}")).unwrap_or_default();
             let has_all_kinds = KINDS_OF_LEVEL_7.iter().all(|kind| receiver.kinds.iter().any(|own| own == kind));
             let disabled = if receiver.disabled { "disabled: " } else { "" };
+            let refused = receiver.refused_recipients.iter();
+            let refused = refused.map(|refused| format!("it refuses {}: {}", refused.address, refused.problem));
+            let problem = receiver.problem.clone().or_else(|| refused.reduce(|all, next| format!("{all}; {next}")));
             [
                 cell(&receiver.name, Tone::Plain),
                 cell(format!("{}{header}", receiver.format), Tone::Plain),
                 cell(listed(&receiver.groups, receiver.groups.is_empty()), Tone::Plain),
                 cell(listed(&receiver.kinds, has_all_kinds), Tone::Plain),
-                match &receiver.problem {
+                match problem {
                     Some(problem) => cell(format!("{}; {disabled}{problem}", counts.join(", ")), Tone::Bad),
                     None => cell(counts.join(", "), Tone::Plain),
                 },

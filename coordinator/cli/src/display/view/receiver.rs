@@ -25,6 +25,15 @@ pub struct ReceiverView {
     /// Why the leader last gave up on a message.
     pub dropped_for: Option<String>,
     pub header_name: Option<String>,
+    pub refused_recipients: Vec<RefusedRecipientView>,
+}
+
+/// A recipient that the mail server has refused at its last attempt.
+#[derive(Debug, Serialize)]
+pub struct RefusedRecipientView {
+    pub address: String,
+    pub problem: String,
+    pub permanent: bool,
 }
 
 impl From<v1::Receiver> for ReceiverView {
@@ -45,6 +54,13 @@ impl From<v1::Receiver> for ReceiverView {
             disabled: receiver.disabled,
             dropped_for: empty_as_none(receiver.dropped_for),
             header_name: empty_as_none(receiver.header_name),
+            refused_recipients: Vec::from_iter(receiver.refused_recipients.into_iter().map(
+                |v1::RefusedRecipient { address, problem, permanent }| RefusedRecipientView {
+                    address,
+                    problem,
+                    permanent,
+                },
+            )),
         }
     }
 }

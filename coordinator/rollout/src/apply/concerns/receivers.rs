@@ -8,7 +8,7 @@ use crate::model::history::Event;
 use crate::model::map::Map;
 use crate::model::notify::{
     MAX_QUEUED, MAX_RECEIVERS, MessageId, Notice, NoticeKind, NotifyCommand, NotifyEvent, NotifyRejection, Queued,
-    Receiver, Refusal, Subscription, SubscriptionPatch, Topic,
+    Receiver, Recipients, Refusal, Subscription, SubscriptionPatch, Topic,
 };
 
 impl Transition<'_> {
@@ -43,6 +43,9 @@ impl Transition<'_> {
                 let topic = Topic::Quorum { lasted: *lasted };
                 self.queue_notice(Notice { kind: NoticeKind::QuorumLost, groups: Vec::new(), topic });
             }
+            NotifyCommand::NoteRecipients { name, recipients, based_on } => {
+                self.note_recipients(name, recipients, *based_on);
+            }
         }
         Ok(Reply::Done)
     }
@@ -59,6 +62,20 @@ impl Transition<'_> {
             }
             Some((_, known)) if keeps_present_problem => problem.clone_into(known),
             Some(_) => {}
+        }
+    }
+
+    fn note_recipients(&mut self, name: &UserName, recipients: &Recipients, based_on: Revision) {
+        let receiver = self.state.notifications.receivers.get_mut(name);
+        let Some(receiver) = receiver.filter(|receiver| receiver.changed_revision <= based_on) else { return };
+        let earlier = std::mem::replace(&mut receiver.recipients, recipients.clone());
+        if receiver.failure.take().is_some() {
+            self.emit(Event::Notify(NotifyEvent::ReceiverRecovered { name: name.clone() }));
+        }
+        for (address, refusal) in recipients.refused.clone() {
+            if earlier.refused.get(&address) != Some(&refusal) {
+                self.emit(Event::Notify(NotifyEvent::RecipientRefused { name: name.clone(), address, refusal }));
+            }
         }
     }
 
@@ -120,6 +137,7 @@ impl Transition<'_> {
             is_disabled: false,
             dropped_for: None,
             changed_revision: Revision::default(),
+            recipients: Recipients::default(),
         };
         receivers.insert(name.clone(), receiver);
         self.emit(Event::Notify(NotifyEvent::ReceiverAdded { name: name.clone() }));
@@ -145,6 +163,7 @@ impl Transition<'_> {
         }
         // The leader tries at once, and notes the problem again if it remains.
         receiver.failure = None;
+        receiver.recipients.refused.clear();
         receiver.is_disabled = false;
         receiver.changed_revision = self.revision;
         self.emit(Event::Notify(NotifyEvent::ReceiverChanged { name: name.clone() }));

@@ -81,7 +81,7 @@ pub struct Finding {
 type Check = fn(&Context<'_>, &mut Findings);
 
 /// The checks by name, in the order of their findings.
-const CHECKS: [(&str, Check); 94] = [
+const CHECKS: [(&str, Check); 95] = [
     ("state_unsound", state_unsound),
     ("peers_reverted", copies::peers_reverted),
     ("group_down", concerns::group_down),
@@ -160,6 +160,7 @@ const CHECKS: [(&str, Check); 94] = [
     ("peer_host_unknown", peers::peer_host_unknown),
     ("receiver_failing", receivers::receiver_failing),
     ("receiver_missed", receivers::receiver_missed),
+    ("recipient_refused", receivers::recipient_refused),
     ("alertmanager_missing", alerts::alertmanager_missing),
     ("alerts_unknown", alerts::alerts_unknown),
     ("alerts_hidden", alerts::alerts_hidden),

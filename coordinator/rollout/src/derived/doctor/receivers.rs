@@ -45,6 +45,21 @@ pub(super) fn receiver_missed(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
+/// A mail server refuses one of a receiver's recipients, and takes the mail for the others. Severity: warning.
+pub(super) fn recipient_refused(context: &Context<'_>, found: &mut Findings) {
+    for (name, receiver) in context.state.receivers().iter() {
+        for (address, refusal) in &receiver.recipients.refused {
+            let effect = if refusal.is_permanent() { "has missed the last mail" } else { "waits for mail" };
+            let text = format!("{address} {effect}, because the server answers {refusal}");
+            let test = Action::Run { line: format!("rollcall notify test {name}") };
+            let advice = Advice::new("repair the mailbox, and check it with", test)
+                .remark("; this finding ends with the next message that arrives there")
+                .or("change the receiver's `--mail-to`");
+            found.add(Severity::Warning, ProblemSubject::Receiver(name.clone()), text, advice);
+        }
+    }
+}
+
 fn listed<'a>(messages: impl Iterator<Item = (&'a MessageId, &'a Queued)>, total: u64) -> String {
     let describe = |(id, queued): (&MessageId, &Queued)| match &queued.group {
         Some(group) => format!("{} of {group} at revision {}", queued.kind, id.revision),

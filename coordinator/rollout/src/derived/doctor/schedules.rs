@@ -188,7 +188,7 @@ pub(super) fn nobody_listens(context: &Context<'_>, found: &mut Findings) {
     }
 }
 
-/// The last ping of a schedule has not arrived within an hour. Severity: warning.
+/// The last ping of a schedule has not arrived within an hour, or its server does not know the check. Severity: warning.
 pub(super) fn ping_failed(context: &Context<'_>, found: &mut Findings) {
     for (name, schedule) in working(context) {
         if let Some(problem) = schedule.ping.as_ref().and_then(|ping| ping.problem.as_ref()) {

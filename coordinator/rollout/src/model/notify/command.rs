@@ -5,7 +5,7 @@ use std::fmt;
 use bincode::{Decode, Encode};
 use rollcall_ident::{Millis, Revision, UserName};
 
-use super::{MAX_RECEIVERS, MessageId, Notice, Subscription, SubscriptionPatch};
+use super::{MAX_RECEIVERS, MessageId, Notice, Recipients, SmtpRefusal, Subscription, SubscriptionPatch};
 
 /// A change of the receivers or of their queues.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
@@ -29,6 +29,8 @@ pub enum NotifyCommand {
     NoteDisabled(Refusal),
     /// The cluster was without a quorum until now. A leader that has just started does not know for how long.
     NoteQuorumLost { lasted: Option<Millis> },
+    /// The mail server works, and the recipients have got this far. `based_on` is as in a [`Refusal`]. Since feature level 11.
+    NoteRecipients { name: UserName, recipients: Recipients, based_on: Revision },
 }
 
 /// A failed attempt that the leader does not repeat.
@@ -58,6 +60,7 @@ pub enum NotifyEvent {
     ReceiverChanged { name: UserName },
     ReceiverDisabled { name: UserName, problem: String },
     MessageDropped { name: UserName, message: MessageId, problem: String },
+    RecipientRefused { name: UserName, address: String, refusal: SmtpRefusal },
 }
 
 impl fmt::Display for NotifyEvent {
@@ -73,6 +76,9 @@ impl fmt::Display for NotifyEvent {
             Self::ReceiverDisabled { name, problem } => write!(f, "receiver {name} is disabled: {problem}"),
             Self::MessageDropped { name, message, problem } => {
                 write!(f, "message {message} to receiver {name} dropped: {problem}")
+            }
+            Self::RecipientRefused { name, address, refusal } => {
+                write!(f, "the mail server of receiver {name} refuses {address}: {refusal}")
             }
         }
     }

@@ -9,6 +9,7 @@
 
 mod command;
 mod notice;
+mod recipients;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -26,6 +27,7 @@ pub use command::{NotifyCommand, NotifyEvent, NotifyRejection, Refusal};
 pub use notice::{
     EndedConcern, Ending, GroupFacts, LostPart, Notice, NoticeKind, OutageFacts, RolloutFacts, TaskFacts, Topic,
 };
+pub use recipients::{Recipients, SmtpRefusal};
 
 /// BOUND: receivers. The leader runs one task for each.
 pub const MAX_RECEIVERS: usize = 64;
@@ -126,6 +128,8 @@ pub struct Receiver {
     pub dropped_for: Option<String>,
     /// When an admin last changed it.
     pub changed_revision: Revision,
+    /// How far the recipients of its mail have got.
+    pub recipients: Recipients,
 }
 
 /// Where the history has a message's notice.
@@ -155,6 +159,14 @@ pub struct Queued {
 }
 
 impl Subscription {
+    /// Whether it hears of exactly these groups and kinds.
+    #[must_use]
+    pub fn hears_of(&self, groups: &Patterns, kinds: &BTreeSet<NoticeKind>) -> bool {
+        let contains = |all: &Patterns, some: &Patterns| some.0.iter().all(|pattern| all.0.contains(pattern));
+        let has_groups = contains(&self.groups, groups) && contains(groups, &self.groups);
+        has_groups && self.kinds.is_subset(kinds) && kinds.iter().all(|kind| self.has_kind(*kind))
+    }
+
     /// A notice without groups, such as the lock of a node without services, goes to the receivers of all groups. A lost
     /// quorum concerns every group.
     pub(crate) fn wants(&self, notice: &Notice) -> bool {

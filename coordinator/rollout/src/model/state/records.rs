@@ -230,7 +230,7 @@ record! { Receiver {
     required: [subscription, added_by, added_at],
     optional: [
         1 queue, 2 queued_count, 3 delivered_count, 4 missed_count, 5 missed, 6 missed_at, 7 failure,
-        8 is_disabled, 9 dropped_for, 10 changed_revision,
+        8 is_disabled, 9 dropped_for, 10 changed_revision, 11 recipients,
     ],
 }}
 

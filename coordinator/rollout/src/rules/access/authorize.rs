@@ -90,6 +90,7 @@ impl Rules<'_> {
                 | NotifyCommand::NoteDropped(_)
                 | NotifyCommand::NoteDisabled(_)
                 | NotifyCommand::NoteQuorumLost { .. }
+                | NotifyCommand::NoteRecipients { .. }
                 | NotifyCommand::NoteFailure { .. } => Err(AccessRejection::CoordinatorOnly.into()),
             },
             Command::Alerts(command) if command.is_from_admin() => self.is_proved_admin(),

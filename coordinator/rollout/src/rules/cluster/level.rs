@@ -12,6 +12,7 @@
 use rollcall_ident::{FEATURE_LEVEL, Feature, SERVING_LEVEL};
 
 use crate::model::log::{Command, LogEntry, Report};
+use crate::model::notify::NotifyCommand;
 use crate::model::schedule::ScheduleVerb;
 use crate::model::state::{Node, Peer, RolloutKind, State};
 use crate::model::task::TaskProgress;
@@ -80,6 +81,9 @@ pub fn level_to_propose(command: &Command) -> u32 {
         | Command::RemovePeer { .. }
         | Command::DescribePeer { .. }
         | Command::RaiseFeatureLevel { .. } => 0,
+        Command::Notify(note) if matches!(**note, NotifyCommand::NoteRecipients { .. }) => {
+            Feature::MailDelivery.level()
+        }
         _ if command.accepting_part().is_some() => Feature::TurnGuards.level(),
         _ => SERVING_LEVEL,
     }

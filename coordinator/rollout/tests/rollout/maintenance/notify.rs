@@ -5,7 +5,8 @@ use proptest::test_runner::RngSeed;
 use rollcall_ident::{KeyId, Revision};
 use rollcall_rollout::{
     Actor, Command, Event, HistoryRecord, LogEntry, MessageFormat, NoticeKind, NotifyCommand, Patterns, ProfilePatch,
-    Proposal, Refusal, RolloutStatus, RolloutVerb, SealingKeyId, State, Subscription, SubscriptionPatch,
+    Proposal, Recipients, Refusal, RolloutStatus, RolloutVerb, SealingKeyId, SmtpRefusal, State, Subscription,
+    SubscriptionPatch,
 };
 
 use super::fleet::Fleet;
@@ -15,7 +16,7 @@ use crate::level_change::restored;
 use crate::support::World;
 
 /// Parses `receiver NAME [GROUPS [KINDS]]`, `resubscribe NAME [KIND]`, `unsubscribe NAME`, `name-cluster NAME`, and the
-/// leader's notes about a lost quorum and about the first queued message. A note that ends with `late` is about an
+/// leader's notes about a lost quorum, a refused recipient and the first queued message. A note that ends with `late` is about an
 /// attempt before any change.
 pub fn command(world: &World, words: &[&str]) -> Option<Command> {
     if let ["quorum-lost", lasted] = words {
@@ -43,6 +44,12 @@ pub fn command(world: &World, words: &[&str]) -> Option<Command> {
         "undelivered" => NotifyCommand::NoteFailure { name, message, problem },
         "dropped" => NotifyCommand::NoteDropped(Refusal { name, message, problem, based_on }),
         "disabled" => NotifyCommand::NoteDisabled(Refusal { name, message, problem, based_on }),
+        "refuses-bob" => {
+            let refusal = SmtpRefusal { code: words[2].parse().unwrap(), words: "no mailbox".to_owned() };
+            let recipients =
+                Recipients { refused: [("bob@example.org".to_owned(), refusal)].into(), ..Recipients::default() };
+            NotifyCommand::NoteRecipients { name, recipients, based_on }
+        }
         "resubscribe" => {
             let kinds = words.get(2).map(|kind| [kind.parse().unwrap()].into());
             NotifyCommand::Change { name, patch: SubscriptionPatch { kinds, ..SubscriptionPatch::default() } }
@@ -147,4 +154,16 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn refused_recipient_is_stored_from_level_11_until_its_receiver_changes() {
+    let mut fleet = Fleet::at_level(rollcall_rollout::known_level());
+    fleet.expect("receiver ops; start 3; pause; undelivered ops; ? doctor => receiver_failing");
+    fleet.expect("refuses-bob ops 550; ? doctor => not receiver_failing; ? doctor => bob@example.org has missed");
+    fleet.expect("? doctor => recipient_refused");
+    assert_eq!(restored(&fleet.world.state), fleet.world.state);
+    fleet.expect("resubscribe ops; refuses-bob ops 550 late; ? doctor => not recipient_refused");
+    let note = command(&fleet.world, &["refuses-bob", "ops", "550"]).unwrap();
+    assert_eq!(rollcall_rollout::level_to_propose(&note), 11);
 }

@@ -16,7 +16,6 @@ use super::Services;
 use crate::api::calls::Caller;
 use crate::consensus::raft::View;
 use crate::duties::notify::{self, GivenSecrets, Payload, Secrets};
-use crate::duties::outbound::REQUEST_TIMEOUT;
 use crate::messages::convert::access::parse_patterns;
 use crate::messages::convert::{self, FieldError, receiver};
 
@@ -43,20 +42,43 @@ impl NotificationService for Services {
             header,
             mail_from,
             mail_to,
+            mail_ca,
         } = request.into_inner();
         let name = receiver::name(&name)?;
         let format = receiver::format(&format)?;
         let groups = parse_groups(&groups)?;
         let header = Some(Secrets::parse_header(&header)?);
-        let given =
-            GivenSecrets { url: &url, signing_key: &signing_key, header, mail_from: &mail_from, mail_to: &mail_to };
-        let secrets = Secrets::parse(format, given, None)?;
+        let mail_ca = Some(mail_ca.as_str()).filter(|pem| !pem.is_empty());
+        let given = GivenSecrets {
+            url: &url,
+            signing_key: &signing_key,
+            header,
+            mail_from: &mail_from,
+            mail_to: &mail_to,
+            mail_ca,
+        };
         let view = self.api.read(&caller, None).await?;
         let kinds = receiver::kinds(&kinds, view.state.feature_level())?;
-        let stored = view.state.receivers().get(&name).map(|it| (it.subscription.key, &it.subscription.sealed[..]));
-        let (key, sealed) = secrets.seal(&self.api.consensus()?, &view, &name, stored).await?;
+        let consensus = self.api.consensus()?;
         let unmatched_groups = unmatched(&groups, &view.state);
-        let subscription = Subscription { format, groups, kinds, key, sealed };
+        let subscription = if let Some(Receiver { subscription, .. }) = view.state.receivers().get(&name) {
+            let stored = Secrets::load(&consensus, &name, subscription.key, &subscription.sealed).await;
+            let is_same = subscription.format == format
+                && subscription.hears_of(&groups, &kinds)
+                && stored.is_ok_and(|stored| stored.are_given(format, &given));
+            if !is_same {
+                return Err(convert::refused(&NotifyRejection::ReceiverExists(name).into()));
+            }
+            if !caller.has_tried_before(&view.state, options.as_ref())? {
+                let revision = view.revision.0;
+                return Ok(Response::new(v1::ReceiverChanged { revision, unmatched_groups, unchanged: true }));
+            }
+            // A retry makes the same command, and gets the first answer.
+            subscription.clone()
+        } else {
+            let (key, sealed) = Secrets::parse(format, given, None)?.seal(&consensus, &view, &name, None).await?;
+            Subscription { format, groups, kinds, key, sealed }
+        };
         let changed = self.change_receivers(&caller, options, NotifyCommand::Add { name, subscription }).await?;
         Ok(changed.map(|changed| v1::ReceiverChanged { unmatched_groups, ..changed }))
     }
@@ -110,8 +132,8 @@ impl NotificationService for Services {
         let stored = find(&view.state, &name)?;
         let payload = Payload::test(consensus.cluster_id(), view.state.profile(), caller.wall_time());
         let time_left = caller.deadline.saturating_duration_since(Instant::now());
-        let timeout = (time_left - ANSWER_MARGIN.min(time_left / 2)).min(REQUEST_TIMEOUT);
-        let sent = notify::deliver(&consensus, &name, &stored.subscription, &payload, timeout);
+        let timeout = time_left - ANSWER_MARGIN.min(time_left / 2);
+        let sent = Box::pin(notify::send_test(&consensus, &name, &stored.subscription, &payload, timeout));
         let problem = match tokio::time::timeout_at(caller.deadline, sent).await {
             Ok(sent) => sent.err().map(|failed| failed.to_string()).unwrap_or_default(),
             Err(_) => "it gives no answer in time".to_owned(),
@@ -131,8 +153,15 @@ impl Services {
     ) -> Result<Option<(MessageFormat, SealingKeyId, Vec<u8>)>, Status> {
         let v1::ChangeReceiverRequest { format, url, signing_key, header, remove_header, mail_from, mail_to, .. } =
             request;
+        let mail_ca = match (request.mail_ca.as_str(), request.remove_mail_ca) {
+            ("", false) => None,
+            ("", true) => Some(""),
+            (_, true) => return Err(FieldError::new("remove_mail_ca", "can't be used with `mail_ca`").into()),
+            (pem, false) => Some(pem),
+        };
         if [format, url, signing_key, header, mail_from].iter().all(|text| text.is_empty())
             && mail_to.is_empty()
+            && mail_ca.is_none()
             && !remove_header
         {
             return Ok(None);
@@ -150,8 +179,8 @@ impl Services {
                 let message = format!("{problem}; see `rollcall doctor`, or remove the receiver and add it again");
                 convert::problem(Code::FailedPrecondition, "sealing_key_missing", message)
             })?;
-        let secrets =
-            Secrets::parse(format, GivenSecrets { url, signing_key, header, mail_from, mail_to }, Some(stored))?;
+        let given = GivenSecrets { url, signing_key, header, mail_from, mail_to, mail_ca };
+        let secrets = Secrets::parse(format, given, Some(stored))?;
         let (key, sealed) =
             secrets.seal(&consensus, view, name, Some((subscription.key, &subscription.sealed))).await?;
         Ok(Some((format, key, sealed)))
@@ -164,7 +193,7 @@ impl Services {
         command: NotifyCommand,
     ) -> Changed {
         let written = self.api.write(caller, options, Command::Notify(Box::new(command))).await?;
-        Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0, unmatched_groups: Vec::new() }))
+        Ok(Response::new(v1::ReceiverChanged { revision: written.revision.0, ..Default::default() }))
     }
 }
 

@@ -218,6 +218,19 @@ impl Counts {
         }
     }
 
+    /// The members by release, for the releases that share their version with another build here or with `target`.
+    pub fn builds(&self, target: Option<&ReleaseIdent>) -> BTreeMap<ReleaseIdent, usize> {
+        let mut by_version = BTreeMap::<&str, BTreeSet<&str>>::new();
+        for release in self.releases.keys().chain(target) {
+            by_version.entry(release.version()).or_default().insert(release.release());
+        }
+        let mut builds = BTreeMap::new();
+        for (release, members) in self.releases.iter().filter(|(release, _)| by_version[release.version()].len() > 1) {
+            *builds.entry(release.bare()).or_default() += members;
+        }
+        builds
+    }
+
     /// The most common first.
     pub fn versions(&self) -> Vec<(&str, usize)> {
         let mut versions: Vec<_> = self.versions.iter().map(|(version, count)| (version.as_str(), *count)).collect();

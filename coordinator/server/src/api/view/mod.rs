@@ -127,6 +127,7 @@ impl Reader {
             revision: sample.view.revision.0,
             now: Some(convert::moment(now)),
             current: sample.is_current,
+            current_at: Some(convert::timestamp(sample.current_at)),
             cluster_id: self.consensus.cluster_id().to_string(),
             answering_peer_id: self.consensus.peer_id().0,
             security_mode: state.access().mode.to_string(),

@@ -89,6 +89,7 @@ impl Context<'_> {
         let progress = rollout.map(|it| self.with_course(group, it, |course| course.progress(it))).unwrap_or_default();
         let update = rollout.filter(|rollout| !rollout.kind.is_restart());
         let counted = |name: String, members: usize| v1::Count { name, count: count(members) };
+        let builds = census.counts.builds(group.target.as_ref()).into_iter().take(VERSIONS);
         v1::GroupSummary {
             name: group.name.to_string(),
             target: group.target.as_ref().map(ToString::to_string).unwrap_or_default(),
@@ -96,6 +97,7 @@ impl Context<'_> {
             standings: census.counts.standings.iter().map(|(it, members)| counted(it.to_string(), *members)).collect(),
             versions: common.iter().map(|(version, members)| counted((*version).to_owned(), *members)).collect(),
             other_versions: count(other.iter().map(|(_, members)| members).sum()),
+            builds: builds.map(|(release, members)| counted(release.to_string(), members)).collect(),
             drifted: count(census.counts.drifted),
             rollout: rollout.map(|rollout| convert::rollout_head(self.state, rollout)),
             steps_done: count(progress.done_count),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rollcall_ident::WallTime;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -10,6 +11,7 @@ use super::census::Census;
 use super::concerns::SampledConcerns;
 use super::pending::SampledTotals;
 use crate::consensus::raft::{Consensus, MemberStatus, View};
+use crate::host::environment::wall_clock;
 
 /// The shortest time between two samples of a watch. With the time to build and draw a view, it is under a second.
 const INTERVAL: Duration = Duration::from_millis(600);
@@ -31,6 +33,8 @@ pub struct Sample {
     pub pending: SampledTotals,
     pub peers: Vec<MemberStatus>,
     pub is_current: bool,
+    /// The last read that a leader has confirmed, or the last entry if that is later.
+    pub current_at: WallTime,
     taken_at: Instant,
     confirmed_at: Option<Instant>,
 }
@@ -67,7 +71,9 @@ impl Sampler {
             timeout(LEADER_TIMEOUT, consensus.members())
         );
         let confirmed_at = read.is_ok().then_some(taken_at).or_else(|| newest.as_ref()?.confirmed_at);
+        let read_at = read.is_ok().then(wall_clock).or_else(|| Some(newest.as_ref()?.current_at));
         let view = read.unwrap_or_else(|_| consensus.state());
+        let entry_at = view.state.now().wall_time;
         let census = match newest.as_deref() {
             Some(earlier) if earlier.view.revision == view.revision => earlier.census.clone(),
             Some(earlier) => Arc::new(earlier.census.successor(&earlier.view.state)),
@@ -80,6 +86,7 @@ impl Sampler {
             view,
             peers: peers.unwrap_or_else(|_| consensus.members_here()),
             is_current: confirmed_at.is_some_and(|at| taken_at - at < CONFIRMED_FOR),
+            current_at: read_at.map_or(entry_at, |read_at| read_at.max(entry_at)),
             taken_at,
             confirmed_at,
         };

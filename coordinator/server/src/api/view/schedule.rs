@@ -5,15 +5,18 @@ use std::sync::{Arc, Mutex};
 
 use rollcall_ident::{RolloutId, UserName};
 use rollcall_proto::v1;
-use rollcall_rollout::{ScheduleRejection, State};
+use rollcall_rollout::{ScheduleRejection, State, upgraded_groups};
 use tonic::Status;
 
-use super::{Context, page_of};
+use super::{Context, count, page_of};
 use crate::host::mutex::lock;
 use crate::messages::convert;
 
 /// BOUND: each has a cell for each of up to 31 occurrences.
 const MACHINES: usize = 20;
+
+/// BOUND: the groups that the view names as upgraded.
+const GROUPS: usize = 20;
 
 /// What reads all machines of a schedule, for the schedules that views show at one revision.
 #[derive(Default)]
@@ -23,6 +26,8 @@ struct ScheduleScan {
     /// Without its machines.
     head: v1::Schedule,
     machines: Vec<v1::ScheduledMachine>,
+    installs: String,
+    upgraded_groups: Vec<String>,
 }
 
 impl ScheduleScans {
@@ -37,7 +42,9 @@ impl ScheduleScans {
             let mut head = convert::schedule::of(state, name, schedule, state.now().wall_time, usize::MAX);
             clear_forgotten_rollouts(&mut head, state);
             let machines = std::mem::take(&mut head.machines);
-            scans.insert(key.clone(), Arc::new(ScheduleScan { head, machines }));
+            let installs = schedule.spec.patch.rules.in_words();
+            let upgraded_groups = upgraded_groups(state, schedule).iter().map(|group| group.name.to_string()).collect();
+            scans.insert(key.clone(), Arc::new(ScheduleScan { head, machines, installs, upgraded_groups }));
         }
         scans.get(&key).cloned()
     }
@@ -62,7 +69,13 @@ impl Context<'_> {
         let chosen = scan.machines.iter().filter(|machine| query.node.is_empty() || machine.node == query.node);
         let (machines, range) = page_of(chosen.collect(), query.from, MACHINES);
         let schedule = v1::Schedule { machines: machines.into_iter().cloned().collect(), ..scan.head.clone() };
-        Ok(v1::ScheduleView { schedule: Some(schedule), range })
+        Ok(v1::ScheduleView {
+            schedule: Some(schedule),
+            range,
+            installs: scan.installs.clone(),
+            upgraded_groups: scan.upgraded_groups.iter().take(GROUPS).cloned().collect(),
+            more_upgraded_groups: count(scan.upgraded_groups.len().saturating_sub(GROUPS)),
+        })
     }
 }
 

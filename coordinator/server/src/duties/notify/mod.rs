@@ -5,6 +5,7 @@
 //! - Each receiver has a task of its own, and no other task waits for it.
 
 mod fit;
+mod mailing;
 mod payload;
 mod pings;
 mod reaction;
@@ -14,4 +15,4 @@ mod sender;
 pub use payload::Payload;
 pub use pings::send_pings;
 pub use secrets::{GivenSecrets, Secrets};
-pub use sender::{deliver, send_all};
+pub use sender::{send_all, send_test};

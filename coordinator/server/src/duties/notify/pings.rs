@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use reqwest::StatusCode;
 use rollcall_ident::{UserName, WallTime};
 use rollcall_rollout::{ScheduleVerb, State};
 use tokio::time::{Instant, sleep};
@@ -21,6 +22,9 @@ use crate::host::task::spawn;
 
 /// BOUND: how long after its occurrence a call is tried.
 const RETRY_FOR: Duration = Duration::from_hours(1);
+
+/// The only failure with the status 200. No retry helps.
+const UNKNOWN_CHECK: &str = "it answers `OK (not found)`, so it has no check with that id";
 
 /// A schedule, and the end of the occurrence whose call is due.
 type DuePing = (UserName, WallTime);
@@ -51,8 +55,10 @@ async fn send(consensus: Consensus, (name, due_since): DuePing) {
     let mut problem = Some("no leader could make the call within an hour".to_owned());
     let mut pause = FIRST_PAUSE;
     while is_in_time(due_since, wall_clock()) {
-        problem = call(&consensus, &name, due_since).await.err().map(|failed| failed.to_string());
-        let Some(problem) = &problem else { break };
+        let failed = call(&consensus, &name, due_since).await.err();
+        problem = failed.as_ref().map(ToString::to_string);
+        let is_final = failed.is_some_and(|failed| failed.status == Some(StatusCode::OK));
+        let Some(problem) = problem.as_ref().filter(|_| !is_final) else { break };
         tracing::warn!(schedule = %name, problem, "the ping has not arrived; retrying");
         sleep(pause).await;
         pause = (pause * 2).min(LONGEST_PAUSE);
@@ -76,7 +82,13 @@ async fn call(consensus: &Consensus, name: &UserName, due_since: WallTime) -> Re
     let Secrets::Web { destination, .. } = Secrets::load(consensus, name, ping.url.key, &ping.url.sealed).await? else {
         return Err("its URL is not for HTTP".to_owned().into());
     };
-    outbound::send(&destination, REQUEST_TIMEOUT, |client, url| client.get(url)).await.map(drop)
+    let answer = outbound::send(&destination, REQUEST_TIMEOUT, |client, url| client.get(url)).await?;
+    // Healthchecks gives these answers the status 200.
+    match outbound::start_of_body(answer).await.trim() {
+        "OK (not found)" => Err(Failed { status: Some(StatusCode::OK), ..Failed::from(UNKNOWN_CHECK.to_owned()) }),
+        "OK (rate limited)" => Err("it answers `OK (rate limited)`, and has ignored the call".to_owned().into()),
+        _ => Ok(()),
+    }
 }
 
 #[cfg(test)]

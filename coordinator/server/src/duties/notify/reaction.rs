@@ -13,7 +13,7 @@ use crate::duties::outbound::Failed;
 const ATTEMPTS_BEFORE_DROP: u32 = 3;
 
 /// BOUND: the age up to which a message is retried. The schedule of Standard Webhooks ends after three days.
-const RETRY_FOR: Duration = Duration::from_hours(72);
+pub(super) const RETRY_FOR: Duration = Duration::from_hours(72);
 
 /// Slack's errors that concern the webhook, its channel or its workspace. Some come with the status 400.
 const SLACK_WEBHOOK_ERRORS: [&str; 11] = [

@@ -2,13 +2,13 @@
 
 use data_encoding::{BASE64, BASE64_NOPAD};
 use ring::hmac;
-use rollcall_ident::UserName;
+use rollcall_ident::{Feature, UserName};
 use rollcall_rollout::{MessageFormat, SealingKeyId};
 use tonic::Status;
 
-use crate::consensus::raft::{Consensus, View};
+use crate::consensus::raft::{Consensus, LevelTooLow, View};
 use crate::consensus::tls::SealingKey;
-use crate::duties::outbound::{self, Destination, MailRoute, SecretHeader};
+use crate::duties::outbound::{self, Destination, GivenRoute, MailRoute, SecretHeader};
 use crate::messages::convert::FieldError;
 
 /// The lengths that Standard Webhooks allows.
@@ -29,7 +29,7 @@ pub enum Secrets {
 }
 
 /// The secrets in a request. In a change, an empty one keeps its value.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct GivenSecrets<'a> {
     pub url: &'a str,
     pub signing_key: &'a str,
@@ -37,6 +37,8 @@ pub struct GivenSecrets<'a> {
     pub header: Option<Option<SecretHeader>>,
     pub mail_from: &'a str,
     pub mail_to: &'a [String],
+    /// An empty text removes it.
+    pub mail_ca: Option<&'a str>,
 }
 
 impl Secrets {
@@ -45,18 +47,22 @@ impl Secrets {
     /// # Errors
     /// Names the field, and never quotes it.
     pub fn parse(format: MessageFormat, given: GivenSecrets<'_>, present: Option<Self>) -> Result<Self, FieldError> {
-        let GivenSecrets { url, signing_key, header, mail_from, mail_to } = given;
+        let GivenSecrets { url, signing_key, header, mail_from, mail_to, mail_ca } = given;
         if format == MessageFormat::Mail {
+            let given = GivenRoute { url, from: mail_from, to: mail_to, ca: mail_ca };
             return match present {
                 _ if !signing_key.is_empty() => Err(FieldError::new("signing_key", "mail is not signed")),
                 _ if header.flatten().is_some() => Err(FieldError::new("header", "mail has its login in the URL")),
-                Some(Self::Mail(route)) => route.changed(url, mail_from, mail_to),
-                Some(Self::Web { .. }) | None => MailRoute::parse(url, mail_from, mail_to),
+                Some(Self::Mail(route)) => route.changed(given),
+                Some(Self::Web { .. }) | None => MailRoute::parse(given),
             }
             .map(|route| Self::Mail(Box::new(route)));
         }
         if !mail_from.is_empty() || !mail_to.is_empty() {
             return Err(FieldError::new("format", "only mail has a sender and recipients"));
+        }
+        if mail_ca.is_some() {
+            return Err(FieldError::new("mail_ca", "only mail has a CA of its own"));
         }
         let is_change = present.is_some();
         let (destination, present_key) = match present {
@@ -71,6 +77,17 @@ impl Secrets {
             _ => parse_signing_key(format, signing_key)?,
         };
         Ok(Self::Web { destination, signing_key })
+    }
+
+    /// Whether a request to add a receiver has these secrets. It need not repeat the signing key.
+    pub fn are_given(&self, format: MessageFormat, given: &GivenSecrets<'_>) -> bool {
+        let stored_key = match self {
+            Self::Web { signing_key, .. } => BASE64.encode(signing_key),
+            Self::Mail(_) => String::new(),
+        };
+        let signing_key = if given.signing_key.is_empty() { &stored_key } else { given.signing_key };
+        let parsed = Self::parse(format, GivenSecrets { signing_key, ..given.clone() }, None);
+        parsed.is_ok_and(|parsed| parsed.reveal() == self.reveal())
     }
 
     /// The name of the secret header.
@@ -97,7 +114,7 @@ impl Secrets {
     /// Encrypts them for the state, under a new key unless `stored` has exactly these already.
     ///
     /// # Errors
-    /// The peers don't have one key, or can't store it.
+    /// A peer could not read them, or the peers don't have one key or can't store it.
     pub async fn seal(
         &self,
         consensus: &Consensus,
@@ -105,6 +122,12 @@ impl Secrets {
         name: &UserName,
         stored: Option<(SealingKeyId, &[u8])>,
     ) -> Result<(SealingKeyId, Vec<u8>), Status> {
+        if let Self::Mail(route) = self
+            && let Some(field) = route.field_of_level_11()
+        {
+            let known = LevelTooLow::check(&view.state, Feature::MailDelivery.level());
+            known.map_err(|too_low| FieldError::new(field, too_low.to_string()))?;
+        }
         // A retry must make the same command as the first attempt.
         if let Some((id, sealed)) = stored
             && let Some(key) = outbound::load_key(consensus, id).await?
@@ -116,15 +139,18 @@ impl Secrets {
         Ok((key.id, self.seal_with(&key, name)))
     }
 
-    /// FORMAT: the signing key in base64, a space, and the destination.
     fn seal_with(&self, key: &SealingKey, name: &UserName) -> Vec<u8> {
-        let text = match self {
+        key.seal(name.as_str(), self.reveal().as_bytes())
+    }
+
+    /// FORMAT: the signing key in base64, a space, and the destination.
+    fn reveal(&self) -> String {
+        match self {
             Self::Web { destination, signing_key } => {
                 format!("{} {}", BASE64.encode(signing_key), destination.reveal())
             }
             Self::Mail(route) => format!("{MAIL_MARK} {}", route.reveal()),
-        };
-        key.seal(name.as_str(), text.as_bytes())
+        }
     }
 
     /// Decrypts the secrets of a receiver or of a ping.

@@ -6,23 +6,29 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use reqwest::header::CONTENT_TYPE;
-use rollcall_ident::{Revision, UserName};
-use rollcall_rollout::{Command, Event, MessageId, NotifyCommand, Receiver, Refusal, State, Subscription};
+use rollcall_ident::{Feature, Revision, UserName};
+use rollcall_rollout::{
+    Command, Event, MessageFormat, MessageId, NotifyCommand, Receiver, Refusal, State, Subscription,
+};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
+use super::mailing::{Mailing, Next, in_words};
 use super::reaction::Reaction;
 use super::secrets::signature;
 use super::{Payload, Secrets};
 use crate::consensus::proposals::propose;
 use crate::consensus::raft::{Consensus, View};
 use crate::consensus::storage::HistoryError;
-use crate::duties::outbound::{self, Failed, REQUEST_TIMEOUT};
+use crate::duties::outbound::{self, Destination, Failed, MailFailure, MailRoute, REQUEST_TIMEOUT};
 use crate::host::environment::{random_id, wall_clock};
 
 /// BOUND: the pause after a failed attempt. It doubles up to the second.
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(500);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+
+/// The pause after a mail server has refused the login, the sender or all recipients. Many lock out a client that insists.
+pub(super) const REFUSED_ROUTE_PAUSE: Duration = Duration::from_hours(1);
 
 /// BOUND: the read that confirms this peer's leadership.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -56,7 +62,7 @@ pub async fn send_all(consensus: Consensus) {
         while tasks.try_join_next().is_some() {}
         for (name, receiver) in view.state.receivers().iter() {
             running.entry(name.clone()).or_insert_with(|| {
-                let sender = Sender { consensus: consensus.clone(), name: name.clone(), failures: None };
+                let sender = Sender { consensus: consensus.clone(), name: name.clone(), failures: None, mailing: None };
                 ((receiver.subscription.clone(), receiver.changed_revision), tasks.spawn(sender.run()))
             });
         }
@@ -68,6 +74,8 @@ struct Sender {
     consensus: Consensus,
     name: UserName,
     failures: Option<Failures>,
+    /// For mail, from the first attempt on.
+    mailing: Option<Mailing>,
 }
 
 /// This leader's failed attempts at one message.
@@ -82,7 +90,7 @@ impl Sender {
         let mut applied = self.consensus.applied();
         let mut pause = FIRST_PAUSE;
         while applied.wait_until(|state| next_message(state, &self.name).is_some()).await {
-            match self.send_first().await {
+            match self.send_next().await {
                 Ok(()) => pause = FIRST_PAUSE,
                 Err(not_before) => {
                     sleep(with_jitter(pause)).await;
@@ -93,23 +101,98 @@ impl Sender {
         }
     }
 
-    /// Sends the first message of the queue, and logs the result. The error is the earliest time for the next attempt.
-    async fn send_first(&mut self) -> Result<(), Instant> {
+    /// Makes one attempt, and logs the result. The error is the earliest time for the next attempt.
+    async fn send_next(&mut self) -> Result<(), Instant> {
         // A deposed leader must not repeat a message after its successor has sent later ones.
         let view = self.consensus.read(Instant::now() + READ_TIMEOUT).await.map_err(|_| Instant::now())?;
         let Some((receiver, message)) = next_message(&view.state, &self.name) else { return Ok(()) };
         let name = self.name.clone();
-        let (sent, age) = match read_payload(&self.consensus, &view.state, message).await {
-            Ok(Some(payload)) => {
-                let sent = deliver(&self.consensus, &name, &receiver.subscription, &payload, REQUEST_TIMEOUT).await;
-                (sent, Duration::from_millis(wall_clock().0.saturating_sub(payload.at.0)))
-            }
+        let payload = match read_payload(&self.consensus, &view.state, message).await {
+            Ok(Some(payload)) => payload,
             Ok(None) => return self.log(NotifyCommand::NoteMissed { name, message }).await,
-            Err(error) => (Err(error.to_string().into()), Duration::ZERO),
+            Err(error) => return self.react(&view, receiver, message, &error.to_string().into(), Duration::ZERO).await,
+        };
+        let Subscription { format, key, sealed, .. } = &receiver.subscription;
+        let sent = match Secrets::load(&self.consensus, &name, *key, sealed).await {
+            Ok(Secrets::Web { destination, signing_key }) => {
+                post(&destination, &signing_key, *format, &payload, REQUEST_TIMEOUT).await
+            }
+            Ok(Secrets::Mail(route)) => return Box::pin(self.mail_next(&view, receiver, &route, &payload)).await,
+            Err(problem) => Err(problem.into()),
         };
         match sent {
             Ok(()) => self.log(NotifyCommand::NoteDelivered { name, message }).await,
-            Err(failed) => self.react(&view, receiver, message, &failed, age).await,
+            Err(failed) => self.react(&view, receiver, message, &failed, age_of(&payload)).await,
+        }
+    }
+
+    /// `first` is the first mail of the queue. Some recipients may be at a later one.
+    async fn mail_next(
+        &mut self,
+        view: &View,
+        receiver: &Receiver,
+        route: &MailRoute,
+        first: &Payload,
+    ) -> Result<(), Instant> {
+        let queue = Vec::from_iter(receiver.queue.keys().copied());
+        let mailing = self.mailing.get_or_insert_with(|| Mailing::new(route.addresses(), receiver.recipients.clone()));
+        mailing.forget_before(queue[0]);
+        let (message, to) = match mailing.next(&queue, Instant::now()) {
+            Next::Send(message, to) => (message, to),
+            Next::Remove => return self.log_recipients(view, receiver, &queue).await,
+            Next::WaitUntil(due) => {
+                let queued_count = |state: &State| state.receivers().get(&self.name).map(|now| now.queued_count);
+                let mut applied = self.consensus.applied();
+                let new_mail = applied.wait_until(|state| queued_count(state) != Some(receiver.queued_count));
+                drop(timeout_at(due, new_mail).await);
+                return Ok(());
+            }
+        };
+        let Ok(Some(payload)) = read_payload(&self.consensus, &view.state, message).await else {
+            // The history drops the first mail first, so the next attempt finds out why.
+            return Err(Instant::now());
+        };
+        let sent = route.send(&to, |mail| payload.complete_mail(mail, route.domain())).await;
+        let noted = sent.and_then(|refusals| {
+            if !refusals.is_empty() {
+                tracing::warn!(receiver = %self.name, %message, problem = %in_words(&refusals), "a recipient is refused");
+            }
+            mailing.note(message, age_of(&payload), &to, &refusals, Instant::now())
+        });
+        match noted {
+            Ok(()) => {}
+            Err(MailFailure::BodyRefused(failed)) => mailing.abandon(message, failed.to_string()),
+            Err(MailFailure::Transient(failed)) => {
+                return self.react(view, receiver, queue[0], &failed, age_of(first)).await;
+            }
+            Err(MailFailure::RouteRefused(failed)) => {
+                let failed = Failed { retry_after: REFUSED_ROUTE_PAUSE, ..failed };
+                // The mail is kept, however old it is.
+                return self.react(view, receiver, queue[0], &failed, Duration::ZERO).await;
+            }
+        }
+        self.log_recipients(view, receiver, &queue).await
+    }
+
+    /// Logs how far the recipients have got, and removes the first mail if nobody waits for it.
+    async fn log_recipients(&self, view: &View, receiver: &Receiver, queue: &[MessageId]) -> Result<(), Instant> {
+        let mailing = self.mailing.as_ref().expect("the caller has made it");
+        let message = queue[0];
+        let is_settled = mailing.is_settled(message);
+        let recipients = mailing.to_record(queue.get(usize::from(is_settled)).copied());
+        let name = self.name.clone();
+        let based_on = view.revision;
+        let is_news = recipients != receiver.recipients || receiver.failure.is_some();
+        if is_news && view.state.has(Feature::MailDelivery) {
+            self.log(NotifyCommand::NoteRecipients { name: name.clone(), recipients, based_on }).await?;
+        }
+        match mailing.why_abandoned(message).cloned() {
+            Some(problem) => {
+                tracing::warn!(receiver = %name, %message, problem, "dropping a message that a receiver does not take");
+                self.log(NotifyCommand::NoteDropped(Refusal { name, message, problem, based_on })).await
+            }
+            None if is_settled => self.log(NotifyCommand::NoteDelivered { name, message }).await,
+            None => Ok(()),
         }
     }
 
@@ -186,28 +269,50 @@ async fn read_payload(consensus: &Consensus, state: &State, id: MessageId) -> Re
     }))
 }
 
-/// Makes one attempt.
+fn age_of(payload: &Payload) -> Duration {
+    Duration::from_millis(wall_clock().0.saturating_sub(payload.at.0))
+}
+
+/// Makes one attempt past the queue, for a caller who waits for up to `patience`.
 ///
 /// # Errors
-/// This peer can't decrypt the URL, or the receiver has not accepted the message.
-pub async fn deliver(
+/// This peer can't decrypt the URL, or the receiver has not accepted the message for all its recipients.
+pub async fn send_test(
     consensus: &Consensus,
     name: &UserName,
-    subscription: &Subscription,
+    Subscription { format, key, sealed, .. }: &Subscription,
+    payload: &Payload,
+    patience: Duration,
+) -> Result<(), Failed> {
+    let route = match Secrets::load(consensus, name, *key, sealed).await? {
+        Secrets::Web { destination, signing_key } => {
+            return post(&destination, &signing_key, *format, payload, patience.min(REQUEST_TIMEOUT)).await;
+        }
+        Secrets::Mail(route) => route,
+    };
+    let to = route.addresses();
+    let sent = timeout(patience, route.send(&to, |mail| payload.complete_mail(mail, route.domain()))).await;
+    let late = |_| format!("it gives no answer within {:.0} s; a real mail waits longer", patience.as_secs_f32());
+    let refusals = sent.map_err(late)?.map_err(MailFailure::into_cause)?;
+    match to.len() - refusals.len() {
+        _ if refusals.is_empty() => Ok(()),
+        0 => Err(in_words(&refusals)),
+        _ => Err(format!("{}; it has accepted the other recipients", in_words(&refusals)).into()),
+    }
+}
+
+async fn post(
+    destination: &Destination,
+    signing_key: &[u8],
+    format: MessageFormat,
     payload: &Payload,
     timeout: Duration,
 ) -> Result<(), Failed> {
-    let (destination, signing_key) = match Secrets::load(consensus, name, subscription.key, &subscription.sealed)
-        .await?
-    {
-        Secrets::Web { destination, signing_key } => (destination, signing_key),
-        Secrets::Mail(route) => return route.send(timeout, |mail| payload.complete_mail(mail, route.domain())).await,
-    };
-    let body = payload.body(subscription.format);
+    let body = payload.body(format);
     let unix_seconds = wall_clock().0 / 1_000;
-    let sent = outbound::send(&destination, timeout, |client, url| {
+    let sent = outbound::send(destination, timeout, |client, url| {
         let mut request = client.post(url).header(CONTENT_TYPE, "application/json").header("webhook-id", &payload.id);
-        if let Some(signature) = signature(&signing_key, &payload.id, unix_seconds, &body) {
+        if let Some(signature) = signature(signing_key, &payload.id, unix_seconds, &body) {
             request = request.header("webhook-timestamp", unix_seconds).header("webhook-signature", signature);
         }
         request.body(body)

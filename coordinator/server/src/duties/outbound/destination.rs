@@ -80,14 +80,7 @@ impl Destination {
         if pem.is_empty() {
             return Ok(self);
         }
-        let invalid =
-            || FieldError::new("ca", "expected certificates in PEM, beginning with -----BEGIN CERTIFICATE-----");
-        let trusted: Vec<_> =
-            CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().map_err(|_| invalid())?;
-        for certificate in &trusted {
-            RootCertStore::empty().add(certificate.clone()).map_err(|_| invalid())?;
-        }
-        if trusted.is_empty() { Err(invalid()) } else { Ok(Self { private_ca: Some(trusted), ..self }) }
+        Ok(Self { private_ca: Some(parse_ca("ca", pem)?), ..self })
     }
 
     /// Replaces the URL unless `url` is empty, and the header unless `header` is `None`.
@@ -137,6 +130,17 @@ impl Destination {
         let parts = [url.host_str(), path, url.query(), url.password(), basic.as_deref()];
         parts.into_iter().chain(of_headers).flatten().filter(|part| !part.is_empty()).map(str::to_owned).collect()
     }
+}
+
+/// Reads at least one certificate that can be trusted.
+pub(super) fn parse_ca(field: &str, pem: &str) -> Result<Vec<CertificateDer<'static>>, FieldError> {
+    let invalid = || FieldError::new(field, "expected certificates in PEM, beginning with -----BEGIN CERTIFICATE-----");
+    let trusted: Vec<_> =
+        CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>().map_err(|_| invalid())?;
+    for certificate in &trusted {
+        RootCertStore::empty().add(certificate.clone()).map_err(|_| invalid())?;
+    }
+    if trusted.is_empty() { Err(invalid()) } else { Ok(trusted) }
 }
 
 impl SecretHeader {

@@ -11,10 +11,12 @@ mod keys;
 mod mail;
 mod quote;
 mod request;
+mod smtp;
 
 pub use credentials::Credentials;
 pub use destination::{Destination, SecretHeader};
 pub use exchange::{Answer, Call, exchange};
 pub use keys::{keep_keys, load_key, new_key};
-pub use mail::MailRoute;
-pub use request::{Failed, REQUEST_TIMEOUT, send};
+pub use mail::{GivenRoute, MailRoute};
+pub use request::{Failed, REQUEST_TIMEOUT, send, start_of_body};
+pub use smtp::{MailFailure, Refusals};

@@ -90,7 +90,8 @@ async fn refusal(answer: Response, to: &Destination) -> Failed {
     }
 }
 
-async fn start_of_body(mut answer: Response) -> String {
+/// The first bytes of an answer, as text. It may contain secrets.
+pub async fn start_of_body(mut answer: Response) -> String {
     let mut body = Vec::new();
     while body.len() < MAX_BODY_BYTES {
         match answer.chunk().await {

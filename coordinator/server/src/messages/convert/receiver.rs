@@ -58,5 +58,12 @@ pub fn receiver(name: &UserName, receiver: &Receiver, header_name: String) -> v1
         disabled: receiver.is_disabled,
         dropped_for: receiver.dropped_for.clone().unwrap_or_default(),
         header_name,
+        refused_recipients: Vec::from_iter(receiver.recipients.refused.iter().map(|(address, refusal)| {
+            v1::RefusedRecipient {
+                address: address.clone(),
+                problem: refusal.to_string(),
+                permanent: refusal.is_permanent(),
+            }
+        })),
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use rollcall_coordinator::app::{App, AppError};
 use rollcall_coordinator::config::Config;
 use rollcall_coordinator::raft::{Consensus, StartError, Tuning};
+use rollcall_coordinator::security::SecurityConfig;
 use rollcall_coordinator::storage::StorageError;
 use rollcall_proto::v1;
 use rollcall_proto::v1::channel_service_client::ChannelServiceClient;
@@ -25,6 +26,9 @@ use super::eventually;
 
 /// BOUND: the wait for a killed peer's blocking tasks.
 const LAST_MOMENT: Duration = Duration::from_secs(1);
+
+/// A peer that finds this file in its folder at its start can encrypt URLs.
+pub const NOTIFY_KEY_FILE: &str = "notify.key";
 
 pub struct TestPeer {
     pub address: String,
@@ -64,7 +68,10 @@ impl TestPeer {
             find_peers: Vec::new(),
             http: "127.0.0.1:0".to_owned(),
             tuning,
-            security: Default::default(),
+            security: SecurityConfig {
+                notify_key_file: Some(dir.join(NOTIFY_KEY_FILE)).filter(|file| file.exists()),
+                ..Default::default()
+            },
         };
         let app = match runtime.spawn(App::start(config)).await.unwrap() {
             Ok(app) => app,

@@ -31,6 +31,10 @@ pub struct Setup {
     pub lacks_systemd: bool,
     /// The updates that it lacks. With any, it can install none.
     pub scan: Option<v1::UpdateList>,
+    /// The package's script fails in a patch.
+    pub breaks: bool,
+    /// It also fails in a rollback.
+    pub stays_broken: bool,
 }
 
 impl Setup {
@@ -46,6 +50,8 @@ impl Setup {
             exit_code: 0,
             is_slow: false,
             lacks_systemd: false,
+            breaks: false,
+            stays_broken: false,
         }
     }
 
@@ -169,7 +175,7 @@ impl Agent {
             fence: order.fence,
             services: services.collect(),
             // Only an agent of version 0.7 or later is asked for a scan.
-            agent_level: if self.setup.scan.is_some() { 10 } else { 0 },
+            agent_level: if self.setup.scan.is_some() { rollcall_ident::FEATURE_LEVEL } else { 0 },
             ..Default::default()
         };
         report::Kind::Machine(v1::MachineReport { lock: None, sequence: Some(sequence) })
@@ -177,10 +183,23 @@ impl Agent {
 
     fn event_for(&self, order: &v1::TaskOrder) -> Option<Event> {
         let job = order.job.clone().unwrap();
-        let plan = if let Some(v1::job::Kind::Patch(patch)) = &job.kind { Some(self.plan(&patch.sets)) } else { None };
+        let (plan, breaks) = match &job.kind {
+            Some(v1::job::Kind::Patch(patch)) => (Some(self.plan(&patch.sets)), self.setup.breaks),
+            Some(v1::job::Kind::Rollback(_)) => (Some(self.way_back()), self.setup.stays_broken),
+            _ => (None, false),
+        };
+        if order.unit_request != 0 {
+            return Some(Event::UnitsChecked(v1::UnitsChecked { request: order.unit_request, ..Default::default() }));
+        }
         match order.stage() {
             v1::Stage::Unspecified => plan.filter(|_| order.wants_plan).map(Event::Planned),
             v1::Stage::Ready if !order.accepted => Some(Event::Accepted(v1::TaskAccepted { plan })),
+            v1::Stage::Act if breaks => Some(Event::Failed(v1::TaskFailure {
+                reason: "install_failed".to_owned(),
+                detail: format!("the script of {PACKAGE} has failed"),
+                blamed_packages: vec![PACKAGE.to_owned()],
+                ..Default::default()
+            })),
             v1::Stage::Act => {
                 self.diary.lock().unwrap().jobs.insert((order.rollout_id.clone(), order.retries), job);
                 let exit_code = Some(self.setup.exit_code).filter(|code| *code != 0 && order.retries == 0);
@@ -193,7 +212,7 @@ impl Agent {
     }
 
     fn plan(&self, sets: &[v1::VersionSet]) -> v1::PatchPlan {
-        if self.setup.scan.is_some() {
+        if self.setup.scan.as_ref().is_some_and(|scan| !scan.packages.is_empty()) {
             return v1::PatchPlan { platform: self.setup.platform.to_owned(), ..Default::default() };
         }
         let own = sets.iter().find(|set| set.platform == self.setup.platform);
@@ -204,6 +223,17 @@ impl Agent {
             groups: self.setup.hello.services.iter().map(|service| service.group.clone()).collect(),
             ..Default::default()
         }
+    }
+
+    fn way_back(&self) -> v1::PatchPlan {
+        let change = v1::PatchChange {
+            name: PACKAGE.to_owned(),
+            from: self.setup.offer.to_owned(),
+            to: "3.0.1".to_owned(),
+            class: "suspect".to_owned(),
+            ..Default::default()
+        };
+        v1::PatchPlan { changes: vec![change], ..self.plan(&[]) }
     }
 
     fn inventory_for(&self, query: v1::InventoryQuery) -> agent_message::Kind {

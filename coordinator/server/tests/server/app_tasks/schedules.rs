@@ -6,9 +6,9 @@ use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use rollcall_proto::v1::view_request::Query;
 
-use super::GROUP;
 use super::machine::Setup;
-use crate::app_support::cluster::{Cluster, TestPeer, declare, get};
+use super::{GROUP, await_status, verb};
+use crate::app_support::cluster::{Cluster, NOTIFY_KEY_FILE, TestPeer, declare, get};
 use crate::app_support::{eventually, in_time};
 use crate::app_task_views::{expect, expect_names_unless_counts_only};
 
@@ -17,10 +17,15 @@ const VIEW: &str = "/schedule?name=nightly";
 
 /// Sets a window of one hour that opens in about twelve. Returns the opening, in seconds.
 async fn set(peer: &TestPeer) -> i64 {
+    set_with(peer, None, "").await
+}
+
+async fn set_with(peer: &TestPeer, patch: Option<v1::PatchJob>, ping_url: &str) -> i64 {
     let hour = in_time(Duration::from_hours(12)).seconds / 3_600;
     let window = v1::Window { start_time: format!("{:02}:00", hour % 24), length_ms: 3_600_000, ..Default::default() };
-    let spec = Some(v1::ScheduleSpec { window: Some(window), ..Default::default() });
-    let request = v1::SetScheduleRequest { name: NAME.to_owned(), spec, ..Default::default() };
+    let spec = Some(v1::ScheduleSpec { window: Some(window), patch, ..Default::default() });
+    let request =
+        v1::SetScheduleRequest { name: NAME.to_owned(), spec, ping_url: ping_url.to_owned(), ..Default::default() };
     ScheduleServiceClient::new(peer.channel().await).set(request).await.unwrap();
     hour * 3_600
 }
@@ -33,6 +38,11 @@ fn request() -> v1::ScheduleRequest {
 async fn run_until(peer: &TestPeer, status: &str) -> v1::Occurrence {
     let client = ScheduleServiceClient::new(peer.channel().await);
     client.clone().start(request()).await.unwrap();
+    await_night(peer, status).await
+}
+
+async fn await_night(peer: &TestPeer, status: &str) -> v1::Occurrence {
+    let client = ScheduleServiceClient::new(peer.channel().await);
     eventually(status, || async {
         let listed = client.clone().list(v1::ListSchedulesRequest::default()).await.unwrap().into_inner();
         listed.schedules[0].occurrences.first().filter(|newest| newest.status == status).cloned()
@@ -148,5 +158,74 @@ async fn read_only_page_counts_the_security_updates_that_a_machine_lacks() {
     let schedule = Query::Schedule(v1::ScheduleQuery { name: NAME.to_owned(), ..Default::default() });
     for query in [schedule, Query::Overview(v1::OverviewQuery::default())] {
         expect_names_unless_counts_only(peer, query, &names).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Chromium and Node.js"]
+async fn browser_shows_what_a_schedule_does_and_which_machines_are_updated_taken_back_failed_or_unknown() {
+    let cluster = Cluster::steady(1).await;
+    let peer = &cluster.peers[0];
+    // With a group and a platform of its own, no machine waits for another or shares its suspect version.
+    let start = async |number: u32, setup: fn(Setup) -> Setup| {
+        let group = format!("web{number}.default");
+        declare(peer, &group).await;
+        let setup = setup(Setup { scan: Some(v1::UpdateList::default()), ..Setup::new(number, &group) });
+        let id = setup.hello.node_id.parse().unwrap();
+        let machine = setup.start(&cluster.addresses()).await;
+        let is_current = || peer.consensus().state().state.nodes()[&id].knows(rollcall_ident::Feature::OneWayBack);
+        eventually("its level is known", || async { is_current().then_some(()) }).await;
+        machine
+    };
+    let _sound = start(1, |setup| setup).await;
+    let _broken = start(2, |setup| Setup { breaks: true, platform: "debian-13/amd64", offer: "3.5.1", ..setup }).await;
+    drop(start(3, |setup| setup).await);
+    eventually("web-3 is away", || async { (peer.node("web-3").await.presence != "present").then_some(()) }).await;
+    let rules =
+        v1::PatchRules { exclude: vec!["linux-*".to_owned()], on_failure: "rollback".to_owned(), ..Default::default() };
+    set_with(peer, Some(v1::PatchJob { rules: Some(rules), ..Default::default() }), "").await;
+    run_until(peer, "incomplete").await;
+
+    let for_good =
+        |setup| Setup { breaks: true, stays_broken: true, platform: "debian-12/arm64", offer: "3.0.3", ..setup };
+    let _failing = start(4, for_good).await;
+    run_until(peer, "running").await;
+    let patch = eventually("the patch starts", || async {
+        Some(await_night(peer, "running").await.rollout_id).filter(|id| !id.is_empty())
+    });
+    let patch = patch.await;
+    await_status(peer, &patch, v1::RolloutStatus::Paused).await;
+    peer.rollouts().await.stop(verb(&patch)).await.unwrap();
+    await_night(peer, "stopped").await;
+
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../jepsen/browser/schedule-cells.js");
+    let mut node = std::process::Command::new("node");
+    node.arg(script).arg(serde_json::json!({ "http": peer.http }).to_string());
+    assert!(tokio::task::block_in_place(|| node.status()).expect("Node.js is installed").success());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ping_that_healthchecks_does_not_know_has_failed() {
+    let mut cluster = Cluster::steady(1).await;
+    rollcall_tls::files::write_private(&cluster.peers[0].dir.join(NOTIFY_KEY_FILE), &"k".repeat(32)).unwrap();
+    cluster.peers[0].stop().await;
+    cluster.restart(0).await;
+    let peer = &cluster.peers[0];
+    declare(peer, GROUP).await;
+    let _machine = Setup::new(1, GROUP).start(&cluster.addresses()).await;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let checks = axum::Router::new().route("/known", axum::routing::get("OK")).fallback("OK (not found)");
+    tokio::spawn(axum::serve(listener, checks).into_future());
+
+    for (id, has_failed) in [("mistyped", true), ("known", false)] {
+        set_with(peer, None, &format!("http://{address}/{id}")).await;
+        run_until(peer, "complete").await;
+        let ping = eventually("the ping is logged", || async {
+            let ping = peer.consensus().state().state.schedules()[&NAME.parse().unwrap()].ping.clone();
+            ping.filter(|ping| ping.due_since.is_none())
+        });
+        let problem = ping.await.problem;
+        assert_eq!(problem.is_some_and(|problem| problem.contains("OK (not found)")), has_failed, "{id}");
     }
 }
