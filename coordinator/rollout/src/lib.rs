@@ -40,6 +40,7 @@ pub use derived::doctor::{
 };
 pub use derived::downgrades::{CatchUp, catch_up_from, downgrade_warnings};
 pub use derived::explain::{Explanation, explain, step_waits_on, task_step_waits_on, task_steps_in_order, turns};
+pub use derived::letter::{Letter, MAX_SUBJECT_CHARS};
 pub use derived::message::Message;
 pub use derived::orders::{
     Go, GroupOrders, GuardsOrder, KeepGoingOrder, MachineOrders, Orders, PrefetchOrder, RebootLeave, StepOrder,
@@ -54,6 +55,7 @@ pub use derived::plan::{
 pub use derived::schedule::{schedule_effects, schedule_obstacles, sentences_about, upgraded_groups};
 pub use derived::schedule_history::{MachineResult, machine_results, machines_worst_first};
 pub use derived::schedule_warnings::schedule_warnings;
+pub use derived::shorten::shortened;
 pub use derived::status::{
     LockOrder, Redundancy, SequenceOrder, ServiceOrder, lock_waits_for, outage_in, redundancy_without, trouble_in,
     trouble_of_member,

@@ -153,7 +153,7 @@ fn doctor_names_a_release_from_an_older_pack() {
     fs::create_dir(release.join("common")).unwrap();
     ["common/pack.sh", "settings.sh"].into_iter().for_each(|file| fs::write(release.join(file), "").unwrap());
     cluster.roll("web", 2);
-    assert_mentions(&cluster.doctor(), &["pack_outdated", &format!("rollcall pack --renew {}", ident("web", 2))]);
+    assert_mentions(&cluster.doctor(), &["pack_outdated", &format!("renew {}", ident("web", 2))]);
 }
 
 #[test]

@@ -42,7 +42,10 @@ fn rollback_asks_on_a_terminal_and_a_restart_allows_no_second_one() {
     cluster.roll("web", 2);
     cluster.cli("run --now --yes -- true");
     let change = format!("{} → {}", ident("web", 2), ident("web", 1));
-    assert_mentions(&cluster.cli("rollback web --dry-run"), &[&change, "the later run", "can't be taken back"]);
+    assert_mentions(
+        &cluster.cli("rollback web --dry-run"),
+        &[&change, "no data", "the later run", "can't be taken back"],
+    );
     let declined = roll_back_on_a_terminal(&cluster, "n");
     assert_mentions(&String::from_utf8_lossy(&declined.stdout), &["[y/N]", "nothing was changed"]);
     assert_eq!((declined.status.code(), cluster.items("rollout history web").len()), (Some(1), 2));

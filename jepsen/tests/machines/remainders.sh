@@ -30,7 +30,7 @@ forgotten_hold_is_named_once_and_becomes_a_decision() {
     mark_as_security libheld 2
     on m2 apt-mark hold libheld
     set_schedule --overdue-after 1s
-    night incomplete '*needs your help with 1 machine*m2: security updates are pending (libheld 2), because a hold*release the hold on m2*'
+    night incomplete '*needs your help*m2: security updates are pending (libheld 2), because a hold*release the hold on m2*'
     expect 'm2 held libheld true' jq -r '.data.occurrence.new_remainders[]? | "\(.nodes[]) \(.reason) \(.updates[].name) \(.needs_person)"' "$SITE/messages"
     night incomplete ''
     eventually answers 0 "security updates have been pending on m2" status

@@ -45,7 +45,7 @@ group_is_left_for_a_hold_an_exclusion_or_a_lack_of_security_updates() {
     mark_as_security shop 3
     set_policy shop 'scheduled_upgrades = false'
     run_occurrence incomplete
-    answers 0 "m1, m2: security updates are pending (shop 3), because they wait for*rollcall upgrade shop.default" schedule list nightly
+    answers 0 "m1, m2: security updates are pending (shop 3), because they belong to*shop.default, which the*schedule does not upgrade" schedule list nightly
     expect_installed shop 2 2
     set_policy shop 'scheduled_upgrades = true'
     run_occurrence complete

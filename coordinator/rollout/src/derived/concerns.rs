@@ -82,7 +82,7 @@ impl Concern {
 
     fn message_of_rollout(&self, state: &State, notice: &Notice, facts: &RolloutFacts) -> Message {
         let rollout = &state.rollouts[&facts.id];
-        let mut cause = notice.cause_in(&with_pause_details(state, rollout, facts.clone()));
+        let mut cause = notice.cause_of_rollout(&with_pause_details(state, rollout, facts.clone()), state);
         // The pause stands for the members that have caused it, so it must name them.
         let is_trouble = (self.kind, self.severity) == (ConcernKind::Paused, ConcernSeverity::Error);
         let down = is_trouble.then(|| group_facts(state, &state.groups[&rollout.group])).flatten();
@@ -98,7 +98,7 @@ impl Concern {
         let advice = advice_on(state, &waiting_on(state, rollout), rollout);
         let has_log = advice.as_slice().first().is_some_and(Advice::is_aside);
         let advice = advice.or(log.filter(|_| !has_log));
-        Message { summary: notice.summary(), cause, advice }
+        Message { summary: notice.summary_in(state), cause, advice }
     }
 }
 

@@ -1,22 +1,25 @@
 //! A notice in words.
 
-use rollcall_ident::{Millis, NodeName};
+use rollcall_ident::{Millis, NodeName, ReleaseIdent};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::doctor::finding_behind;
 use crate::derived::explain::{
     adoption_advice, advice_on, away_advice, down_advice, drain_advice, outage_advice, recovery_advice,
-    remains_in_words, shown_status, suspects_advice, task_advice,
+    remains_in_words, shown_status, suspects_advice, task_advice, why_nothing_went_back,
 };
+use crate::derived::night::news_of_night;
 use crate::derived::plan::{changes, task_notes};
 use crate::derived::remedies::remedies_of_result;
 use crate::derived::status::lock_waits_for;
+use crate::model::answer::Cause;
 use crate::model::concern::ConcernKind;
 use crate::model::notify::{EndedConcern, Notice, NoticeKind, RolloutFacts, Topic};
 use crate::model::state::{PauseCause, RolloutStatus, State};
 use crate::rules::concerns::drains::unknown_undrain;
 use crate::rules::gates::task_turns::task_waiting_on;
 use crate::rules::gates::waiting::waiting_on;
+use crate::rules::releases::hops::{package_version_of, system_package_of};
 
 /// What a person reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +48,7 @@ impl Notice {
     pub fn message(&self, state: &State) -> Message {
         let (cause, advice, subject) = match &self.topic {
             Topic::Rollout(facts) => (
-                self.cause_in(facts) + &self.changes_of(facts, state),
+                self.cause_of_rollout(facts, state) + &self.changes_of(facts, state),
                 self.advice_on(facts, state),
                 facts.id.to_string(),
             ),
@@ -67,7 +70,7 @@ impl Notice {
             }
             Topic::Occurrence { schedule, result } => {
                 let list = Advice::see(format!("rollcall schedule list {schedule}"));
-                (result.news().join("; "), remedies_of_result(state, schedule, result).or(list), String::new())
+                (news_of_night(result).join("; "), remedies_of_result(state, schedule, result).or(list), String::new())
             }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);
@@ -129,14 +132,40 @@ impl Notice {
                 (cause_of_end(ended, state), advice.into(), String::new())
             }
         };
-        let mut message = Message { summary: self.summary(), cause, advice };
+        let mut message = Message { summary: self.summary_in(state), cause, advice };
         if message.command().is_none() {
             message.advice = message.advice.or(Advice::see(format!("rollcall explain {subject}")));
         }
         message
     }
 
-    pub(crate) fn cause_in<Kind, Target>(&self, facts: &RolloutFacts<Kind, Target>) -> String {
+    /// Its summary, with the version of a system package in the place of the release that installs it.
+    pub(crate) fn summary_in(&self, state: &State) -> String {
+        self.summary_to(self.rollout().map(|facts| self.name_of_release(&facts.target, state)).as_deref())
+    }
+
+    /// `redis-server 5:7.0.15-1`, or else the ident.
+    fn name_of_release(&self, release: &ReleaseIdent, state: &State) -> String {
+        let group = self.groups.first().and_then(|name| state.groups.get(name));
+        let of_package = group.and_then(|group| {
+            let package = system_package_of(state, group).map_or("version", String::as_str);
+            Some(format!("{package} {}", package_version_of(state, group, release)?))
+        });
+        of_package.unwrap_or_else(|| release.to_string())
+    }
+
+    pub(crate) fn cause_of_rollout(&self, facts: &RolloutFacts, state: &State) -> String {
+        if let [Cause::Superseded { target }] = facts.detail.causes() {
+            let detail = format!("superseded by a rollout to {}", self.name_of_release(target, state));
+            return self.cause_in(&RolloutFacts { detail: detail.as_str().into(), ..facts.clone() });
+        }
+        let paused = state.rollouts.get(&facts.id).filter(|_| self.kind == NoticeKind::Paused);
+        let mut cause = self.cause_in(facts);
+        cause.extend(paused.and_then(|upgrade| why_nothing_went_back(state, upgrade)).map(|why| format!("; {why}")));
+        cause
+    }
+
+    fn cause_in<Kind, Target>(&self, facts: &RolloutFacts<Kind, Target>) -> String {
         let node = facts.node.as_ref().map_or("a member", NodeName::as_str);
         let detail = if facts.detail.is_empty() { String::new() } else { format!(": {}", facts.detail) };
         let by = facts.by.as_ref().map_or("an operator", |by| &by.0);

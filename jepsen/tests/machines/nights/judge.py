@@ -163,6 +163,13 @@ def judge_bad_update(nights: list[Night]) -> Iterator[str]:
             yield f"the bad {package} was installed on {reached}, and not once"
 
 
+def tells_of(message: dict[str, str], summary: str) -> bool:
+    """Whether the message has each clause of the summary. It has its own words for what needs a person."""
+    clauses = [clause.removeprefix("it ") for clause in summary.split("; ")]
+    facts = [clause for clause in clauses if not clause.startswith(("needs your help", "its patch", "an upgrade"))]
+    return all(fact in f"{message['summary']}; {message['cause']}" for fact in facts)
+
+
 def judge_messages(nights: list[Night]) -> Iterator[str]:
     night = nights[-1]
     previous = nights[-2] if len(nights) > 1 else None
@@ -181,7 +188,7 @@ def judge_messages(nights: list[Night]) -> Iterator[str]:
     has_news = night.evening != night.morning or is_newly_behind
     if len(results) > 1:
         yield f"the receiver has got {len(results)} results"
-    if has_news and not any(night.result["summary"] in result["data"]["summary"] for result in results):
+    if has_news and not any(tells_of(result["data"], night.result["summary"]) for result in results):
         yield "the receiver has not got the result"
     if not has_news and night.noise == "calm" and any(message["type"] != "rollcall.resolved" for message in by_night):
         yield "the receiver has got a message on a quiet night"

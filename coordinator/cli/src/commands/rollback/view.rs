@@ -89,6 +89,7 @@ impl View for RollbackView {
             lines.push("  no member has to change".to_owned());
         }
         lines.extend(self.moves.iter().map(line_of));
+        lines.extend((!self.moves.is_empty()).then(|| "A rollback restores no data.".to_owned()));
         lines.extend(self.later_tasks.iter().map(|LaterTaskView { rollout_id, kind, summary }| {
             format!("warning: the later {kind} {rollout_id} ({summary}) can't be taken back, and stays")
         }));

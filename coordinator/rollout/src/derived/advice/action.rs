@@ -47,7 +47,7 @@ pub enum Action {
     Kill { rollout: RolloutId, node: NodeName },
     /// `rollout pass-alert`
     PassAlert { rollout: RolloutId, alert: String },
-    /// `rollout start`. Without a release, the operator chooses one.
+    /// `rollout start`. Without a release, the operator chooses one, and there is no command.
     StartRollout { group: GroupName, release: Option<ReleaseIdent> },
     /// `rollback`, after the update has ended.
     Undo { group: GroupName },
@@ -103,12 +103,17 @@ impl Action {
         self.into()
     }
 
-    /// The command line, if a command performs the action. No argument contains a space.
+    /// The command line, if a command performs the action. It has no placeholder, and no argument contains a space.
     #[must_use]
     pub fn command_line(&self) -> Option<String> {
         let flag = |force: &bool| if *force { " --force" } else { "" };
         let arguments = match self {
-            Self::None | Self::Wait | Self::Manual | Self::Repair { .. } | Self::StartAgent { .. } => return None,
+            Self::None
+            | Self::Wait
+            | Self::Manual
+            | Self::Repair { .. }
+            | Self::StartAgent { .. }
+            | Self::StartRollout { release: None, .. } => return None,
             Self::Look { line } | Self::Run { line } => return Some(line.clone()),
             Self::Resume { rollout }
             | Self::Retry { rollout }
@@ -124,26 +129,25 @@ impl Action {
                 // The name comes from outside, and people paste this line into a shell.
                 let is_plain = alert.starts_with(|c: char| c.is_ascii_alphanumeric())
                     && alert.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:".contains(c));
-                format!("rollout pass-alert {rollout} {} --reason WHY", if is_plain { alert } else { "ALERT" })
+                is_plain.then(|| format!("rollout pass-alert {rollout} {alert} --reason unrelated"))?
             }
             Self::StartRollout { group, release: Some(release) } => format!("rollout start {group} --to {release}"),
-            Self::StartRollout { group, release: None } => format!("rollout start {group} --to IDENT"),
             Self::Abort { update_of: Some(group), .. } | Self::Undo { group } => format!("rollback {group}"),
             Self::ApproveAdoption { group } => format!("adopt {group} --approve"),
             Self::Release { node } => format!("node release {node}"),
-            Self::Out { node } => format!("node out {node} --until {OUT_DAYS}d --reason WHY"),
+            Self::Out { node } => format!("node out {node} --until {OUT_DAYS}d --reason repair"),
             Self::WaiveMajority { node, until } => {
                 let until = until.map(|at| format!(" --until {}", Time(at))).unwrap_or_default();
-                format!("node out {node}{until} --waive-majority --reason WHY")
+                format!("node out {node}{until} --waive-majority")
             }
             Self::In { node } => format!("node in {node}"),
             Self::ForceIn { node } => format!("node in {node} --force"),
             Self::Remove { node, force } => format!("node remove {node}{}", flag(force)),
-            Self::SetHealthy { node } => format!("node set-health {node} healthy --reason WHY"),
+            Self::SetHealthy { node } => format!("node set-health {node} healthy"),
             Self::ClearHealth { node } => format!("node set-health {node} auto"),
             Self::Revoke { node, force } => format!("token revoke {node}{}", flag(force)),
             Self::ConfirmPeer { node } => format!("node confirm-peer {node}"),
-            Self::LetGo { node } => format!("node let-go {node} --reason WHY"),
+            Self::LetGo { node } => format!("node let-go {node}"),
             Self::LiftFreeze { freeze } => format!("freeze lift {freeze}"),
             Self::RemoveQuarantine { release } => format!("quarantine remove {release}"),
             Self::TransferLeader => "cluster transfer-leader".to_owned(),

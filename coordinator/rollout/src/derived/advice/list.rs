@@ -29,6 +29,20 @@ impl AdviceList {
         self.or(further)
     }
 
+    /// Puts `best` before all advice that changes anything.
+    #[must_use]
+    pub(crate) fn led_by(self, best: Option<Advice>) -> Self {
+        let (asides, others) = self.0.split_at(self.0.iter().take_while(|advice| advice.is_aside()).count());
+        Self(asides.to_vec()).or(best).or(Self(others.to_vec()))
+    }
+
+    /// Its sentence without the last pieces that keep it from fitting. The best piece always stays.
+    #[must_use]
+    pub fn sentence_that(&self, fits: impl Fn(&str) -> bool) -> String {
+        let sentence_of = |count: usize| Self(self.0.iter().take(count).cloned().collect()).to_string();
+        (2..=self.0.len()).rev().map(sentence_of).find(|sentence| fits(sentence)).unwrap_or_else(|| sentence_of(1))
+    }
+
     fn add(&mut self, advice: Advice) {
         let has_arguments = !matches!(advice.action, Action::None | Action::Wait | Action::Manual);
         if self.0.iter().any(|known| *known == advice || (has_arguments && known.action == advice.action)) {
@@ -87,6 +101,12 @@ impl Advice {
     #[must_use]
     pub fn or(self, worse: impl Into<AdviceList>) -> AdviceList {
         AdviceList::from(self).or(worse)
+    }
+
+    /// Work that needs a value which only the operator knows, such as a URL. The help of `subcommand` says how to pass it.
+    #[must_use]
+    pub fn with_help(words: impl Into<String>, subcommand: &str) -> AdviceList {
+        Self::manual(words).or(Self::shown_by(format!("rollcall {subcommand} --help"), "how"))
     }
 
     /// Whether `next` can continue this advice's clause after a comma.

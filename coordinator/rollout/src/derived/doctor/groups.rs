@@ -97,8 +97,7 @@ pub(super) fn order_does_not_fit(context: &Context<'_>, found: &mut Findings) {
         let Some(problem) = problem else { continue };
         let order = group.policy.order.to_string();
         let text = format!("order = {order:?} doesn't fit its members: {problem}; a rollout is refused");
-        let advice = Advice::new("change the group file and run", Action::Run { line: APPLY_GROUP.to_owned() })
-            .or("change the agents' configuration");
+        let advice = Advice::manual("change and apply the group file").or("change the agents' configuration");
         found.add(Severity::Error, of_group(group), text, advice);
     }
 }

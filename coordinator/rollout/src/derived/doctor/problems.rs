@@ -7,6 +7,7 @@ use rollcall_ident::{ClusterTime, GroupName, Millis};
 
 use super::{Finding, Severity, of_group};
 use crate::derived::explain::Degradation;
+use crate::derived::shorten::shortened;
 use crate::model::concern::{ConcernSeverity, Subject};
 use crate::model::problem::{DEGRADED_CHECK, MAX_PROBLEMS, Problem, ProblemChanges, ProblemKey, UNREACHABLE_CHECK};
 use crate::model::state::{Group, State};
@@ -128,6 +129,7 @@ fn troubled_groups(state: &State, now: ClusterTime) -> BTreeSet<GroupName> {
 fn problem_of(state: &State, finding: &Finding, errors: &[&Finding]) -> Problem {
     let quorum = errors.iter().find(|other| other.check == "quorum" && finding.check == UNREACHABLE_CHECK);
     let text = quorum.map_or_else(|| finding.text.clone(), |quorum| format!("{}; {}", finding.text, quorum.text));
-    let [text, advice] = [text, finding.advice.to_string()].map(|text| text.chars().take(MAX_TEXT).collect());
+    let advice = finding.advice.sentence_that(|sentence| sentence.chars().count() <= MAX_TEXT);
+    let [text, advice] = [text, advice].map(|text| shortened(&text, MAX_TEXT));
     Problem { key: key_of(finding), groups: groups_of(state, &finding.subject), text, advice }
 }

@@ -16,9 +16,9 @@ pub(super) fn receiver_failing(context: &Context<'_>, found: &mut Findings) {
         let waiting = listed(receiver.queue.iter(), receiver.queue.len() as u64);
         let lasts = context.lasts(*since);
         let (text, advice) = if receiver.is_disabled {
-            let new_url = Action::Run { line: format!("rollcall notify change {name} --url-file FILE") };
             let enable = Action::Run { line: format!("rollcall notify change {name} --enable") };
-            let advice = Advice::new("give it a new URL with", new_url).or(Advice::new("try the old one with", enable));
+            let advice =
+                Advice::with_help("give it a new URL", "notify change").or(Advice::new("try the old one with", enable));
             (format!("it is disabled, and has taken no message for {lasts}: {problem}; waiting: {waiting}"), advice)
         } else {
             let test = Action::Run { line: format!("rollcall notify test {name}") };

@@ -4,7 +4,7 @@ use rollcall_ident::{ReleaseIdent, pack_revision};
 
 use super::{Context, Findings, Severity, of_group};
 use crate::derived::advice::{Advice, AdviceList};
-use crate::derived::explain::{any_release, drift_advice, undo_of_last_rollout};
+use crate::derived::explain::{drift_advice, good_release, undo_of_last_rollout, upgrade_advice};
 use crate::derived::plan::notes_of_kind;
 use crate::model::state::{Rollout, Service};
 use crate::rules::concerns::problems::lacks_guard_for_data;
@@ -46,7 +46,7 @@ pub(super) fn release_demoted(context: &Context<'_>, found: &mut Findings) {
         let is_target_demoted = group.target.as_ref().is_some_and(|target| is_demoted(&target.bare()));
         let promotion = format!("rollcall package promote {} {}", first.text, channel.name);
         let advice = AdviceList::from(undo_of_last_rollout(state, group).filter(|_| is_target_demoted))
-            .or(Advice::new("roll out a good release with", any_release(group)))
+            .or(good_release(group))
             .or(Advice::run_line(promotion).when("if it is good after all,"))
             .accepted_by(state);
         found.add(Severity::Warning, of_group(group), Vec::from_iter(clauses).join("; "), advice);
@@ -76,10 +76,9 @@ pub(super) fn pack_outdated(context: &Context<'_>, found: &mut Findings) {
             let lacking = if lacks_guard_for_data(context.state, group) { "a guard for its data" } else { "fixes" };
             let text = format!("{} on {} was made from an older pack, which lacks {lacking}", note.text, note.nodes);
             let advice = if group.adopted_releases().next().is_some() {
-                Advice::run_line(format!("rollcall upgrade {}", group.name)).remark(", which first swaps the hooks")
+                upgrade_advice(context.state, group, &[], |upgrade| upgrade.remark(", which first swaps the hooks"))
             } else {
-                Advice::run_line(format!("rollcall pack --renew {} --depot DEPOT", note.text))
-                    .remark(", and roll out the ident that it prints")
+                Advice::with_help(format!("renew {}, and roll out the new release", note.text), "pack")
             };
             found.add(Severity::Warning, of_group(group), text, advice);
         }

@@ -101,10 +101,9 @@ pub(super) fn target_quarantined(context: &Context<'_>, found: &mut Findings) {
         let text = format!("its target {target} is in quarantine: {}; no step to it begins", quarantine.reason);
         let advice = match rollout {
             Some(rollout) => {
-                Advice::run(Action::abort(context.state, rollout)).or(good_release(rollout)).accepted_by(context.state)
+                Advice::run(Action::abort(context.state, rollout)).or(good_release(group)).accepted_by(context.state)
             }
-            None => Advice::new("roll out a good release with", any_release(group))
-                .or(Advice::run(Action::RemoveQuarantine { release: target.bare() })),
+            None => good_release(group).or(Advice::run(Action::RemoveQuarantine { release: target.bare() })),
         };
         found.add(error_if_blocking(rollout), of_group(group), text, advice);
     }
@@ -153,7 +152,8 @@ pub(super) fn stopped_half_way(context: &Context<'_>, findings: &mut Findings) {
             format!("its last rollout, to {target}, ended before {astray} of {all} members ran it")
         };
         let text = format!("{problem}; no rollout starts automatically");
-        let advice = AdviceList::from(undo_of_last_rollout(context.state, group)).or(Advice::run(any_release(group)));
+        let advice = AdviceList::from(undo_of_last_rollout(context.state, group))
+            .or(Advice::new("roll out a release", any_release(group)));
         findings.add(Severity::Warning, of_group(group), text, advice);
     }
 }

@@ -27,8 +27,8 @@ pub(super) fn approval_advice(state: &State, rollout: &Rollout) -> AdviceList {
     });
     let names: Vec<&str> = approvers.take(MAX_APPROVERS).map(|(name, _)| name.as_str()).collect();
     if names.is_empty() {
-        let invite = Advice::run_line("rollcall invite user NAME --role approver");
-        approve.remark(who).or(invite.when("nobody else may approve it, so"))
+        let invite = Advice::manual("invite an approver").when("nobody else may approve it, so");
+        approve.remark(who).or(invite).or(Advice::shown_by("rollcall invite user --help", "how"))
     } else {
         approve.remark(format!("{who}, such as {}", names.join(", "))).into()
     }

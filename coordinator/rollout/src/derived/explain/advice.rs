@@ -1,6 +1,6 @@
 //! What an operator can do, or has to wait for, to get a rollout moving.
 
-use rollcall_ident::{FreezeId, GroupName, NodeName, WallTime};
+use rollcall_ident::{FreezeId, GroupName, NodeName, RolloutId, WallTime};
 
 use super::RepairCycle;
 use super::access::approval_advice;
@@ -10,15 +10,17 @@ use super::drain::out_advice;
 use super::hooks::{skip_failed_hook, waiting_advice};
 use super::kept::marking_downgrade;
 use super::logs::log_advice;
-use super::member::{away_advice, let_go_advice, quorum_advice, repair};
+use super::member::{away_advice, good_release, let_go_advice, quorum_advice, repair};
 use super::pause::pause_advice;
 use super::placement::budget_advice;
 use super::remains::suspects_advice;
 use super::revert::ignored_order_advice;
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
+use crate::derived::schedule::is_database_group;
 use crate::model::answer::{WaitingOn, failure_of};
-use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, State, Step};
+use crate::model::state::{Group, Node, PauseCause, Phase, Rollout, RolloutStatus, State, Step, StepFailure};
 use crate::model::task::PatchWait;
+use crate::rules::gates::waiting::bad_members;
 
 pub(super) const AVOID_KILLS: &str = "to avoid the next kill, raise stop_timeout in the release's rollcall.toml or the \
                                       unit's TimeoutStopSec=, or find the cause in the service's log";
@@ -56,6 +58,9 @@ pub(super) fn retry_advice<'a>(
         if let Some(broken) = neighbours.find(|group| node.is_broken(&group.name, group.policy.on_warning)) {
             return repair(broken, node, "").or(retry.when("then"));
         }
+        if step.failure.as_ref().is_some_and(StepFailure::is_refusal_for_risk) {
+            return retry_after_risk(rollout.id);
+        }
         if log.is_none() && node.session().is_some() {
             log = Some(log_advice(&rollout.group, &node.name, step.failure.as_ref()));
         }
@@ -63,8 +68,20 @@ pub(super) fn retry_advice<'a>(
     AdviceList::from(log).or(retry)
 }
 
-pub(crate) fn good_release(rollout: &Rollout) -> Advice {
-    Advice::new("roll out a good release with", Action::StartRollout { group: rollout.group.clone(), release: None })
+/// The rollback, if the rollout is paused and has harmed a member. It is safer than another try.
+pub(super) fn way_back(state: &State, rollout: &Rollout) -> Option<Advice> {
+    let is_changed = |node| rollout.steps.get(node).is_some_and(|step| step.is_disturbed);
+    let has_harmed = rollout.failed.keys().any(is_changed) || !bad_members(state, rollout.id).is_empty();
+    let applies = has_harmed && rollout.status == RolloutStatus::Paused && !rollout.kind.is_restart();
+    let remark = if is_database_group(state, &state.groups[&rollout.group]) { ", which restores no data" } else { "" };
+    applies.then(|| Advice::run(Action::abort(state, rollout)).when("to undo the update,").remark(remark))
+}
+
+/// A plain `retry` would meet the same risk. Only the failure's text has the risk's name.
+pub(super) fn retry_after_risk(rollout: RolloutId) -> AdviceList {
+    Advice::manual("remove the cause that the failure names")
+        .or(Advice::run(Action::Retry { rollout }).when("then"))
+        .or(Advice::manual("retry with the `--accept` that the failure names").when("to take that risk,"))
 }
 
 /// What to do about members that differ from their release.
@@ -76,7 +93,7 @@ pub(crate) fn drift_advice(state: &State, group: &Group) -> AdviceList {
     });
     // A rollout may be going to the target already.
     let again = again.filter(|advice| advice.action.is_accepted_by(state));
-    Advice::new("roll out the version that you want with", start(None)).or(again)
+    Advice::new("roll out the version that you want", start(None)).or(again)
 }
 
 /// What to do about an adoption that waits for its approval.
@@ -169,7 +186,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::OutsideWindow { .. } => wait("wait for the window").or(windows()),
         WaitingOn::Frozen { freeze, until, .. } => freeze_advice(*freeze, *until),
         WaitingOn::Quarantined { release } => AdviceList::from(abort(state, rollout))
-            .or(good_release(rollout))
+            .or(good_release(group))
             .or(stop(rollout))
             .or(Advice::run(Action::RemoveQuarantine { release: release.bare() })),
         WaitingOn::Alerts(wait) => alert_advice(wait, Some(id)),
@@ -181,10 +198,9 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             Advice::manual("put one build into every source under a new timestamp and roll that out")
                 .or(nodes.named().first().map(skip))
         }
-        WaitingOn::NoWayBack { .. } if rollout.ends_by_itself() => wait(&format!(
-            "wait for the end of its window; then `rollcall upgrade {}` lets you accept that",
-            group.name
-        )),
+        WaitingOn::NoWayBack { .. } if rollout.ends_by_itself() => {
+            wait("wait for the end of its window; then an upgrade by hand lets you accept that")
+        }
         WaitingOn::NoWayBack { .. } => stop(rollout).or(resume(rollout)),
         WaitingOn::BudgetExhausted { .. }
         | WaitingOn::MajorityNeeded { .. }
@@ -200,7 +216,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
         WaitingOn::Rechecks { .. } | WaitingOn::UnitChecks { .. } => recheck_wait(),
         WaitingOn::Patch(PatchWait::SamePackageDown { node, .. }) => same_package_advice(node),
         WaitingOn::MovedHop { node, group, .. } => stop(rollout)
-            .remark(format!(", and choose the version of {group} with `rollcall upgrade {group}`"))
+            .remark(format!(", and then choose the version of {group} with `rollcall upgrade {group}`"))
             .or(skip(node)),
         WaitingOn::Patch(PatchWait::SuspectVersions { rollout: patch }) => {
             suspects_advice(*patch).or(stop(rollout).remark(", and upgrade again with `--accept suspect-versions`"))
@@ -269,7 +285,7 @@ fn remedies_in(state: &State, on: &WaitingOn, rollout: &Rollout, group: &Group) 
             let step = state.node_named(node).and_then(|node| rollout.steps.get(&node.id));
             let skip_hook = step.and_then(|step| skip_failed_hook(state, rollout, step));
             let retry = retry_advice(state, rollout, step);
-            retry.or(good_release(rollout)).or(skip_hook)
+            retry.led_by(way_back(state, rollout)).or(good_release(group)).or(skip_hook)
         }
         WaitingOn::NodeLocked { node } | WaitingOn::MemberNotBack { node } => {
             let open = state.node_named(node).and_then(|node| Some((node, state.disruptions.get(&node.id)?)));

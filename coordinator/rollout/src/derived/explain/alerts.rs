@@ -28,8 +28,8 @@ pub(crate) fn alert_advice(wait: &AlertWait, rollout: Option<RolloutId>) -> Advi
     }
 }
 
-pub(crate) fn connection_advice() -> Advice {
-    Advice::run_line("rollcall alertmanager connect URL").remark(" as an admin")
+pub(crate) fn connection_advice() -> AdviceList {
+    Advice::with_help("connect an Alertmanager, as an admin", "alertmanager connect")
 }
 
 /// What removes the pause that an alert has caused, while that alert fires.
@@ -39,7 +39,9 @@ pub(super) fn culprit_advice<Of: RolloutOf>(state: &State, rollout: &Rollout<Of>
 }
 
 fn pass(rollout: RolloutId, alert: &Alert) -> Advice {
-    Advice::run(Action::PassAlert { rollout, alert: alert.name.clone() })
+    let pass = Action::PassAlert { rollout, alert: alert.name.clone() };
+    let words = if pass.command_line().is_some() { "run" } else { "pass the alert" };
+    Advice::new(words, pass).when("if the alert is unrelated,")
 }
 
 impl Chain<'_> {

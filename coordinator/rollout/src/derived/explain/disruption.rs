@@ -3,7 +3,7 @@
 use super::advice::{confirmation_advice, freeze_advice, make_drainable, release};
 use super::alerts::alert_advice;
 use super::drain::{drain_advice, out_advice, return_advice};
-use super::member::{any_release, away_advice, let_go_advice, repair, start_advice};
+use super::member::{away_advice, good_release, let_go_advice, repair, start_advice};
 use super::placement::budget_advice;
 use super::{Chain, MAX_STEPS, RepairCycle};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
@@ -34,7 +34,7 @@ pub(crate) fn recovery_advice(state: &State, node: &Node, open: &Disruption) -> 
             let takes_over = group.active_rollout.is_none() && !node.is_down(&group.name);
             repair(group, node, " with `rollcall-node lock`")
                 .or(Advice::wait("wait for healthy services"))
-                .or(takes_over.then(|| Advice::new("roll out a good release with", any_release(group))))
+                .or(takes_over.then(|| good_release(group)))
                 .or(start_advice(state, group, node))
         }
         None if open.is_work_over() => Advice::wait("wait for healthy services").into(),

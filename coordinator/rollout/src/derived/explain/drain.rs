@@ -39,7 +39,8 @@ pub(crate) fn drain_advice(state: &State, node: &Node, problem: &DrainProblem) -
         }
         Obstacle::NoCatchUp => {
             let release = state.groups.get(group).and_then(|group| Some(group.target.as_ref()?.bare()));
-            Advice::run(Action::StartRollout { group: group.clone(), release }).into()
+            let words = if release.is_some() { "run" } else { "roll out a release" };
+            Advice::new(words, Action::StartRollout { group: group.clone(), release }).into()
         }
         Obstacle::Stopped(_) => bring_in.when("to try again,").into(),
         Obstacle::Forbidden => Advice::manual("do it by hand on the machine").into(),

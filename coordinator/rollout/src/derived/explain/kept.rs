@@ -2,6 +2,7 @@
 
 use rollcall_ident::{GroupName, ReleaseIdent};
 
+use super::member::any_release;
 use super::{APPLY_GROUP, Chain};
 use crate::derived::advice::{Action, Advice, AdviceList, Guarantee};
 use crate::derived::downgrades::kept_text;
@@ -44,7 +45,7 @@ fn kept_among<'a>(
         let best = if is_behind { take_hops(group).into() } else { move_group(state, group, release, is_restored) };
         let advice =
             best.or(start(state, group, target).map(|advice| advice.when("to move it to the group's target,")));
-        let other = || Advice::run(Action::StartRollout { group: group.name.clone(), release: None }).into();
+        let other = || Advice::new("roll out another release", any_release(group)).into();
         KeptMembers { nodes, text, is_behind, advice: if advice.as_slice().is_empty() { other() } else { advice } }
     };
     by_remark(remarks).into_iter().map(describe).collect()
@@ -71,7 +72,7 @@ fn move_group(state: &State, group: &Group, release: &ReleaseIdent, is_restored:
 }
 
 /// Offers a rollout to `target`, if one may start.
-fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> {
+pub(super) fn start(state: &State, group: &Group, target: &ReleaseIdent) -> Option<Advice> {
     state.check_start(group, target, None).ok()?;
     let advice = Advice::run(Action::StartRollout { group: group.name.clone(), release: Some(target.clone()) });
     Some(marking_downgrade(state, group, target, advice))

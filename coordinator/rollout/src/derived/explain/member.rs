@@ -132,7 +132,7 @@ pub(super) fn health_advice(state: &State, group: &Group, node: &Node) -> Advice
         Health::Healthy | Health::Critical if node.health_override.is_some() => clear_health(node).into(),
         Health::Healthy => Advice::none().into(),
         Health::Unprovisioned if group.active_rollout.is_some() => Advice::wait("wait for its step").into(),
-        Health::Unprovisioned => Advice::new("install it with", any_release(group)).into(),
+        Health::Unprovisioned => Advice::new("roll out a release to install it", any_release(group)).into(),
         Health::Warning | Health::Critical => {
             repair(group, node, "").or(Advice::wait("wait until its health check passes")).or(offer_out(state, node))
         }
@@ -152,6 +152,12 @@ pub(crate) fn any_release(group: &Group) -> Action {
     Action::StartRollout { group: group.name.clone(), release: None }
 }
 
+/// A release that replaces a bad one. For an adopted group, that is a version of its package.
+pub(crate) fn good_release(group: &Group) -> Advice {
+    let is_adopted = group.adopted_releases().next().is_some();
+    Advice::new(if is_adopted { "upgrade to a good version" } else { "roll out a good release" }, any_release(group))
+}
+
 /// How a rollout starts the member's service, if that is down and no step will start it. It may read every member.
 pub(super) fn start_advice(state: &State, group: &Group, node: &Node) -> Option<Advice> {
     if !node.is_down(&group.name) {
@@ -163,9 +169,10 @@ pub(super) fn start_advice(state: &State, group: &Group, node: &Node) -> Option<
             Some(phase) if !phase.is_settled() => return None,
             _ => Advice::run(Action::Stop { rollout: active.id }).remark(" and start a new rollout, which starts it"),
         },
-        None => {
-            Advice::new("start it with", rollout_that_only_starts(state, group, node).unwrap_or(any_release(group)))
-        }
+        None => match rollout_that_only_starts(state, group, node) {
+            Some(start) => Advice::new("start it with", start),
+            None => Advice::new("start it with a rollout", any_release(group)),
+        },
     };
     Some(advice.when("if it stays down,"))
 }

@@ -19,13 +19,14 @@ mod placement;
 mod remains;
 mod revert;
 mod task;
+mod upgrade;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
 pub(crate) use access::allow_operators;
 use advice::AVOID_KILLS;
-pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, good_release, release};
+pub(crate) use advice::{adoption_advice, advice_on, confirmation_advice, drift_advice, release};
 pub(crate) use alerts::{alert_advice, connection_advice};
 pub(crate) use concerns::{down_advice, outage_advice};
 pub(crate) use cycle::RepairCycle;
@@ -35,7 +36,7 @@ pub(crate) use drain::drain_advice;
 pub use explanation::Explanation;
 pub(crate) use kept::kept_members;
 pub(crate) use logs::log_advice;
-pub(crate) use member::{any_release, away_advice, clear_health, hosts_peer_advice, repair};
+pub(crate) use member::{any_release, away_advice, clear_health, good_release, hosts_peer_advice, repair};
 use member::{health_advice, recheck_advice, start_advice};
 use pause::members_behind_pause;
 pub(crate) use pause::wait_after_resume;
@@ -44,6 +45,7 @@ pub(crate) use revert::revert_advice;
 use rollcall_ident::{GroupName, NodeId, RolloutId, StableSort as _};
 pub(crate) use task::task_advice;
 pub use task::{task_step_waits_on, task_steps_in_order};
+pub(crate) use upgrade::{upgrade_advice, why_nothing_went_back};
 
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::derived::plan::notes_of_kind;
@@ -166,7 +168,7 @@ impl Chain<'_> {
             self.rollout(active, 1);
             return self.kept_in(group, 1);
         }
-        let start = Advice::run(any_release(group));
+        let start = Advice::new("roll out a release", any_release(group));
         match (&group.target, group.settled) {
             (Some(target), _) if group.members.is_empty() => {
                 let text = format!("its target is {target}, and it has no members");
@@ -178,8 +180,9 @@ impl Chain<'_> {
                 self.link(0, subject, "no_target", text, now, Advice::none());
             }
             (None, _) => {
-                let promote = |channel| Advice::run_line(format!("rollcall package promote IDENT {channel}"));
+                let promote = |channel| Advice::manual(format!("promote a release to {channel}"));
                 let by = AdviceList::from(group.channel.as_ref().map(promote)).or(start);
+                let by = by.or(Advice::shown_by("rollcall rollout start --help", "how"));
                 self.link(0, subject, "no_target", "it has no target".to_owned(), now, by);
             }
             (Some(target), true) => {
@@ -201,13 +204,13 @@ impl Chain<'_> {
                 let since = self.last_end(&group.name).unwrap_or(now);
                 let is_down = !self.links.is_empty();
                 let by = if has_kept || is_down {
-                    Advice::new("see the members below", Action::None)
+                    Advice::new("see the members below", Action::None).into()
                 } else if !group.deferred.is_empty() && self.state.quarantined(&group.name, target).is_none() {
-                    Advice::run_line(format!("rollcall upgrade {}", group.name)).when("to go before the schedule,")
+                    upgrade_advice(self.state, group, &[], |upgrade| upgrade.when("to go before the schedule,"))
                 } else if behind.is_some() && !group.policy.catch_up {
-                    start
+                    kept::start(self.state, group, &target.bare()).unwrap_or(start).into()
                 } else {
-                    Advice::none()
+                    Advice::none().into()
                 };
                 self.link(0, subject, "settled", text, since, by);
                 for note in notes_of_kind(self.state, group, "drift", |service| service.facts.drift.clone()) {
@@ -417,8 +420,10 @@ impl Chain<'_> {
                 }
                 None => {
                     let text = format!("it has no step in {}, the group's latest rollout", rollout.id);
-                    let by =
-                        Advice::new("include it with", Action::StartRollout { group: group.clone(), release: None });
+                    let by = Advice::new(
+                        "include it in a new rollout",
+                        Action::StartRollout { group: group.clone(), release: None },
+                    );
                     self.link(depth + 1, format!("node {}", node.name), "no_step", text, rollout.started_at, by);
                     self.rollout(rollout, depth + 2);
                 }

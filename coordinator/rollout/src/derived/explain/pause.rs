@@ -2,10 +2,10 @@
 
 use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
-use super::advice::{AVOID_KILLS, GIVE_UP, abort, good_release, remedies, resume, retry_advice, stop};
+use super::advice::{AVOID_KILLS, GIVE_UP, abort, remedies, resume, retry_advice, stop, way_back};
 use super::alerts::culprit_advice;
 use super::hooks::skip_failed_hook;
-use super::member::{away_advice, clear_health, repair};
+use super::member::{away_advice, clear_health, good_release, repair};
 use super::{Chain, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
@@ -89,7 +89,7 @@ pub(super) fn pause_advice(state: &State, rollout: &Rollout) -> AdviceList {
     });
     let has_remedy = first.as_slice().iter().any(|advice| advice.gives_up.is_none() && !advice.is_aside());
     let resume = resume(rollout).when(if has_remedy { "then" } else { "" }).remark(remark_on_resume(state, rollout));
-    first.or(resume).or(endings(state, rollout))
+    first.or(resume).or(endings(state, rollout)).led_by(way_back(state, rollout))
 }
 
 /// What removes one cause of the pause.
@@ -147,7 +147,7 @@ fn endings(state: &State, rollout: &Rollout) -> AdviceList {
         | PauseCause::RollbackFailed
         | PauseCause::AlertFiring
         | PauseCause::MemberUnhealthy => {
-            AdviceList::from(abort(state, rollout)).or(good_release(rollout)).or(stop(rollout))
+            AdviceList::from(abort(state, rollout)).or(good_release(&state.groups[&rollout.group])).or(stop(rollout))
         }
         PauseCause::ProgressDeadline => {
             let hung = rollout.in_flight.first().map(|(_, node)| {

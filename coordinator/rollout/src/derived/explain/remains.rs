@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rollcall_ident::{NodeName, RolloutId};
 
 use super::{Chain, MAX_STEPS};
-use crate::derived::advice::{Advice, AdviceList};
-use crate::model::answer::NameList;
+use crate::derived::advice::{Action, Advice, AdviceList};
+use crate::model::answer::{Cause, NameList};
 use crate::model::state::{Node, Phase, Rollout, RolloutOf, RolloutStatus, State, Step};
 use crate::model::task::Task;
 
@@ -48,11 +48,24 @@ fn rollbacks_in_words(state: &State, task: &Task) -> Vec<(String, Advice)> {
     let in_vain = task.machines.broken.iter().filter_map(|(node, damage)| {
         let rollback = state.tasks.get(&damage.rollback?)?;
         let (id, name, why) = (rollback.id, state.name_of(*node), &rollback.ended.as_ref()?.why);
+        if !rollback.steps.get(node).is_some_and(has_begun_job) {
+            let causes = why.causes().iter().filter(|cause| **cause != Cause::RollbackGivenUp);
+            let causes: String = causes.map(|cause| format!(": {cause}")).collect();
+            let more = if task.steps[node].machine().withdrawn.is_empty() { "" } else { " more" };
+            return Some((
+                format!("nothing{more} went back on {name}{causes}"),
+                Advice::new("see above", Action::None),
+            ));
+        }
         let advice = Advice::shown_by(format!("rollcall logs {id} {name}"), "its output");
         Some((format!("{id} has tried to take {name} back, and {why}"), advice))
     });
     let taken_back = task.machines.taken_back.values().map(|machine| (machine.to_string(), Advice::none()));
     in_vain.chain(taken_back).chain(kept_by_rollback(state, task)).take(MAX_DESCRIBED).collect()
+}
+
+fn has_begun_job(step: &Step) -> bool {
+    step.is_changed_by_patch() || step.failure.as_ref().map_or(step.phase, |failure| failure.phase).is_past_b()
 }
 
 /// The versions that a rollback was asked for, and has left on its machines.

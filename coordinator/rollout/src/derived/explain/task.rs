@@ -4,7 +4,7 @@ use rollcall_ident::{NodeId, NodeName, StableSort as _};
 
 use super::advice::{
     AVOID_KILLS, AWAIT_RESOAK, GIVE_UP, confirmation_advice, freeze_advice, make_drainable, recheck_wait, release,
-    same_package_advice,
+    retry_after_risk, same_package_advice,
 };
 use super::alerts::{alert_advice, culprit_advice};
 use super::disruption::{lost_step_advice, recovery_advice};
@@ -17,7 +17,7 @@ use super::{Chain, MAX_STEPS, RepairCycle, with_detail};
 use crate::derived::advice::{Action, Advice, AdviceList};
 use crate::model::answer::WaitingOn;
 use crate::model::disruption::Stage;
-use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, last_line_of};
+use crate::model::state::{Node, PauseCause, Phase, RolloutStatus, State, Step, StepFailure, last_line_of};
 use crate::model::task::{PatchWait, Task};
 use crate::rules::gates::task_step::TaskStep;
 use crate::rules::gates::task_turns::{task_wait_after_resume, task_waiting_on};
@@ -138,7 +138,8 @@ fn remedies(state: &State, on: &WaitingOn, task: &Task) -> AdviceList {
         }
         WaitingOn::StepFailed { node, .. } => {
             let step = state.node_named(node).and_then(|node| TaskStep::new(state, task, node.id));
-            step.map(|step| failure_remedies(&step)).unwrap_or_default().or(skip(node))
+            let others = step.map(|step| failure_remedies(&step)).unwrap_or_default().or(skip(node));
+            if task.status == RolloutStatus::Paused { with_rollback(state, task, others) } else { others }
         }
         WaitingOn::Planning { nodes } => wait("wait for the downloads").or(nodes.named().first().map(skip)),
         WaitingOn::CommandRuns { node } => {
@@ -178,20 +179,30 @@ fn pause_remedies(state: &State, task: &Task) -> AdviceList {
         }
     });
     let remedies = repair_first.unwrap_or_default().or(for_units.unwrap_or_default());
-    remedies.or(remedies_for_steps(state, task, resume)).or(rollback_advice(state, task))
+    with_rollback(state, task, remedies.or(remedies_for_steps(state, task, resume)))
 }
 
-/// The command that takes the patch back on its first broken machine.
-fn rollback_advice(state: &State, task: &Task) -> Option<Advice> {
+/// Adds the command that takes the patch back on its first broken machine. It is safer than another try, so it comes first,
+/// unless the night's own rollback has found nothing to take back.
+fn with_rollback(state: &State, task: &Task, others: AdviceList) -> AdviceList {
+    let Some(node) = machine_to_take_back(state, task) else { return others };
+    let rollback = Advice::run_line(format!("rollcall rollback {} --nodes {}", task.id, node.name));
+    let last_try = task.machines.broken.get(&node.id).and_then(|damage| state.step_in(damage.rollback?, node.id));
+    if last_try.is_some_and(|step| step.failure.is_some() && !step.is_changed_by_patch()) {
+        others.or(rollback.when("if a database or another series may go back, which a night never decides,"))
+    } else {
+        others.led_by(Some(rollback.when("to take the updates back,")))
+    }
+}
+
+fn machine_to_take_back<'a>(state: &'a State, task: &Task) -> Option<&'a Node> {
     let can_go_back = |node: &&Node| node.session().is_some();
     let broken = task.machines_to_repair().filter(|node| task.has_broken(*node) && task.target.rollback().is_none());
     let has_any_left = |node: &NodeId| {
         let (step, withdrawn) = (&task.steps[node], &task.steps[node].machine().withdrawn);
         withdrawn.is_empty() || task.versions_received_by(step).iter().any(|version| !withdrawn.contains(version))
     };
-    let node = broken.filter(has_any_left).filter_map(|id| state.nodes.get(&id)).find(can_go_back)?;
-    let line = format!("rollcall rollback {} --nodes {}", task.id, node.name);
-    Some(Advice::run_line(line).when("to take the updates back,"))
+    broken.filter(has_any_left).filter_map(|id| state.nodes.get(&id)).find(can_go_back)
 }
 
 /// What removes the causes of a pause that its open steps have.
@@ -216,6 +227,9 @@ fn remedies_for_steps(state: &State, task: &Task, resume: Advice) -> AdviceList 
 fn failure_remedies(failed: &TaskStep<'_>) -> AdviceList {
     let TaskStep { state, task, step, node } = *failed;
     let (rollout, name) = (task.id, node.name.clone());
+    if step.failure.as_ref().is_some_and(StepFailure::is_refusal_for_risk) {
+        return retry_after_risk(rollout);
+    }
     let broken = state.groups_of(node).find(|(group, _)| node.is_broken(&group.name, group.policy.on_warning));
     let repair = broken.filter(|_| step.is_disturbed).map(|(group, _)| repair(group, node, ""));
     let failed_in = step.failure.as_ref().map(|failure| failure.phase);

@@ -9,9 +9,27 @@ use crate::model::state::RolloutStatus;
 
 impl Notice {
     pub(crate) fn summary(&self) -> String {
-        let (title, status, done_count, step_count) = match &self.topic {
-            Topic::Rollout(facts) => (self.title_of(facts), facts.status, facts.done_count, facts.step_count),
-            Topic::Task(facts) => (facts.title(), facts.status, facts.done_count, facts.step_count),
+        self.summary_to(self.rollout().map(|facts| facts.target.to_string()).as_deref())
+    }
+
+    /// With `target` in the place of its rollout's release.
+    pub(crate) fn summary_to(&self, target: Option<&str>) -> String {
+        let of_task = || self.task().map(|facts| format!("{} {} ({})", facts.kind, facts.id, facts.target));
+        self.summary_about(self.rollout().map(|facts| self.title_of(facts, target)).or_else(of_task))
+    }
+
+    /// Without a rollout's target and a task's job.
+    pub(crate) fn brief_summary(&self) -> String {
+        let of_task = || self.task().map(|facts| format!("{} {}", facts.kind, facts.id));
+        self.summary_about(self.rollout().map(|facts| self.title_of(facts, None)).or_else(of_task))
+    }
+
+    /// `title` names its rollout or its task.
+    fn summary_about(&self, title: Option<String>) -> String {
+        let title = title.unwrap_or_else(|| format!("the rollout of {}", self.group_names()));
+        let (status, done_count, step_count) = match &self.topic {
+            Topic::Rollout(facts) => (facts.status, facts.done_count, facts.step_count),
+            Topic::Task(facts) => (facts.status, facts.done_count, facts.step_count),
             Topic::Adoption { .. } => return format!("an adoption by {} needs an approval", self.group_names()),
             Topic::Lock { node, .. } => return format!("the lock of {node} is stuck"),
             Topic::Group(facts) => return format!("{} has {} down", self.group_names(), facts.share()),
@@ -26,7 +44,7 @@ impl Notice {
             Topic::Agent { node } => return format!("the agent of {node} is dead"),
             Topic::Drain { node, problem } => return problem.summary(node),
             Topic::Quorum { .. } => return "the cluster had lost its quorum, and has it again".to_owned(),
-            Topic::Ended(ended) => return self.summary_of_end(ended),
+            Topic::Ended(ended) => return self.summary_of_end(ended, &title),
         };
         let what = match (self.kind, status) {
             (NoticeKind::NeedsApproval, RolloutStatus::AwaitingPromotion) => "needs a promotion",
@@ -50,10 +68,8 @@ impl Notice {
         format!("{title} {what}")
     }
 
-    fn summary_of_end(&self, ended: &EndedConcern) -> String {
+    fn summary_of_end(&self, ended: &EndedConcern, rollout: &str) -> String {
         let group = self.group_names();
-        let rollout = ended.rollout.as_ref().map(|it| self.title_of(it)).or(ended.task.as_ref().map(TaskFacts::title));
-        let rollout = rollout.unwrap_or_else(|| format!("the rollout of {group}"));
         let node = ended.node.as_ref().map(ToString::to_string).unwrap_or_default();
         match (ended.kind, ended.why) {
             (ConcernKind::GroupDown | ConcernKind::GroupDrained, Ending::Removed) => format!("{group} was deleted"),
@@ -87,8 +103,8 @@ impl Notice {
     }
 
     /// `update r42 of redis.default to acme/redis/2/20260101000000`
-    fn title_of(&self, facts: &RolloutFacts) -> String {
-        let to = if facts.kind.is_restart() { String::new() } else { format!(" to {}", facts.target) };
+    fn title_of(&self, facts: &RolloutFacts, target: Option<&str>) -> String {
+        let to = target.filter(|_| !facts.kind.is_restart()).map(|target| format!(" to {target}")).unwrap_or_default();
         let kind = facts.kind.to_string().replace('_', "-");
         // The further groups are those whose approval it needs.
         let group = self.groups.first().map(ToString::to_string).unwrap_or_default();
@@ -101,11 +117,6 @@ impl Notice {
 }
 
 impl TaskFacts {
-    /// `patch r42 (security updates)`
-    fn title(&self) -> String {
-        format!("{} {} ({})", self.kind, self.id, self.target)
-    }
-
     fn has_left_machines(&self) -> bool {
         matches!(self.detail.causes(), [Cause::MachinesLeft { .. }])
     }

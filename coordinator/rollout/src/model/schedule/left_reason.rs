@@ -75,9 +75,29 @@ pub enum LeftReason {
 }
 
 impl LeftReason {
+    /// Whether a group's upgrade can leave a machine for this reason.
+    pub(super) fn may_be_of_upgrade(&self) -> bool {
+        matches!(self, Self::NotUpgraded { .. } | Self::Failed | Self::Skipped(SkipCause::TakenBack))
+    }
+
     /// What to say of a machine that is unfinished for this reason. A step may have failed after its installation.
     pub(super) fn as_verdict(&self) -> String {
         if *self == Self::Failed { self.to_string() } else { format!("not updated, because {self}") }
+    }
+}
+
+/// What the night has done with a group whose updates are pending. It follows the group's name.
+fn fate_of_group(outcome: Option<GroupOutcome>) -> &'static str {
+    match outcome {
+        None => "which the schedule does not upgrade",
+        Some(GroupOutcome::Failed) => "whose upgrade has failed",
+        Some(GroupOutcome::Paused) => "whose upgrade is paused",
+        Some(GroupOutcome::Stopped) => "whose upgrade was stopped",
+        Some(GroupOutcome::Left | GroupOutcome::Planning) => "which the night could not upgrade",
+        Some(GroupOutcome::Incomplete | GroupOutcome::Running) => "whose upgrade has not reached all members",
+        Some(GroupOutcome::Withheld) => "which the schedule leaves as it is",
+        Some(GroupOutcome::Waiting) => "which waits for a later upgrade",
+        Some(GroupOutcome::Upgraded | GroupOutcome::UpToDate) => "which takes other versions",
     }
 }
 
@@ -91,14 +111,8 @@ impl fmt::Display for LeftReason {
                 return write!(f, "it lacks the upgrade of {group}: {step}");
             }
             Self::Blocked(Some(cause)) => return write!(f, "they can't be installed: {cause}"),
-            Self::Adopted { group, outcome: None } => {
-                return write!(f, "they wait for `rollcall upgrade {group}`");
-            }
-            Self::Adopted { group, outcome: Some(GroupOutcome::Upgraded | GroupOutcome::UpToDate) } => {
-                return write!(f, "{group} has adopted them, and takes other versions");
-            }
-            Self::Adopted { group, outcome: Some(outcome) } => {
-                return write!(f, "{group} has adopted them, and the result of its upgrade is `{outcome}`");
+            Self::Adopted { group, outcome } => {
+                return write!(f, "they belong to {group}, {}", fate_of_group(*outcome));
             }
             Self::NoScan(Some(problem)) => return write!(f, "its scan has failed: {problem}"),
             Self::DeadSources(sources) if !sources.is_empty() => {

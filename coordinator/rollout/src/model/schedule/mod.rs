@@ -237,6 +237,14 @@ impl Schedule {
         self.remainders.get(&node).map_or(&[], Vec::as_slice)
     }
 
+    /// What needs a person on the machines that `result` could not see, if that is the last one that has run.
+    pub(crate) fn unconfirmed_needs(&self, result: &OccurrenceResult) -> impl Iterator<Item = (NodeId, &Remainder)> {
+        let is_last = self.last_run().is_some_and(|last| last.ended_at == result.ended_at);
+        let machines = self.remainders.iter().filter(move |_| is_last);
+        let all = machines.flat_map(|(node, own)| own.iter().map(|remainder| (*node, remainder)));
+        all.filter(|(_, remainder)| remainder.is_unconfirmed && remainder.needs_person)
+    }
+
     /// Those that the calendar has started, with the running one.
     pub(crate) fn regular_occurrences(&self) -> impl Iterator<Item = &Occurrence> {
         let all = self.results.iter().map(|result| &result.occurrence).chain(&self.running);

@@ -199,7 +199,7 @@ impl Remainder {
         }
     }
 
-    fn updates_in_words(&self) -> String {
+    pub(crate) fn updates_in_words(&self) -> String {
         let named =
             self.updates.iter().take(MAX_IN_SENTENCE).map(|update| format!("{} {}", update.name, update.version));
         let named = Vec::from_iter(named).join(", ");
@@ -234,10 +234,15 @@ impl fmt::Display for Remainder {
     }
 }
 
+impl SharedRemainder {
+    pub(crate) fn machines(&self) -> NameList {
+        NameList::of(&self.nodes, self.nodes.len() + self.more_node_count as usize)
+    }
+}
+
 impl fmt::Display for SharedRemainder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = NameList::of(&self.nodes, self.nodes.len() + self.more_node_count as usize);
-        write!(f, "{nodes}: {}", self.remainder)
+        write!(f, "{}: {}", self.machines(), self.remainder)
     }
 }
 
@@ -247,17 +252,35 @@ impl Remainders {
         self.listed.iter().filter(|shared| shared.remainder.is_new)
     }
 
-    /// What leads the summary of a result, if anything remains.
-    pub(super) fn lead(&self) -> Option<String> {
-        let machines = |count: u32| if count == 1 { "1 machine".to_owned() } else { format!("{count} machines") };
+    /// What remains, by the numbers of machines. Each clause completes a sentence about the schedule.
+    pub(super) fn counts_in_words(&self) -> impl Iterator<Item = String> {
         let clauses = [
-            ("needs your help with", self.needing_person_count),
             ("has not installed security updates on", self.lacking_count),
             ("can't tell what is pending on", self.unknown_count),
             ("has put off a reboot, a restart or an update on", self.put_off_count),
         ];
         let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
-        let clauses: Vec<String> = clauses.map(|(words, count)| format!("{words} {}", machines(count))).collect();
-        (!clauses.is_empty()).then(|| clauses.join("; it "))
+        clauses.map(|(words, count)| format!("{words} {}", counted(count, "machine")))
     }
+}
+
+/// One for each. Those that differ only in their machines share theirs.
+pub(super) fn sentences_of(remainders: &[&SharedRemainder]) -> Vec<String> {
+    let mut merged: Vec<SharedRemainder> = Vec::new();
+    for shared in remainders {
+        let words = shared.remainder.to_string();
+        match merged.iter_mut().find(|known| known.remainder.to_string() == words) {
+            Some(known) => {
+                known.nodes.extend(shared.nodes.iter().cloned());
+                known.more_node_count += shared.more_node_count;
+            }
+            None => merged.push((*shared).clone()),
+        }
+    }
+    merged.iter().map(ToString::to_string).collect()
+}
+
+/// `1 machine`, or `2 machines`.
+pub(super) fn counted(count: u32, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -3,10 +3,12 @@
 use bincode::{Decode, Encode, record};
 use rollcall_ident::{GroupName, Millis, NodeName, RolloutId, StableSort as _, WallTime};
 
+use super::remainder::{counted, sentences_of};
 use super::{GroupOutcome, GroupPart, LeftReason, Occurrence, Remainders, SharedRemainder};
 use crate::model::answer::{NameList, Reason};
 use crate::model::log::Actor;
 use crate::model::policy::in_words;
+use crate::model::state::SkipCause;
 use crate::model::task::TakenBack;
 
 /// BOUND: the machines, and the groups, whose reasons a message has.
@@ -196,42 +198,89 @@ impl OccurrenceResult {
     /// It completes a sentence about the schedule.
     #[must_use]
     pub fn summary(&self) -> String {
-        let work = self.summary_of_work();
-        if !self.taken_back.is_empty() {
-            let nodes = NameList::of(self.taken_back.iter().map(|machine| &machine.node), self.taken_back.len());
-            return format!("has taken an update back on {nodes}; it {work}");
-        }
-        self.remainders.lead().map_or_else(|| work.clone(), |lead| format!("{lead}; it {work}"))
+        let needing_count = self.remainders.needing_person_count;
+        let call = (needing_count > 0).then(|| format!("needs your help with {}", counted(needing_count, "machine")));
+        let mut summary = Vec::from_iter(call.into_iter().chain(self.report())).join("; it ");
+        summary.extend(self.halt_of_patch().map(|halt| format!("; its patch {halt}")));
+        summary.extend(self.has_paused_upgrade().then_some("; an upgrade is paused"));
+        summary
     }
 
-    fn summary_of_work(&self) -> String {
-        let groups = |count| if count == 1 { "1 group".to_owned() } else { format!("{count} groups") };
-        let upgrades = match (self.upgraded_group_count, self.left_group_count) {
-            (0, 0) => return self.summary_of_machines(),
-            (upgraded, 0) => format!("has upgraded {}", groups(upgraded)),
-            (0, left) => format!("has not finished {}", groups(left)),
-            (upgraded, left) => format!("has upgraded {}, and has not finished {left}", groups(upgraded)),
+    /// What it has taken back, has left and has done. Each clause completes a sentence about the schedule.
+    pub(crate) fn report(&self) -> Vec<String> {
+        let mut taken_back = Vec::from_iter(self.taken_back.iter().map(|machine| &machine.node));
+        taken_back.stable_sort();
+        taken_back.dedup();
+        let mut clauses = Vec::new();
+        if taken_back.is_empty() {
+            clauses.extend(self.remainders.counts_in_words());
+        } else {
+            let nodes = NameList::of(taken_back.iter().copied(), taken_back.len());
+            clauses.push(format!("has taken an update back on {nodes}"));
+        }
+        let upgrades = self.summary_of_upgrades();
+        let had_nothing_to_patch = self.outcome.has_run()
+            && self.occurrence.idle_machines.is_some()
+            && self.left.iter().all(|left| left.reason.may_be_of_upgrade());
+        match upgrades {
+            Some(upgrades) if had_nothing_to_patch => clauses.extend([upgrades, "had nothing to patch".to_owned()]),
+            Some(upgrades) if self.left_group_count > 0 => clauses.extend([upgrades, self.summary_of_machines()]),
+            _ => clauses.extend([self.summary_of_machines()].into_iter().chain(upgrades)),
+        }
+        clauses
+    }
+
+    /// It completes a sentence about its patch, if that was paused or stopped.
+    pub(crate) fn halt_of_patch(&self) -> Option<String> {
+        let by = self.halted_by.as_ref().map(|by| &by.0);
+        match (self.outcome, by) {
+            (OccurrenceOutcome::Paused, Some(by)) => Some(format!("was paused by {by}")),
+            (OccurrenceOutcome::Paused, None) if !self.has_paused_upgrade() => Some("is paused".to_owned()),
+            (OccurrenceOutcome::Stopped, Some(by)) => Some(format!("was stopped by {by}")),
+            (OccurrenceOutcome::Stopped, None) => Some("was stopped".to_owned()),
+            _ => None,
+        }
+    }
+
+    fn has_paused_upgrade(&self) -> bool {
+        self.groups.iter().any(|part| part.outcome == GroupOutcome::Paused)
+    }
+
+    /// Whether the night has taken the group's upgrade back, and its members are well again.
+    pub(crate) fn has_taken_back(&self, part: &GroupPart) -> bool {
+        self.taken_back.iter().any(|machine| Some(machine.rollback) == part.rollout)
+    }
+
+    fn summary_of_upgrades(&self) -> Option<String> {
+        let upgraded = Some(self.upgraded_group_count).filter(|count| *count > 0);
+        let upgraded = upgraded.map(|count| format!("has upgraded {}", counted(count, "group")));
+        let left = match (self.left_group_count, self.groups.first()) {
+            (0, _) => None,
+            (1, Some(worst)) if worst.outcome == GroupOutcome::Incomplete => {
+                Some(format!("has not upgraded all members of {}", worst.group))
+            }
+            (1, Some(worst)) => Some(format!("has not upgraded {}", worst.group)),
+            (count, _) => Some(format!("has not upgraded {}", counted(count, "group"))),
         };
-        let is_of_upgrade =
-            |left: &LeftMachine| matches!(left.reason, LeftReason::NotUpgraded { .. } | LeftReason::Failed);
-        if self.outcome.has_run() && self.occurrence.idle_machines.is_some() && self.left.iter().all(is_of_upgrade) {
-            return format!("{upgrades}; there was nothing to patch");
-        }
-        format!("{}; it {upgrades}", self.summary_of_machines())
+        upgraded.into_iter().chain(left).reduce(|upgraded, left| format!("{upgraded}, and {left}"))
     }
 
+    /// No machine counts twice. One that is patched may lack an upgrade, and one that was taken back has its own clause.
     fn summary_of_machines(&self) -> String {
-        let Self { patched_count, machine_count, left_count, .. } = *self;
+        let Self { patched_count, machine_count, .. } = *self;
+        let has_unfinished_upgrade = self.groups.iter().any(|part| part.rollout.is_some() && part.outcome.is_trouble());
+        let taken_back = self.left.iter().filter(|left| left.reason == LeftReason::Skipped(SkipCause::TakenBack));
+        let left_count = (self.left_count as usize).saturating_sub(taken_back.count());
         let due = in_words(self.occurrence.opens_at);
-        let machines = if machine_count == 1 { "1 machine".to_owned() } else { format!("{machine_count} machines") };
-        let work = match (patched_count, left_count) {
-            (0, 0) if self.outcome == OccurrenceOutcome::Incomplete => {
+        let machines = counted(machine_count, "machine");
+        let work = match (patched_count, if has_unfinished_upgrade { 0 } else { left_count }) {
+            (0, 0) if self.outcome == OccurrenceOutcome::Incomplete && self.left_count == 0 => {
                 format!("has found nothing that it can install on {machines}")
             }
             (0, 0) => "has patched no machine".to_owned(),
-            (0, _) => format!("has not updated {left_count} of {machines}"),
+            (0, left_count) => format!("has not updated {left_count} of {machines}"),
             (_, 0) => format!("has patched {patched_count} of {machines}"),
-            (_, _) => format!("has patched {patched_count} of {machines}, and has not updated {left_count}"),
+            (_, left_count) => format!("has patched {patched_count} of {machines}, and has not updated {left_count}"),
         };
         match self.outcome {
             OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete if machine_count == 0 => {
@@ -244,18 +293,10 @@ impl OccurrenceResult {
             OccurrenceOutcome::Incomplete if left_count == 0 && !self.with_dead_source.named().is_empty() => {
                 format!("{work}, and some updates are unknown")
             }
-            OccurrenceOutcome::Complete | OccurrenceOutcome::Incomplete => work,
-            OccurrenceOutcome::Paused if self.groups.iter().any(|part| part.outcome == GroupOutcome::Paused) => {
-                format!("{work}; an upgrade is paused")
-            }
-            OccurrenceOutcome::Paused => match &self.halted_by {
-                Some(by) => format!("{work}; its patch was paused by {}", by.0),
-                None => format!("{work}; its patch is paused"),
-            },
-            OccurrenceOutcome::Stopped => match &self.halted_by {
-                Some(by) => format!("{work}; its patch was stopped by {}", by.0),
-                None => format!("{work}; its patch was stopped"),
-            },
+            OccurrenceOutcome::Complete
+            | OccurrenceOutcome::Incomplete
+            | OccurrenceOutcome::Paused
+            | OccurrenceOutcome::Stopped => work,
             OccurrenceOutcome::Missed => format!("has missed the night of {due}"),
             OccurrenceOutcome::Frozen => format!("has skipped the night of {due} for a freeze"),
             OccurrenceOutcome::Halted => format!("has skipped the night of {due}, because it had stopped"),
@@ -265,20 +306,7 @@ impl OccurrenceResult {
     /// What remains and what it has installed, one clause each.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
-        self.clauses(|_| true)
-    }
-
-    /// The same for its message, which only counts the remainders that were told before.
-    #[must_use]
-    pub fn news(&self) -> Vec<String> {
-        let mut clauses = self.clauses(|shared| shared.remainder.is_new);
-        let known = self.remainders.listed.iter().filter(|shared| !shared.remainder.is_new);
-        match known.map(|shared| shared.nodes.len() + shared.more_node_count as usize).sum() {
-            0_usize => {}
-            1 => clauses.push("1 note from an earlier night still holds".to_owned()),
-            count => clauses.push(format!("{count} notes from earlier nights still hold")),
-        }
-        clauses
+        self.clauses(&Vec::from_iter(&self.remainders.listed), &Vec::from_iter(&self.groups))
     }
 
     /// A cluster that works on an occurrence records the miss as soon as the window ends.
@@ -287,9 +315,14 @@ impl OccurrenceResult {
             && self.ended_at.0.saturating_sub(self.occurrence.until.0) > PROMPT_RECORD.0
     }
 
-    fn clauses(&self, is_wanted: impl Fn(&SharedRemainder) -> bool) -> Vec<String> {
-        let wanted = self.remainders.listed.iter().filter(|shared| is_wanted(shared));
-        let (mut troubles, remarks): (Vec<_>, Vec<_>) = wanted.partition(|shared| shared.remainder.kind.is_trouble());
+    /// Its details with only these remainders and groups.
+    pub(crate) fn clauses(&self, remainders: &[&SharedRemainder], groups: &[&GroupPart]) -> Vec<String> {
+        let (mut troubles, remarks): (Vec<&SharedRemainder>, Vec<&SharedRemainder>) =
+            remainders.iter().partition(|shared| shared.remainder.kind.is_trouble());
+        let untold = groups.iter().filter(|part| !self.has_taken_back(part)).take(MAX_DESCRIBED);
+        let (troubled_groups, other_groups): (Vec<&GroupPart>, Vec<&GroupPart>) =
+            untold.partition(|part| part.outcome.is_trouble());
+        let of_group = |part: &GroupPart| format!("{} {part}", part.group);
         troubles.stable_sort_by_key(|shared| (!shared.remainder.needs_person, shared.remainder.kind));
         let mut clauses = Vec::from_iter(self.stopped_because.as_ref().map(ToString::to_string));
         if self.outcome == OccurrenceOutcome::Missed
@@ -307,7 +340,8 @@ impl OccurrenceResult {
             });
         }
         clauses.extend(self.taken_back.iter().take(MAX_DESCRIBED).map(ToString::to_string));
-        clauses.extend(troubles.iter().map(ToString::to_string));
+        clauses.extend(troubled_groups.into_iter().map(of_group));
+        clauses.extend(sentences_of(&troubles));
         if self.remainders.more_count > 0 {
             clauses.push(format!("{} more notes are not listed", self.remainders.more_count));
         }
@@ -324,9 +358,7 @@ impl OccurrenceResult {
         if !self.rebooted.named().is_empty() {
             clauses.push(format!("rebooted: {}", self.rebooted));
         }
-        let is_told = |rollout| self.taken_back.iter().take(MAX_DESCRIBED).any(|it| Some(it.rollback) == rollout);
-        let untold = self.groups.iter().filter(|part| !is_told(part.rollout));
-        clauses.extend(untold.take(MAX_DESCRIBED).map(|part| format!("{} {part}", part.group)));
+        clauses.extend(other_groups.into_iter().map(of_group));
         // A result of feature level 9 has no remainders.
         if self.remainders.listed.is_empty() && self.taken_back.is_empty() {
             clauses.extend(
@@ -344,7 +376,7 @@ impl OccurrenceResult {
         }
         if !self.groups_to_upgrade.is_empty() {
             let groups: Vec<&str> = self.groups_to_upgrade.iter().map(GroupName::as_str).collect();
-            clauses.push(format!("adopted packages wait for `rollcall upgrade {}`", groups.join(" ")));
+            clauses.push(format!("the schedule does not install the pending updates of {}", groups.join(", ")));
         }
         clauses.extend(remarks.iter().map(ToString::to_string));
         if self.announces_guards {

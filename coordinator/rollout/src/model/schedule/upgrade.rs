@@ -189,12 +189,18 @@ impl fmt::Display for GroupPart {
             (None, GroupOutcome::Planning) => f.write_str("has no plan yet"),
             (None, GroupOutcome::UpToDate) => f.write_str("is up to date"),
             (None, GroupOutcome::Incomplete) => f.write_str("has members that keep another release"),
-            (None, _) => match self.other_rollout {
-                Some(other) => write!(f, "was not updated, because its rollout {other} has not ended"),
-                None if verdict.why.is_empty() => {
-                    f.write_str("was not updated, because the time was over before its plan")
+            (None, GroupOutcome::Withheld | GroupOutcome::Waiting) => f.write_str("stays as it is"),
+            // Without a plan, nobody knows whether it has an update.
+            (None, _) => match (self.other_rollout, verdict.outcome == GroupOutcome::Planning) {
+                (Some(other), true) => {
+                    write!(f, "was not checked for updates, because its rollout {other} has not ended")
                 }
-                None => f.write_str("was not updated"),
+                (Some(other), false) => write!(f, "was not updated, because its rollout {other} has not ended"),
+                (None, true) if verdict.why.is_empty() => {
+                    f.write_str("was not checked for updates, because the time was over")
+                }
+                (None, true) => f.write_str("could not be checked for updates"),
+                (None, false) => f.write_str("was not updated"),
             },
         }?;
         if let Some(by) = &self.halted_by {
@@ -203,7 +209,8 @@ impl fmt::Display for GroupPart {
         if !verdict.why.is_empty() {
             write!(f, "{}: {}", if self.rollout.is_some() { ", and gets nothing newer" } else { "" }, verdict.why)?;
         }
-        if verdict.has_older_hooks {
+        // A peer may refuse that command for a group in trouble.
+        if verdict.has_older_hooks && !self.outcome.is_trouble() {
             write!(f, "; it has older hooks, which `rollcall upgrade {group}` swaps")?;
         }
         Ok(())

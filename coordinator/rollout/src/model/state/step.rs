@@ -260,6 +260,13 @@ pub struct StepFailure {
     pub output: String,
 }
 
+impl StepFailure {
+    /// Whether the agent has refused the turn, because something might not come back.
+    pub(crate) fn is_refusal_for_risk(&self) -> bool {
+        self.reason == "risk"
+    }
+}
+
 /// The last line of a hook's output that is not empty.
 pub(crate) fn last_line_of(output: &str) -> Option<&str> {
     output.lines().map(str::trim).rfind(|line| !line.is_empty())

@@ -7,7 +7,7 @@ use std::mem::discriminant;
 use rollcall_ident::{Feature, GroupName, StableSort as _, WallTime};
 
 use crate::model::schedule::{
-    LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
+    GroupOutcome, LeftReason, MachineScan, Occurrence, Remainder, RemainderKind, Remainders, ScannedUpdate, Schedule,
     SharedRemainder, UpdateObstacle,
 };
 use crate::model::state::{Node, SkipCause, State};
@@ -142,6 +142,10 @@ impl MachineFacts<'_> {
             Some(UpdateObstacle::Excluded) => LeftReason::Excluded,
             Some(UpdateObstacle::Phased) => LeftReason::Phased,
             _ if is_suspect() => LeftReason::Suspect,
+            // Like the next night, it waits for a newer version.
+            Some(UpdateObstacle::Adopted(group)) if self.has_taken_back(group) => {
+                LeftReason::Adopted { group: group.clone(), outcome: Some(GroupOutcome::Waiting) }
+            }
             Some(UpdateObstacle::Adopted(group)) => {
                 let of_member = self.left_by_upgrades.iter().find(|(own, _)| *own == group).map(|(_, why)| why.clone());
                 let outcome = self.occurrence.groups.get(group).map(|part| part.outcome);
@@ -159,12 +163,20 @@ impl MachineFacts<'_> {
         }
     }
 
+    /// Whether the night has taken the group's upgrade back, and its members are well again.
+    fn has_taken_back(&self, group: &GroupName) -> bool {
+        let upgrade = self.occurrence.groups.get(group).and_then(|part| self.state.rollouts.get(&part.rollout?));
+        self.state.has(Feature::TypedConcerns) && upgrade.is_some_and(|upgrade| upgrade.taken_back_for().is_some())
+    }
+
     fn why_unknown(&self, scan: Option<&MachineScan>) -> Option<LeftReason> {
         let no_scan = || LeftReason::NoScan(scan.and_then(|scan| scan.problem.clone()));
         let Some(scan) = scan.filter(|scan| scan.problem.is_none()) else {
             let of_absence =
                 self.left_by_patch.clone().filter(|_| self.node.session().is_none() || !self.has_refreshed);
-            return Some(of_absence.unwrap_or_else(no_scan));
+            return Some(
+                of_absence.or_else(|| self.why_not_asked().filter(|_| scan.is_none())).unwrap_or_else(no_scan),
+            );
         };
         if !self.has_refreshed {
             return Some(self.left_by_patch.clone().unwrap_or(LeftReason::SelectedLater));
@@ -172,6 +184,13 @@ impl MachineFacts<'_> {
         self.dead_sources(Some(scan))
             .or_else(|| scan.unoffered_system_package.clone().map(LeftReason::NoSystemSource))
             .or(self.lacks_marks(scan).then_some(LeftReason::NoSecuritySource))
+    }
+
+    /// Why the leader has not asked the machine for a scan.
+    fn why_not_asked(&self) -> Option<LeftReason> {
+        let of_rights = (!self.schedule.may_patch(self.state, self.node)).then_some(LeftReason::BeyondRights);
+        let reason = of_rights.or_else(|| self.state.inability_of(self.node).map(LeftReason::Skipped));
+        reason.filter(|_| self.state.has(Feature::TypedConcerns))
     }
 
     fn lacks_marks(&self, scan: &MachineScan) -> bool {

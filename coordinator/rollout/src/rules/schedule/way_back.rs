@@ -11,30 +11,58 @@ use crate::rules::releases::hops::package_version_of;
 use crate::rules::work::candidate::Candidate;
 use crate::rules::work::repairs::is_for_damage;
 
+/// Why a night does not take its own upgrade back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NoWayBack {
+    /// The group lacks `scheduled_rollbacks`.
+    Policy,
+    NothingChanged,
+    BrokenBefore(NodeId),
+    Killed(NodeId),
+    OtherSeries,
+    UnableAgent(NodeId),
+    RunsWell(NodeId),
+}
+
 /// Whether a failure with this cause makes a night's upgrade go back, although its group would pause.
 pub(crate) fn goes_back_by_itself(state: &State, upgrade: &Rollout, cause: PauseCause) -> bool {
     let Some(terms) = &upgrade.upgrade_terms else { return false };
-    let group = &state.groups[&upgrade.group];
-    let mut changed = upgrade.steps.values().filter(|step| step.is_disturbed).peekable();
     terms.spec.patch.rules.rolls_back_on_failure
-        && group.policy.scheduled_rollbacks
-        && group.policy.failure_action == FailureAction::Pause
+        && state.groups[&upgrade.group].policy.failure_action == FailureAction::Pause
         && !terms.outlasts_occurrence
         && upgrade.pause_causes.iter().chain([&cause]).all(|cause| is_for_damage(*cause))
-        && members_broken_earlier(state, upgrade).next().is_none()
-        && changed.peek().is_some()
-        && changed.all(|step| may_go_back(state, (group, upgrade), step))
-        && !state.members(group).any(|(node, _)| runs_target_well(group, upgrade, node))
+        && obstacle_to_going_back(state, upgrade).is_none()
+}
+
+/// What the group and its members have against that.
+pub(crate) fn obstacle_to_going_back(state: &State, upgrade: &Rollout) -> Option<NoWayBack> {
+    let group = &state.groups[&upgrade.group];
+    let changed = || upgrade.steps.values().filter(|step| step.is_disturbed);
+    if changed().next().is_none() {
+        return Some(NoWayBack::NothingChanged);
+    }
+    if !group.policy.scheduled_rollbacks {
+        return Some(NoWayBack::Policy);
+    }
+    let running_well = || state.members(group).find(|(node, _)| runs_target_well(group, upgrade, node));
+    changed()
+        .find_map(|step| obstacle_of_step(state, (group, upgrade), step))
+        .or_else(|| members_broken_earlier(state, upgrade).next().map(NoWayBack::BrokenBefore))
+        .or_else(|| running_well().map(|(node, _)| NoWayBack::RunsWell(node.id)))
 }
 
 /// A lost machine, a kill and another series may all mean that the data has changed.
-fn may_go_back(state: &State, (group, upgrade): (&Group, &Rollout), step: &Step) -> bool {
+fn obstacle_of_step(state: &State, (group, upgrade): (&Group, &Rollout), step: &Step) -> Option<NoWayBack> {
     let version_of = |release| package_version_of(state, group, release);
     let versions = step.origin.as_ref().and_then(version_of).zip(version_of(&upgrade.target));
     let is_able = |node: &Node| node.session().is_some() && node.knows(Feature::OneWayBack);
-    !step.was_killed
-        && state.nodes.get(&step.node).is_some_and(is_able)
-        && versions.is_some_and(|(earlier, new)| is_same_series(earlier, new))
+    if step.was_killed {
+        Some(NoWayBack::Killed(step.node))
+    } else if !versions.is_some_and(|(earlier, new)| is_same_series(earlier, new)) {
+        Some(NoWayBack::OtherSeries)
+    } else {
+        (!state.nodes.get(&step.node).is_some_and(is_able)).then_some(NoWayBack::UnableAgent(step.node))
+    }
 }
 
 fn runs_target_well(group: &Group, upgrade: &Rollout, node: &Node) -> bool {

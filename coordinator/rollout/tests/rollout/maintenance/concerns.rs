@@ -181,6 +181,7 @@ proptest! {
             assert_advice_is_accepted(&fleet.world);
         }
         assert_messages_agree(&fleet.world, "all", |_| true);
+        crate::advice::assert_messages_are_sound(&fleet.world);
         assert_messages_agree(&fleet.world, "pager", |kind| matches!(kind, ConcernKind::Paused | ConcernKind::AgentDead));
     }
 }

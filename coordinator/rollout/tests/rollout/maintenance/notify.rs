@@ -12,6 +12,7 @@ use rollcall_rollout::{
 use super::fleet::Fleet;
 use super::properties::{FACTS, FAULTS, HARMLESS, history, history_with, perform};
 use super::tasks::{TASK_FAULTS, TASKS};
+use crate::advice::{SUBJECT_ROOM, assert_messages_are_sound};
 use crate::level_change::restored;
 use crate::support::World;
 
@@ -81,7 +82,8 @@ pub fn message(world: &World, name: &str, is_first: bool) -> String {
     let mut queued = world.state.receivers()[&name.parse().unwrap()].queue.keys();
     let Some(&id) = (if is_first { queued.next() } else { queued.next_back() }) else { return "none".to_owned() };
     let (record, _) = records(world).find(|(record, _)| record.revision == id.revision).unwrap();
-    let message = record.events.iter().filter_map(Event::notice).nth(id.index as usize).unwrap().message(&world.state);
+    let notice = record.events.iter().filter_map(Event::notice).nth(id.index as usize).unwrap();
+    let message = notice.letter(&world.state, SUBJECT_ROOM).message;
     format!("{} | {} | {} | ${}", message.summary, message.cause, message.advice, message.command().unwrap())
 }
 
@@ -133,6 +135,7 @@ proptest! {
             fleet.expect(["delivered flaky", "undelivered flaky", "missed flaky"][index % 3]);
         }
         prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
+        assert_messages_are_sound(&fleet.world);
     }
 
     #[test]

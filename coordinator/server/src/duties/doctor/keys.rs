@@ -47,7 +47,7 @@ fn ca_key_missing(evidence: &KeyEvidence<'_>, found: &mut Vec<Finding>) {
         Advice::manual("it fetches the key from another peer by itself; check its disk and its network").into()
     } else {
         Advice::manual("no peer that answers has it; start the other peers")
-            .or(Advice::run_line("rollcall cluster recover --ca-key FILE"))
+            .or(Advice::with_help("recover the cluster with the saved CA key", "cluster recover"))
     };
     for (peer, report) in evidence.reports() {
         if evidence.state.access().peer_keys.contains_key(&peer) && !report.has_ca_key {

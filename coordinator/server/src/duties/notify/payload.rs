@@ -9,13 +9,16 @@ use rollcall_ident::{ClusterId, NodeName, UserName, WallTime};
 use rollcall_page::LinkTarget;
 use rollcall_proto::v1;
 use rollcall_rollout::{
-    Advice, HistoryRecord, Message, MessageFormat, MessageId, Notice, OccurrenceResult, Profile, RolloutFacts,
-    SharedRemainder, State, Topic,
+    Advice, HistoryRecord, Letter, MAX_SUBJECT_CHARS, Message, MessageFormat, MessageId, Notice, OccurrenceResult,
+    Profile, RolloutFacts, SharedRemainder, State, Topic,
 };
 use serde_json::{Value, json};
 
-use super::fit::{for_json, for_mail_header, for_slack};
+use super::fit::{advice_within_limit, for_json, for_mail_header, for_slack, for_subject};
 use crate::messages::convert;
+
+/// BOUND: a longer name of a cluster would leave too little of a subject, so it gets a line of its own.
+const MAX_NAME_IN_SUBJECT: usize = 24;
 
 /// One message, before it is put into a format.
 pub struct Payload {
@@ -24,6 +27,8 @@ pub struct Payload {
     kind: String,
     pub(super) at: WallTime,
     message: Message,
+    /// The clauses of its cause.
+    details: Vec<String>,
     cluster_name: Option<String>,
     /// The page's view of the subject.
     url: Option<String>,
@@ -69,12 +74,16 @@ impl Payload {
             (None, None, Some(group)) => LinkTarget::Group(group.as_str()),
             (None, None, None) => LinkTarget::Overview,
         };
+        let cluster_name = name_in(state.profile());
+        let room = MAX_SUBJECT_CHARS - subject_prefix(cluster_name.as_deref()).chars().count();
+        let Letter { message, details } = notice.letter(state, room);
         Self {
             id: format!("msg_{cluster}_{id}"),
             kind: notice.kind.to_string(),
             at: record.stamp.wall_time,
-            message: notice.message(state),
-            cluster_name: name_in(state.profile()),
+            message,
+            details,
+            cluster_name,
             url: link_to(subject, state.profile()),
             data,
             result: occurrence.map(|(_, result)| result.clone()),
@@ -94,6 +103,7 @@ impl Payload {
             kind: "test".to_owned(),
             at,
             message,
+            details: Vec::new(),
             cluster_name: name_in(profile),
             url: link_to(LinkTarget::Overview, profile),
             data: json!({ "cluster_id": cluster.to_string(), "groups": [] }),
@@ -115,11 +125,10 @@ impl Payload {
         mail: MessageBuilder,
         domain: &str,
     ) -> Result<lettre::Message, lettre::error::Error> {
-        let name = self.cluster_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
         // RFC 3834: no vacation reply answers it.
         let is_automatic =
             HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
-        mail.subject(for_mail_header(&format!("Rollcall{name}: {}", self.message.summary)))
+        mail.subject(for_mail_header(&self.subject()))
             .message_id(Some(format!("<{}@{domain}>", self.id)))
             .date(UNIX_EPOCH + Duration::from_millis(self.at.0))
             .raw_header(is_automatic)
@@ -127,17 +136,26 @@ impl Payload {
             .body(self.body(MessageFormat::Mail))
     }
 
+    fn subject(&self) -> String {
+        subject_prefix(self.cluster_name.as_deref()) + &self.message.summary
+    }
+
+    /// The cluster's name, if the subject lacks it.
+    fn long_name(&self) -> Option<&str> {
+        self.cluster_name.as_deref().filter(|name| !fits_subject(name))
+    }
+
     fn mail_body(&self) -> String {
         let Message { summary, cause, advice } = &self.message;
         let mut paragraphs = vec![for_json(summary)];
         match &self.result {
-            Some(result) => {
-                paragraphs.extend(result.news().iter().map(|clause| format!("- {}", for_json(clause))));
-                paragraphs.extend(result.remainders.news().filter_map(all_updates_in_words));
-            }
+            Some(_) => paragraphs.extend(self.details.iter().map(|clause| format!("- {}", for_json(clause)))),
             None => paragraphs.extend((!cause.is_empty()).then(|| format!("Details: {}", for_json(cause)))),
         }
-        paragraphs.push(format!("Next: {}", for_json(&advice.to_string())));
+        paragraphs.push(format!("Next: {}", for_json(&advice_within_limit(advice))));
+        let remainders = self.result.iter().flat_map(|result| result.remainders.news());
+        paragraphs.extend(remainders.filter_map(all_updates_in_words));
+        paragraphs.extend(self.long_name().map(|name| format!("Cluster: {}", for_json(name))));
         paragraphs.extend(self.url.as_ref().map(|url| format!("Page: {url}")));
         paragraphs.join("\n\n") + "\n"
     }
@@ -146,9 +164,8 @@ impl Payload {
         let Message { summary, cause, advice } = &self.message;
         let command = self.message.command().unwrap_or_default();
         let mut data = self.data.clone();
-        for (field, text) in
-            [("summary", summary), ("cause", cause), ("advice", &advice.to_string()), ("command", &command)]
-        {
+        data["summary"] = for_subject(summary).into();
+        for (field, text) in [("cause", cause), ("advice", &advice_within_limit(advice)), ("command", &command)] {
             data[field] = for_json(text).into();
         }
         data["advice_list"] = convert::advice_list(advice).iter().map(advice_in_json).collect();
@@ -159,15 +176,16 @@ impl Payload {
     }
 
     fn slack_body(&self) -> Value {
-        let Message { summary, cause, advice } = &self.message;
-        let [summary, cause, advice] = [summary, cause, &advice.to_string()].map(|text| for_slack(text));
-        let name = self.cluster_name.as_ref().map(|name| format!(" ({})", for_slack(name))).unwrap_or_default();
+        let Message { cause, advice, .. } = &self.message;
+        let texts = [&for_subject(&self.subject()), cause, &advice_within_limit(advice)];
+        let [subject, cause, advice] = texts.map(|text| for_slack(text));
+        let name = self.long_name().map(|name| format!("\nCluster: {}", for_slack(name))).unwrap_or_default();
         let details = if cause.is_empty() { String::new() } else { format!("\nDetails: {cause}") };
         // The page's URL has no character that Slack needs escaped.
         let link = self.url.as_ref().map(|url| format!("\nPage: {url}")).unwrap_or_default();
         // Without `mrkdwn`, users' text can't change the formatting either.
         json!({
-            "text": format!("Rollcall{name}: {summary}{details}\nNext: {advice}{link}"),
+            "text": format!("{subject}{details}\nNext: {advice}{name}{link}"),
             "mrkdwn": false,
             "unfurl_links": false,
             "unfurl_media": false,
@@ -230,6 +248,15 @@ impl Progress {
             step_count: facts.step_count,
         }
     }
+}
+
+fn fits_subject(name: &str) -> bool {
+    name.chars().count() <= MAX_NAME_IN_SUBJECT
+}
+
+fn subject_prefix(cluster_name: Option<&str>) -> String {
+    let name = cluster_name.filter(|name| fits_subject(name)).map(|name| format!(" ({name})"));
+    format!("Rollcall{}: ", name.unwrap_or_default())
 }
 
 fn name_in(profile: &Profile) -> Option<String> {
@@ -338,6 +365,36 @@ mod tests {
             json!([data["rollout_id"], data["target"], data["status"], data["steps_done"], data["steps_total"]]),
             json!(["r42", "security updates", "succeeded", 8, 9])
         );
+    }
+
+    #[test]
+    fn subject_has_at_most_100_characters_in_each_format() {
+        for name in ["prod".to_owned(), "n".repeat(convert::profile::MAX_NAME_BYTES)] {
+            let profile = Profile { name: name.clone(), page_url: String::new() };
+            let mut payload = Payload::test(ClusterId([1; 16]), &profile, WallTime(0));
+            payload.message.summary = "shop is down ".repeat(20);
+            let slack = payload.slack_body()["text"].as_str().unwrap().to_owned();
+            let json = payload.json_body()["data"]["summary"].as_str().unwrap().to_owned();
+            let addressed =
+                lettre::Message::builder().from("a@example.org".parse().unwrap()).to("b@example.org".parse().unwrap());
+            let mail = payload.complete_mail(addressed, "example.org").unwrap();
+            for subject in [slack.lines().next().unwrap(), &json, mail.headers().get_raw("Subject").unwrap()] {
+                let last_word = subject.trim_end_matches('…').rsplit(' ').next().unwrap();
+                assert!((90..=100).contains(&subject.chars().count()), "{subject}");
+                assert!(["shop", "is", "down"].contains(&last_word), "{subject}");
+            }
+            assert!(slack.contains(&name), "{slack}");
+        }
+    }
+
+    #[test]
+    fn long_advice_keeps_its_best_pieces_whole() {
+        let mut payload = Payload::test(ClusterId([1; 16]), &Profile::default(), WallTime(0));
+        let undo = Advice::run(Action::Undo { group: "shop.default".parse().unwrap() });
+        let stop = Advice::run(Action::Stop { rollout: RolloutId(7) }).when("if it fails again, ".repeat(60));
+        payload.message.advice = undo.or(stop);
+        let slack = payload.slack_body()["text"].as_str().unwrap().to_owned();
+        assert!(slack.ends_with("\nNext: run `rollcall rollback shop.default`"), "{slack}");
     }
 
     #[test]

@@ -68,7 +68,7 @@ impl Host {
     /// a group that it breaks, and `bad-unit` or `silent-units` for the checks of its units. `inhibited` blocks a turn that
     /// only reboots, `lock-held` fails an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds
     /// its update missing from the patch. `held` leaves out one more update. With `harmless-script`, a package's script
-    /// fails, and the installation succeeds.
+    /// fails, and the installation succeeds. `risky` refuses the turn.
     ///
     /// While `PACKAGE[=VERSION]` is installed, its script fails with `script:` before it, a unit with `breaks:`, and the first group's
     /// service with `sickens:`. `names:` makes it the evidence, and `no-copy:` keeps it from going back. A rollback does not plan with
@@ -153,6 +153,7 @@ impl Host {
         let plan = Arc::new(self.plan_for(order));
         match &order.turn {
             Some(turn) if !turn.is_accepted && self.goes("inhibited") && plan.changes.is_empty() => None,
+            Some(turn) if !turn.is_accepted && self.goes("risky") => Some(failure("risk", "shop is not enabled", None)),
             Some(turn) if turn.stage == Stage::Act && self.goes("lock-held") => {
                 Some(failure("not_prepared", "apt is busy", None))
             }

@@ -57,7 +57,7 @@ fn each(names: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Parses what follows `task`: `patch NODES [PARALLEL] [--keep-going] [--until=TIME] [--unplanned]`,
-/// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now]`,
+/// `free [PACKAGE…]` for the oldest suspect versions, `run NODES [PARALLEL] [--group] [--restart] [--now] [--long]`,
 /// `drain NODES [UNTIL] [--waive-majority]`, `rollback NODES [PACKAGE…]` for the latest patch, a verb for the latest task,
 /// `first VERB` for the oldest, or `on NODE VERB` for the node's latest. `--accept=KIND` may end a line.
 pub fn command(world: &World, words: &[&str]) -> Command {
@@ -86,7 +86,7 @@ pub fn command(world: &World, words: &[&str]) -> Command {
         }
         "run" => {
             let job = RunJob {
-                arguments: vec!["fstrim".to_owned(), "two words".to_owned()],
+                arguments: vec!["fstrim".to_owned(), "two words".repeat(if has("--long") { 20 } else { 1 })],
                 group: has("--group").then(|| world.group.clone()),
                 restarts: has("--restart"),
                 ..RunJob::default()

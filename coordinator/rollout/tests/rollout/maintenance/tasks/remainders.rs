@@ -11,6 +11,7 @@ use rollcall_rollout::{
 use super::super::fleet::Fleet;
 use super::super::{Log, UPGRADE};
 use super::keep_going::run_file;
+use crate::access::script::Scenario;
 use crate::level_change::restored;
 use crate::support::{World, agent};
 
@@ -25,7 +26,8 @@ pub fn upgrade_agents(world: &mut World, names: &str) {
 /// Brings the scans, as the leader does. Each word is like `ab=FINDING`, and a machine without one has a clean scan.
 ///
 /// A finding is `silent`, `failed`, `dead-source`, `no-marks`, `no-system`, `reboot`, `old:UNIT`, `risk:NAME`, `job:NAME`, or a package with
-/// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:` or `unmarked:` before it. The agents also report their counts.
+/// `pending:`, `held:`, `excluded:`, `blocked:`, `adopted:` or `unmarked:` before it, and perhaps `@VERSION` after it.
+/// The agents also report their counts.
 pub fn bring_scans(world: &mut World, name: &UserName, words: &[&str]) -> Applied {
     let schedule = world.state.schedules()[name].clone();
     let asked: Vec<_> = schedule.machines_to_scan(&world.state).map(|node| (node.id, node.name.to_string())).collect();
@@ -47,8 +49,9 @@ fn scan_with(world: &World, findings: &[&str]) -> MachineScan {
     let mut scan = MachineScan::default();
     for finding in findings {
         let (kind, subject) = finding.split_once(':').unwrap_or((finding, ""));
+        let (package, version) = subject.split_once('@').unwrap_or((subject, "2.0"));
         let update = |obstacle| ScannedUpdate {
-            update: LackedUpdate { name: subject.to_owned(), version: "2.0".to_owned() },
+            update: LackedUpdate { name: package.to_owned(), version: version.to_owned() },
             is_security: kind != "unmarked",
             obstacle,
         };
@@ -116,6 +119,30 @@ fn fleet_with(schedule: &str) -> Fleet {
 #[test]
 fn scenarios_with_remainders_hold() {
     run_file("remainders");
+}
+
+#[test]
+fn machine_that_the_setter_may_no_longer_scan_is_not_called_silent() {
+    for (level, cause) in [(10, "its agent has not answered"), (11, "whoever has set the schedule may not patch it")] {
+        let mut scenario = Scenario { world: World::at_level(level), last: None };
+        scenario.expect(
+            "secure-cluster
+             person sue operator
+             ada group
+             machine a
+             ada start 1
+             settle healthy
+             manage a
+             newest-agent a
+             sue schedule set daily 03:00 3h
+             sue schedule start
+             rollcall schedule no-work
+             ada role sue operator groups=cache.*
+             rollcall schedule scans",
+        );
+        let result = scenario.query("schedule last");
+        assert!(result.contains(&format!("a: it is unknown what it lacks, because {cause}")), "{result}");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::super::fleet::{Fleet, groups};
 use super::super::properties::{FAULTS, HARMLESS, history, perform};
 use super::super::{Log, SUBSCRIBED, run};
 use super::TASK_FAULTS;
-use crate::advice::assert_advice_is_sound;
+use crate::advice::{assert_advice_is_sound, assert_messages_are_sound};
 use crate::level_change::restored;
 
 /// The window is open, and every machine has two updates.
@@ -146,6 +146,7 @@ proptest! {
             perform(&mut fleet, &line.replace("; ", ";"));
             assert_advice_is_sound(&fleet.world);
         }
+        assert_messages_are_sound(&fleet.world);
         prop_assert_eq!(&restored(&fleet.world.state), &fleet.world.state);
     }
 }

@@ -13,6 +13,7 @@ use super::super::properties::{FACTS, FAULTS, HARMLESS, history, perform as try_
 use super::super::{Log, SUBSCRIBED, run};
 use super::schedules::TIMES;
 use crate::access::releases;
+use crate::advice::assert_messages_are_sound;
 use crate::level_change::restored;
 use crate::support::{World, release, shared_machines};
 
@@ -37,6 +38,47 @@ const NOISE: &[&str] = &[
     "clock 20s",
     "clock 2m",
     "clock 20m",
+];
+
+/// What becomes of a night's upgrade. `V` stands for its version.
+const COURSES: &[&str] = &[
+    "schedule upgrade 1 V;fetches abcd well;settle",
+    "schedule upgrade 1 V;fetches abcd well;plan;act a;act a;act a;act a;fail a;sick a;settle",
+    "schedule upgrade 1 V;fetches abcd plan;plan;act a;act a;act a;act a;fail a;settle",
+    "schedule upgrade 1 V;fetches abcd well;run;clock 10s;run;sick a;settle",
+    "schedule upgrade 1 V;fetches abcd well;run;clock 10s;run;stop;settle",
+    "schedule upgrade 1 V;fetches abcd well;run;clock 10s;run;abort;settle",
+    "schedule upgrade 1 V;fetches abcd well;fetches b preflight_failed full;settle",
+    "schedule group left",
+    "schedule group withheld",
+];
+
+/// What people do before a night ends, or between two.
+const INTERVENTIONS: &[&str] = &[
+    "plan",
+    "pause",
+    "stop",
+    "abort;settle",
+    "retry;settle",
+    "undo;settle",
+    "well a",
+    "leave b",
+    "hold b",
+    "node-out b",
+    "quarantine V",
+    "rollout restart;pause",
+    "group scheduled_upgrades=false",
+    "group scheduled_rollbacks=false",
+    "needs c +libssl3;job c fails;task patch c;settle",
+];
+
+/// What its scans find.
+const FINDINGS: &[&str] = &[
+    "abcd=adopted:redis@V",
+    "bcd=adopted:redis@V",
+    "abcd=adopted:redis@1.2.0",
+    "c=blocked:curl d=failed",
+    "c=risk:shop c=reboot b=held:libc6",
 ];
 
 /// Performs `store VERSION [HOP…]` and `adopt`, or what the leader has found for the group: `upgrade BASE VERSION [excess]`, or
@@ -111,6 +153,12 @@ fn scenarios_with_the_way_back_of_a_nights_upgrade_hold() {
     run(&evening_with_rollbacks(), &std::fs::read_to_string(path).unwrap());
 }
 
+#[test]
+fn messages_of_nights_say_what_is_down_and_what_to_do() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/maintenance/night_messages.txt");
+    run(&evening_with_rollbacks(), &std::fs::read_to_string(path).unwrap());
+}
+
 /// The group runs version 1.0.1 of its package.
 fn evening_with_rollbacks() -> String {
     let evening = EVENING.replace("store 1", "store 1 version=1.0.1").replace("03:00 3h", "03:00 3h rollback");
@@ -152,6 +200,26 @@ pub fn upgrades_after_a_security_update() -> Vec<Log> {
         logs.push(fleet.world.log);
     }
     logs
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: crate::sampled(64), rng_seed: RngSeed::Fixed(5), ..ProptestConfig::default() })]
+
+    #[test]
+    fn commands_in_the_messages_of_nights_work_as_printed(
+        version in prop::sample::select(&["1.0.2", "1.1.0"][..]),
+        course in prop::sample::select(COURSES),
+        nights in prop::collection::vec((prop::sample::select(INTERVENTIONS), prop::sample::select(FINDINGS)), 3),
+    ) {
+        let mut fleet = Fleet::new();
+        fleet.expect(&evening_with_rollbacks());
+        try_line(&mut fleet, &course.replace('V', version));
+        for (intervention, findings) in nights {
+            let night = format!("{intervention};clock 3h;schedule scans {findings};clock 21h;schedule no-work;schedule group left");
+            try_line(&mut fleet, &night.replace('V', version));
+        }
+        assert_messages_are_sound(&fleet.world);
+    }
 }
 
 proptest! {

@@ -9,7 +9,7 @@ use rollcall_planning::upgrade::Lists;
 use rollcall_proto::v1::{self, UpgradeVerdict};
 use rollcall_rollout::{
     Cause, GroupOutcome, GroupVerdict, PlannedUpgrade, Proposal, PutOff, Reason, RolloutStatus, Schedule,
-    ScheduleRejection, ScheduleVerb, State,
+    ScheduleRejection, ScheduleVerb, State, shortened,
 };
 use rollcall_upgrades::Refusal;
 use rollcall_upgrades::upgrade::{Fate, Intent};
@@ -273,5 +273,5 @@ async fn has_security_update(plan: &v1::UpgradePlan, host: &Host) -> Result<bool
 
 /// The text as one bounded line.
 pub fn for_the_log(text: &str) -> String {
-    Vec::from_iter(text.lines().map(str::trim)).join("; ").chars().take(MAX_PROBLEM).collect()
+    shortened(&Vec::from_iter(text.lines().map(str::trim)).join("; "), MAX_PROBLEM)
 }

@@ -193,7 +193,7 @@ fn quorum(evidence: &Evidence, found: &mut Vec<Finding>) {
     let voters = evidence.members.iter().filter(|member| member.voter).count();
     let add = |peers: &str| {
         let invite = Advice::new(format!("add {peers} with"), Action::Run { line: "rollcall invite peer".to_owned() });
-        invite.or(Advice::run_line("rollcall cluster add-peer HOST:PORT").when("in an open cluster,"))
+        invite.or(Advice::shown_by("rollcall cluster add-peer --help", "how to do that in an open cluster"))
     };
     let (severity, text, advice) = match (quorum_margin(&evidence.members), voters) {
         // `no_leader` reports this case.

@@ -1,10 +1,13 @@
 //! Properties of the advice of `explain` and `doctor`. The scenarios are in `tests/maintenance/advice.txt`.
 
+mod messages;
+
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use rollcall_ident::RolloutId;
 use rollcall_rollout::{Action, AdviceList, State, Subject, diagnose, explain};
 
+pub use self::messages::{SUBJECT_ROOM, assert_messages_are_sound};
 use crate::history::{action, perform, settled_world};
 use crate::support::World;
 
