@@ -8,6 +8,7 @@ use rollcall_proto::v1;
 use rollcall_rollout::{Concern, State, concerns};
 
 use super::Context;
+use super::counts_only::without_lacked_updates;
 use crate::host::mutex::lock;
 use crate::messages::convert;
 
@@ -53,6 +54,10 @@ impl Context<'_> {
     pub(super) fn in_words<'c>(&self, concerns: impl Iterator<Item = &'c Concern>) -> Vec<v1::Concern> {
         // The lock is held meanwhile, so that other watchers don't repeat the work.
         let mut texts = lock(&self.census.concern_texts.0);
-        concerns.map(|it| texts.entry(it.clone()).or_insert_with(|| convert::concern(self.state, it)).clone()).collect()
+        let in_words = |concern: &Concern| {
+            let shown = texts.entry(concern.clone()).or_insert_with(|| convert::concern(self.state, concern)).clone();
+            if self.is_counts_only { without_lacked_updates(concern, shown) } else { shown }
+        };
+        concerns.map(in_words).collect()
     }
 }

@@ -11,13 +11,12 @@ use std::collections::BTreeSet;
 use rollcall_ident::StableSort as _;
 use rollcall_proto::v1;
 use rollcall_proto::v1::view::Content;
-use rollcall_rollout::{Job, RolloutStatus, State, Suspects, task_notes};
+use rollcall_rollout::{Concern, Job, RolloutStatus, State, Subject, Suspects, task_notes};
 
 use super::count;
 
-/// The checks of `doctor` whose findings name what a machine lacks.
-const CHECKS_WITH_NAMES: [&str; 3] = ["machines_overdue", "updates_held", "machines_out"];
-const OVERDUE: &str = "machines are overdue, and `rollcall doctor` says what they lack";
+/// The checks whose findings and concerns name what a machine lacks.
+const CHECKS_WITH_NAMES: [&str; 4] = ["night_needs_person", "machines_overdue", "updates_held", "machines_out"];
 
 pub(super) fn remove_update_names(content: &mut Content, state: &State) {
     let lists = VersionLists::of(state);
@@ -25,11 +24,11 @@ pub(super) fn remove_update_names(content: &mut Content, state: &State) {
         Content::Overview(overview) => {
             let summaries = overview.needing.iter_mut().chain(&mut overview.groups).chain(&mut overview.tasks);
             summaries.for_each(|summary| unname_summary(summary, state, &lists));
-            overview.concerns.iter_mut().for_each(|concern| unname_concern(concern, state, &lists));
+            overview.concerns.iter_mut().for_each(|concern| unname_concern(concern, &lists));
             for finding in overview.doctor.iter_mut().flat_map(|doctor| &mut doctor.findings) {
                 lists.remove_from(&mut finding.text);
                 if CHECKS_WITH_NAMES.contains(&finding.check.as_str()) {
-                    OVERDUE.clone_into(&mut finding.text);
+                    finding.text = only_machines(&finding.text);
                 }
             }
             overview.restrictions.iter_mut().for_each(|restriction| lists.remove_from(&mut restriction.subject));
@@ -88,7 +87,7 @@ fn unname_step(step: &mut v1::Step) {
 
 fn unname_summary(summary: &mut v1::GroupSummary, state: &State, lists: &VersionLists) {
     summary.chain.iter_mut().for_each(|link| lists.remove_from(&mut link.text));
-    summary.concerns.iter_mut().for_each(|concern| unname_concern(concern, state, lists));
+    summary.concerns.iter_mut().for_each(|concern| unname_concern(concern, lists));
     let Some(rollout) = summary.rollout.as_mut().filter(|rollout| !rollout.notes.is_empty()) else { return };
     let task = rollout.rollout_id.parse().ok().and_then(|id| state.tasks().get(&id));
     let Some(Job::Patch(patch)) = task.map(|task| &*task.target) else { return };
@@ -109,12 +108,22 @@ fn unname_summary(summary: &mut v1::GroupSummary, state: &State, lists: &Version
     }
 }
 
-fn unname_concern(concern: &mut v1::Concern, state: &State, lists: &VersionLists) {
-    let mut with_names =
-        state.problems().values().filter(|problem| CHECKS_WITH_NAMES.contains(&problem.key.check.as_str()));
-    if with_names.any(|problem| problem.text == concern.cause) {
-        OVERDUE.clone_into(&mut concern.cause);
-    }
+fn unname_concern(concern: &mut v1::Concern, lists: &VersionLists) {
     lists.remove_from(&mut concern.summary);
     lists.remove_from(&mut concern.cause);
+}
+
+/// Shortens the cause of a concern about what a schedule's machines lack.
+pub(super) fn without_lacked_updates(concern: &Concern, shown: v1::Concern) -> v1::Concern {
+    match &concern.subject {
+        Subject::Problem(key) if CHECKS_WITH_NAMES.contains(&key.check.as_str()) => {
+            v1::Concern { cause: only_machines(&shown.cause), ..shown }
+        }
+        _ => shown,
+    }
+}
+
+/// The text of those checks names the machines in its first clause, and their updates in later ones.
+fn only_machines(text: &str) -> String {
+    text.split_once("; ").map_or_else(|| text.to_owned(), |(first, _)| format!("{first}; `rollcall doctor` says more"))
 }

@@ -155,6 +155,7 @@ async fn read_only_page_counts_the_security_updates_that_a_machine_lacks() {
     for path in [VIEW, &format!("{VIEW}&node=web-1")] {
         expect(peer, path, &["security updates are pending (2)", "security updates are pending (1)"], &names).await;
     }
+    expect(peer, "/", &["has not finished web-1"], &names).await;
     let schedule = Query::Schedule(v1::ScheduleQuery { name: NAME.to_owned(), ..Default::default() });
     for query in [schedule, Query::Overview(v1::OverviewQuery::default())] {
         expect_names_unless_counts_only(peer, query, &names).await;
