@@ -5,7 +5,6 @@ mod concerns;
 mod mail;
 mod mail_server;
 pub mod receiver;
-mod receiver;
 mod refusals;
 
 use std::path::Path;
