@@ -1,5 +1,5 @@
-// A schedule after two nights. In the first, web-1 was updated, web-2 was taken back and web-3 was off. In the second,
-// web-4 has failed.
+// A schedule after two nights. In the first, web-1 was updated, web-2 was taken back and web-3 could not be seen. In the
+// second, web-4 has failed.
 
 import assert from "node:assert/strict";
 import { finish, inspect, launch, open, sees, setting } from "./support.js";

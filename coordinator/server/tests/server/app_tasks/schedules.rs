@@ -180,8 +180,7 @@ async fn browser_shows_what_a_schedule_does_and_which_machines_are_updated_taken
     };
     let _sound = start(1, |setup| setup).await;
     let _broken = start(2, |setup| Setup { breaks: true, platform: "debian-13/amd64", offer: "3.5.1", ..setup }).await;
-    drop(start(3, |setup| setup).await);
-    eventually("web-3 is away", || async { (peer.node("web-3").await.presence != "present").then_some(()) }).await;
+    let _unseen = start(3, |setup| Setup { is_managed: false, ..setup }).await;
     let rules =
         v1::PatchRules { exclude: vec!["linux-*".to_owned()], on_failure: "rollback".to_owned(), ..Default::default() };
     set_with(peer, Some(v1::PatchJob { rules: Some(rules), ..Default::default() }), "").await;
