@@ -146,7 +146,8 @@ impl Agent {
             reports.push(self.sequence_report(&sequence));
         }
         let checks = sequence.services.iter().map(|service| service.confirm);
-        let asked = checks.chain(orders.groups.iter().map(|group| group.check_request)).max().unwrap_or(0);
+        let of_groups = orders.groups.iter().flat_map(|group| [group.check_request, group.recheck_request]);
+        let asked = checks.chain(of_groups).max().unwrap_or(0);
         if asked > self.confirmed {
             self.confirmed = asked;
             let status = v1::ServiceStatus { confirmed: Some(asked), ..self.setup.hello.services[0].clone() };
