@@ -50,7 +50,7 @@ fn doctor_costs_the_same_for_each_group_with_an_assignment() {
             let subject = format!("group {group}");
             let text = format!("it selects {node}, but");
             assert!(
-                findings.iter().any(|found| found.subject == subject && found.text.starts_with(&text)),
+                findings.iter().any(|found| found.subject.to_string() == subject && found.text.starts_with(&text)),
                 "{findings:#?}"
             );
         }
