@@ -17,6 +17,8 @@ pub const END_OF_TEXT: &str = ".";
 #[derive(Default)]
 struct Log {
     commands: Vec<String>,
+    /// The lines of all mails.
+    lines: Vec<String>,
     /// The `Message-ID` of each accepted mail, by recipient.
     mailboxes: BTreeMap<String, Vec<String>>,
     /// The replies to the commands that contain a text.
@@ -91,6 +93,11 @@ impl MailServer {
         self.log.lock().unwrap().mailboxes.get(&format!("{user}@example.org")).cloned().unwrap_or_default()
     }
 
+    /// All mails so far, without the line breaks and the `=3D` of quoted-printable.
+    pub fn text(&self) -> String {
+        self.log.lock().unwrap().lines.join("\n").replace("=\n", "").replace("=3D", "=")
+    }
+
     pub fn await_mails(&self, user: &str, count: usize) {
         eventually(&format!("{user} gets {count} mails"), || (self.mails(user).len() >= count).then_some(()));
     }
@@ -113,6 +120,7 @@ impl MailServer {
             let line = reader.by_ref().lines().next()?.ok()?;
             if is_in_text && line != END_OF_TEXT {
                 id.extend(line.strip_prefix("Message-ID:"));
+                self.log.lock().unwrap().lines.push(line);
                 continue;
             }
             let usual = match line.split(' ').next()? {

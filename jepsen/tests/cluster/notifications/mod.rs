@@ -3,7 +3,7 @@
 mod changes;
 mod concerns;
 mod mail;
-mod mail_server;
+pub mod mail_server;
 pub mod receiver;
 mod refusals;
 

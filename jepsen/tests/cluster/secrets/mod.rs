@@ -40,6 +40,7 @@ fn no_planted_secret_reaches_a_surface_or_a_file_of_another_account() {
         ("bytes of the audit records", "PGPASSWORD=***"),
         ("receiver json", "PGPASSWORD=***"),
         ("receiver slack", "--password \\\"***"),
+        ("mail", "PGPASSWORD=***"),
         ("silences", "password=***"),
         ("peer /metrics", "rollcall_"),
         ("agent /services", "redis://:***@cache"),

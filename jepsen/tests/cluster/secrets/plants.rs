@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::alerts::stand_in::{Behaviour, StandIn};
 use crate::caller::Caller;
+use crate::notifications::mail_server::MailServer;
 use crate::notifications::receiver::Receiver;
 use crate::support::secured::run_with_input;
 use crate::support::{done, eventually};
@@ -24,6 +25,7 @@ pub struct Planted {
     _lock: Caller,
     pub cluster: TracedCluster,
     pub receivers: [(&'static str, Receiver); 2],
+    pub mail: MailServer,
     pub alertmanager: StandIn,
     /// That of node-1.
     pub agent_http: String,
@@ -35,6 +37,9 @@ impl Planted {
     pub fn everywhere() -> Self {
         let mut cluster = TracedCluster::secure();
         let receivers = ["json", "slack"].map(|format| (format, add_receiver(&cluster, format)));
+        let mail = MailServer::plain();
+        let options = ["notify", "add", "mail", "--mail-from", "rollcall@example.org", "--mail-to", "ann@example.org"];
+        done(&run_with_input(cluster.command().args(options), &mail.url()));
         let alertmanager = StandIn::with(Behaviour { takes_silences: true, ..Behaviour::default() });
         let token = private_file(&cluster, "token", &format!("{SECRET}alertmanager"));
         cluster.cli(&format!("alertmanager connect {} --bearer-token-file {token}", alertmanager.url));
@@ -70,19 +75,23 @@ impl Planted {
         let option = format!("{SECRET}option");
         let awaiting_run =
             start_run(&cluster, &["--nodes", "node-2", "--script", &script, "--", "--password", &option]);
-        for (_, receiver) in &receivers {
-            for id in [&failed_run, &awaiting_run] {
-                let is_told = || {
-                    receiver.requests().iter().any(|request| request.body.to_string().contains(&format!("run {id} ")))
-                };
-                eventually("the receiver hears of the run", || is_told().then_some(()));
+        for id in [&failed_run, &awaiting_run] {
+            for (_, receiver) in &receivers {
+                eventually("the receiver hears of the run", || {
+                    bodies_of(receiver).contains(&format!("run {id} ")).then_some(())
+                });
             }
         }
+        eventually("the mail with the last run's command arrives", || mail.text().contains("--password").then_some(()));
         cluster.touch("slow");
         cluster
             .until("the check warns", |cluster| cluster.json("node get node-1").to_string().contains("@cache is slow"));
-        Self { _lock: lock, cluster, receivers, alertmanager, agent_http, failed_run, awaiting_run }
+        Self { _lock: lock, cluster, receivers, mail, alertmanager, agent_http, failed_run, awaiting_run }
     }
+}
+
+pub fn bodies_of(receiver: &Receiver) -> String {
+    receiver.requests().iter().map(|request| request.body.to_string()).collect()
 }
 
 /// Writes a group's file, and returns its path.

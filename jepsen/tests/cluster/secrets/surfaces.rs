@@ -8,7 +8,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::plants::Planted;
+use super::plants::{Planted, bodies_of};
 use crate::page::dashboard::Dashboard;
 use crate::support::{done, stderr};
 use crate::traced_cluster::TracedCluster;
@@ -64,11 +64,9 @@ impl Surfaces {
         this.add_commands(planted);
         this.add_ports(planted);
         for (format, receiver) in &planted.receivers {
-            this.add(
-                format!("receiver {format}"),
-                receiver.requests().iter().map(|request| request.body.to_string()).collect(),
-            );
+            this.add(format!("receiver {format}"), bodies_of(receiver));
         }
+        this.add("mail", planted.mail.text());
         this.add("silences", Value::from(planted.alertmanager.silences()).to_string());
 
         let cluster = &planted.cluster;
