@@ -70,7 +70,10 @@ impl Notice {
             }
             Topic::Occurrence { schedule, result } => {
                 let list = Advice::see(format!("rollcall schedule list {schedule}"));
-                (news_of_night(result).join("; "), remedies_of_result(state, schedule, result).or(list), String::new())
+                let remedies = remedies_of_result(state, schedule, result);
+                let lacks_remedy = result.needs_person && remedies.as_slice().is_empty();
+                let doctor = lacks_remedy.then(|| Advice::shown_by("rollcall doctor", "what to do"));
+                (news_of_night(result).join("; "), remedies.or(doctor).or(list), String::new())
             }
             Topic::Adoption { by } => {
                 let advice = self.groups.first().map(adoption_advice);

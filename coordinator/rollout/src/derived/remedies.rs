@@ -51,7 +51,7 @@ pub(crate) fn remedies_of_result(state: &State, name: &UserName, result: &Occurr
             break;
         }
     }
-    if list.as_slice().is_empty() { Advice::shown_by("rollcall doctor", "what to do").into() } else { list }
+    list
 }
 
 fn is_held_up_by_pause(state: &State, reason: &LeftReason) -> bool {

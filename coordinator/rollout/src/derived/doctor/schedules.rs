@@ -4,7 +4,7 @@ use rollcall_ident::{StableSort as _, UserName, natural_key};
 
 use super::{Context, Findings, Severity, few};
 use crate::derived::advice::Advice;
-use crate::derived::remedies::remedy;
+use crate::derived::remedies::{remedies_of_result, remedy};
 use crate::derived::schedule::schedule_obstacles;
 use crate::derived::schedule_warnings::{ended_support, missing_listener, missing_sources, overlaps};
 use crate::model::concern::{ConcernKind, Subject};
@@ -77,6 +77,7 @@ pub(super) fn machines_left(context: &Context<'_>, found: &mut Findings) {
             let first = nodes.first();
             let remedy = first
                 .and_then(|node| Some(remedy(state, name, node, &schedule.remainders_of(node.id).first()?.reason)));
+            let remedy = remedy.or_else(|| Some(remedies_of_result(state, name, schedule.last_run()?)));
             let advice =
                 remedy.unwrap_or_default().or(Advice::shown_by(format!("rollcall schedule list {name}"), "why"));
             found.add(Severity::Error, of_schedule(name), text, advice);
@@ -99,7 +100,10 @@ pub(super) fn night_needs_person(context: &Context<'_>, found: &mut Findings) {
             None if left.is_empty() => format!("it {}", run.summary()),
             None => format!("it has not finished {left}"),
         };
-        let advice = first.map(|(node, remainder)| remedy(state, name, node, &remainder.reason)).unwrap_or_default();
+        let advice = match first {
+            Some((node, remainder)) => remedy(state, name, node, &remainder.reason),
+            None => remedies_of_result(state, name, run),
+        };
         let details = Advice::shown_by(format!("rollcall schedule list {name}"), "why");
         found.add(Severity::Warning, of_schedule(name), text, advice.or(details));
     }

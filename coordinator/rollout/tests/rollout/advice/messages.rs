@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rollcall_ident::{GroupName, NodeId, ReleaseIdent, Revision};
+use rollcall_ident::{GroupName, NodeId, Revision};
 use rollcall_rollout::{
-    Action, Actor, Command, Event, Job, LeftReason, LogEntry, Message, Notice, PatchJob, PatchRollback, Phase,
-    Proposal, Rollout, RolloutKind, RolloutStatus, StartTask, State, Topic, Upgrade,
+    Action, Actor, Command, Event, Job, LeftReason, LogEntry, Message, Notice, PatchJob, PatchRollback, Proposal,
+    RolloutKind, RolloutStatus, StartTask, State, Topic, Upgrade,
 };
-use rollcall_upgrades::upgrade::{Choice, Group, History, Move, Record, Retry, Status};
-use rollcall_upgrades::{Manager, NodeTexts, Pin, Pins};
 
 use crate::maintenance::notify::records;
 use crate::support::{World, release};
@@ -90,58 +88,30 @@ fn run_as_printed(state: &State, line: &str) -> Result<(), String> {
     apply(state, command, false)
 }
 
-/// Asks the peers' planner about the version that the last scans have found, or else about that of the latest rollout.
+/// Upgrades to the version that the last scans have found, or else to that of the latest rollout.
+///
+/// A peer first refuses what `History::check` of the crate `upgrades` does: to replace a rollout, or to take a version
+/// that has failed, was stopped or was taken back. This crate may not depend on that one.
 fn plan_upgrade(state: &State, name: &GroupName) -> Result<(), String> {
     if let Some(active) = state.active_rollout(name) {
         return Err(format!("it is refused, or only watches {}", active.id));
     }
-    let group = &state.groups()[name];
-    let schedules = || state.schedules().values();
+    let members = state.members(&state.groups()[name]);
     let remainders =
-        state.members(group).flat_map(|(node, _)| schedules().flat_map(|schedule| schedule.remainders_of(node.id)));
+        members.flat_map(|(node, _)| state.schedules().values().flat_map(|schedule| schedule.remainders_of(node.id)));
     let mut adopted = remainders.filter(|remainder| matches!(remainder.reason, LeftReason::Adopted { .. }));
-    let rollouts = state.rollouts_of(name);
-    let scanned = adopted.find_map(|remainder| Some(remainder.updates.first()?.version.clone()));
-    let version = scanned.unwrap_or_else(|| rollouts.last().unwrap().target.version().to_string());
-    let target = release(&version);
-    let planned =
-        Group { name: name.to_string(), target: group.target.as_ref().map(ReleaseIdent::bare), ..Group::default() };
-    let choice = Choice {
-        pins: Pins { own: Pin::new("redis", &version), extra: Vec::new() },
-        moves: [Move { package: "redis".to_owned(), platform: String::new(), version: version.clone() }].into(),
-        keeps_release: planned.target.as_ref() == Some(&target),
-        is_up_to_date: false,
-        outdated: NodeTexts::default(),
-        out_and_behind: Vec::new(),
-        may_be_installed: true,
-        doubts: NodeTexts::default(),
-        phased: NodeTexts::default(),
-        passed_over: NodeTexts::default(),
-        manager: Manager::default(),
-    };
-    let records = rollouts.into_iter().rev().filter(|rollout| !rollout.has_changed_nothing()).map(record_of).collect();
-    let retry = Retry { group: name.to_string(), version, quarantined: Vec::new(), is_suspect: false };
-    let history = History { records, ..History::default() };
-    history.check(&planned, &choice, &target, retry).map_err(|refusal| refusal.to_string())?;
-    apply(state, Command::StartUpgrade(Upgrade::new(name.clone(), target).into()), false)
-}
-
-fn record_of(rollout: &Rollout) -> Record {
-    Record {
-        id: rollout.id.to_string(),
-        group: rollout.group.to_string(),
-        target: rollout.target.bare(),
-        origins: rollout.previous.iter().map(ReleaseIdent::bare).collect(),
-        status: match rollout.status {
-            RolloutStatus::Succeeded => Status::Succeeded,
-            RolloutStatus::Stopped => Status::Stopped,
-            other => Status::Ended(other.to_string()),
-        },
-        is_update: matches!(rollout.kind, RolloutKind::Update | RolloutKind::Rollback),
-        has_failed: rollout.steps.values().any(|step| step.phase == Phase::Failed),
-        age: Default::default(),
-        reached_by: Vec::new(),
-        failed_on: Vec::new(),
-        left_count: rollout.left_count() as usize,
+    let scanned = adopted.find_map(|remainder| Some(release(&remainder.updates.first()?.version)));
+    let mut rollouts = state.rollouts_of(name);
+    let target = scanned.unwrap_or_else(|| rollouts.last().unwrap().target.bare());
+    rollouts.retain(|rollout| !rollout.has_changed_nothing());
+    let last_try = rollouts.iter().rev().find_map(|rollout| {
+        let is_undone = rollout.kind == RolloutKind::Rollback
+            && rollout.previous.as_ref().is_some_and(|previous| previous.is_same_release(&target));
+        let is_attempt = rollout.kind == RolloutKind::Update && rollout.target.is_same_release(&target);
+        (is_undone || is_attempt).then_some((rollout.id, is_attempt && rollout.status == RolloutStatus::Succeeded))
+    });
+    match last_try {
+        Some((id, false)) => Err(format!("the group has given that version up in {id}")),
+        _ => apply(state, Command::StartUpgrade(Upgrade::new(name.clone(), target).into()), false),
     }
 }
