@@ -23,10 +23,9 @@ for (const [node, night, status, sign] of /** @type {const} */ ([
   colours.add(await cell.evaluate((element) => getComputedStyle(element).backgroundColor));
   await sees(page.locator(".signs li", { hasText: sign }), status);
 
-  // Each cell leads to the machine's step, or to the reason why it has none.
+  // Each cell leads to the machine's step.
   await cell.click();
-  if (status === "unknown") await sees(page.locator(".results :target"), "unknown");
-  else await sees(page.locator("#step"), node);
+  await sees(page.locator("#step"), node);
   await page.goBack();
 }
 assert.equal(colours.size, 4);

@@ -5,9 +5,10 @@ use std::time::Duration;
 use rollcall_proto::v1;
 use rollcall_proto::v1::schedule_service_client::ScheduleServiceClient;
 use rollcall_proto::v1::view_request::Query;
+use rollcall_rollout::RolloutStatus;
 
 use super::machine::Setup;
-use super::{GROUP, await_status, verb};
+use super::{GROUP, verb};
 use crate::app_support::cluster::{Cluster, NOTIFY_KEY_FILE, TestPeer, declare, get};
 use crate::app_support::{eventually, in_time};
 use crate::app_task_views::{expect, expect_names_unless_counts_only};
@@ -190,12 +191,12 @@ async fn browser_shows_what_a_schedule_does_and_which_machines_are_updated_taken
         |setup| Setup { breaks: true, stays_broken: true, platform: "debian-12/arm64", offer: "3.0.3", ..setup };
     let _failing = start(4, for_good).await;
     run_until(peer, "running").await;
-    let patch = eventually("the patch starts", || async {
-        Some(await_night(peer, "running").await.rollout_id).filter(|id| !id.is_empty())
+    let patch = eventually("the rollback has failed", || async {
+        let view = peer.consensus().state();
+        let mut stopped = view.state.tasks().values().filter(|task| task.status == RolloutStatus::Stopped);
+        stopped.find_map(|task| Some(task.target.rollback()?.patch.to_string()))
     });
-    let patch = patch.await;
-    await_status(peer, &patch, v1::RolloutStatus::Paused).await;
-    peer.rollouts().await.stop(verb(&patch)).await.unwrap();
+    peer.rollouts().await.stop(verb(&patch.await)).await.unwrap();
     await_night(peer, "stopped").await;
 
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../jepsen/browser/schedule-cells.js");
