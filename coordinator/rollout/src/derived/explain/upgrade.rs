@@ -45,7 +45,7 @@ pub(crate) fn upgrade_advice(
     let last = state.rollouts_of(name).into_iter().rfind(is_chosen);
     let given_up = last.and_then(|last| match last.kind {
         RolloutKind::Rollback => last.previous.as_ref(),
-        _ => Some(&last.target).filter(|_| last.status != RolloutStatus::Succeeded),
+        _ => (last.status != RolloutStatus::Succeeded).then_some(&last.target),
     });
     let Some((last, release)) = last.zip(given_up) else { return plain(Advice::run_line(upgrade)).into() };
     let Some(version) = package_version_of(state, group, release) else {

@@ -232,7 +232,6 @@ impl Agent {
             from: self.setup.offer.to_owned(),
             to: "3.0.1".to_owned(),
             class: "suspect".to_owned(),
-            ..Default::default()
         };
         v1::PatchPlan { changes: vec![change], ..self.plan(&[]) }
     }
