@@ -11,7 +11,8 @@ pins() {
     echo "${version:+$package=$version} $extra_packages"
 }
 
-run_with_errors() { sh -c -- "$1" 2>&1; }
+# A command may have a password, and every account can read a process's arguments. So the shell gets it as its input.
+run_with_errors() { printf '{ :; %s\n\n} </dev/null\n' "$1" | sh 2>&1; }
 
 # run_command SETTING: runs the command, if there is one. If that fails, it sets $problem and returns the exit code.
 run_command() {

@@ -10,7 +10,7 @@ const PACK_REVISIONS: &[(&str, u32)] = &[
     (SHARED_FUNCTIONS, 4),
     ("etcd", 4),
     ("galera", 5),
-    ("generic", 5),
+    ("generic", 6),
     ("haproxy", 6),
     ("keepalived", 6),
     ("mariadb", 7),

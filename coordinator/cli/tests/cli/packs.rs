@@ -296,6 +296,17 @@ fn renewal_changes_a_manifest_in_any_spelling() {
 }
 
 #[test]
+fn password_in_a_command_is_not_among_the_arguments_of_its_shell() {
+    let depot = tempfile::tempdir().unwrap();
+    pack(depot.path(), "generic", IDENT, &["drain_command=PGPASSWORD=sesame cat /proc/$$/cmdline; exit 75"]);
+    let release = depot.path().join(IDENT);
+    let mut hook = Command::new(release.join("hooks/drain"));
+    let output = hook.env("ROLLCALL_PKG_PATH", &release).env("ROLLCALL_DATA_DIR", depot.path()).output().unwrap();
+    let arguments = stdout(&output);
+    assert!(code(&output) == 75 && arguments.starts_with("sh") && !arguments.contains("sesame"), "{arguments}");
+}
+
+#[test]
 fn command_ends_when_it_exits_although_its_child_keeps_the_output_open() {
     let depot = tempfile::tempdir().unwrap();
     // The child ends when the test closes its input.

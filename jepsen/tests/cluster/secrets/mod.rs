@@ -86,5 +86,11 @@ fn only_those_who_may_change_or_approve_read_a_secret_and_nobody_writes_the_mask
         assert_refused(&apply(masked), &["config", "the mask"]);
     }
     assert_refused(&cluster.run(&["run", "--yes", "--", "env", "PGPASSWORD=***", "true"]), &["the mask"]);
+    let script = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(script.path(), "#!/bin/sh\nPGPASSWORD=*** true\n").unwrap();
+    assert_refused(
+        &cluster.run(&["run", "--yes", "--script", script.path().to_str().unwrap()]),
+        &["script", "the mask"],
+    );
     done(&apply(&format!("db_password = '{SECRET}'\nbanner = '***'")));
 }

@@ -183,5 +183,8 @@ fn is_upgraded_since(state: &State, schedule: &Schedule, group: &GroupName) -> b
     let part = schedule.last_run().and_then(|run| run.groups.iter().find(|part| part.group == *group));
     let paused = part.filter(|part| part.outcome == GroupOutcome::Paused).and_then(|part| part.rollout);
     paused.and_then(|id| state.status_of(id)) == Some(RolloutStatus::Succeeded)
-        || schedule.is_upgraded_by_hand(state, group)
+        // New settings or new hooks bring no update.
+        || schedule.updates_by_hand(state, group).any(|update| {
+            update.previous.as_ref().is_none_or(|previous| previous.version() != update.target.version())
+        })
 }

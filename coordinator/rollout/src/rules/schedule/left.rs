@@ -3,7 +3,7 @@
 use rollcall_ident::GroupName;
 
 use crate::model::schedule::{LeftReason, Remainder, RemainderKind, Schedule};
-use crate::model::state::{Node, RolloutKind, RolloutStatus, SkipCause, State};
+use crate::model::state::{Node, Rollout, RolloutKind, RolloutStatus, SkipCause, State};
 
 impl Schedule {
     /// How many occurrences in a row have left the machine, unless other work has patched it since.
@@ -15,13 +15,17 @@ impl Schedule {
     /// How many occurrences in a row have left the group, unless a person's update of it has succeeded since.
     pub(crate) fn times_group_left(&self, state: &State, group: &GroupName) -> u32 {
         let count = self.group_left_counts.get(group).copied();
-        count.filter(|_| !self.is_upgraded_by_hand(state, group)).unwrap_or_default()
+        count.filter(|_| self.updates_by_hand(state, group).next().is_none()).unwrap_or_default()
     }
 
-    /// Whether a person's update of the group has succeeded since the last occurrence that has run.
-    pub(crate) fn is_upgraded_by_hand(&self, state: &State, group: &GroupName) -> bool {
+    /// The updates of the group by a person that have succeeded since the last occurrence that has run.
+    pub(crate) fn updates_by_hand<'a>(
+        &'a self,
+        state: &'a State,
+        group: &GroupName,
+    ) -> impl Iterator<Item = &'a Rollout> {
         let last_run = self.last_run();
-        state.rollouts_of(group).into_iter().any(|rollout| {
+        state.rollouts_of(group).into_iter().filter(move |rollout| {
             rollout.status == RolloutStatus::Succeeded
                 && rollout.kind == RolloutKind::Update
                 && rollout.upgrade_terms.is_none()
@@ -43,6 +47,8 @@ impl Schedule {
                     && report.security_count == 0
                     && report.left_out_security_count == 0
                     && !may_hide_one
+                    && !report.has_dead_source
+                    && report.unoffered_system_package.is_none()
             });
             return are_all_excluded || has_none;
         }

@@ -72,6 +72,9 @@ fn parse_run(run: v1::RunJob) -> Result<RunJob, FieldError> {
     if has_masked_secret(&arguments) {
         return Err(FieldError::new("arguments", "have the mask *** in place of a secret; write the secret itself"));
     }
+    if has_masked_secret(&["-c".to_owned(), String::from_utf8_lossy(&script).into_owned()]) {
+        return Err(FieldError::new("script", "has the mask *** in place of a secret; write the secret itself"));
+    }
     Ok(RunJob {
         arguments,
         script,

@@ -10,7 +10,7 @@ use std::ops::Range;
 pub const MASK: &str = "***";
 
 /// The endings of names whose values are secret, in lower case and without `_` and `-`.
-const SECRET_NAMES: [&str; 11] = [
+const SECRET_NAMES: [&str; 13] = [
     "password",
     "passwd",
     "passphrase",
@@ -21,18 +21,29 @@ const SECRET_NAMES: [&str; 11] = [
     "secretkey",
     "secretkeybase",
     "privatekey",
+    "encryptionkey",
+    "signingkey",
     "authorization",
 ];
 
 /// These endings count only as a part of their own, as in `DB_PASS`. Many words end in them.
-const SECRET_LAST_PARTS: [&str; 3] = ["pass", "pwd", "auth"];
+const SECRET_LAST_PARTS: [&str; 4] = ["pass", "pw", "pwd", "auth"];
 
 /// The names of settings that hold several secrets.
 const SECRET_TABLES: [&str; 4] = ["passwords", "secrets", "tokens", "credentials"];
 
-/// Programs, and the short option with which each takes a password.
-const PASSWORD_OPTIONS: [(&str, &str); 4] =
-    [("redis-cli", "-a"), ("valkey-cli", "-a"), ("curl", "-u"), ("sshpass", "-p")];
+/// Programs, and the words after which each takes a password.
+const PASSWORD_OPTIONS: [(&str, &[&str]); 5] = [
+    ("redis-cli", &["-a", "AUTH", "auth"]),
+    ("valkey-cli", &["-a", "AUTH", "auth"]),
+    ("curl", &["-u", "--user"]),
+    ("etcdctl", &["--user"]),
+    ("sshpass", &["-p"]),
+];
+
+/// The end of the first line of a private key in PEM, and the beginning of its last one.
+const KEY_BEGINS: &str = " PRIVATE KEY-----";
+const KEY_ENDS: &str = "-----END ";
 
 /// These programs take a password as `-pSECRET`.
 const MYSQL_CLIENTS: [&str; 6] = ["mysql", "mysqladmin", "mysqldump", "mariadb", "mariadb-admin", "mariadb-dump"];
@@ -50,10 +61,34 @@ const QUOTES: [char; 2] = ['"', '\''];
 
 /// Replaces passwords in URLs, and the values of names such as `password` and `api_key`, with `***`.
 ///
-/// Mask a text before you cut it, because the cut may remove what marks a secret. Each line is masked on its own.
+/// Mask a text before you cut it, because the cut may remove what marks a secret. Each line is masked on its own, unless
+/// the one before ends in a backslash or belongs to a private key.
 #[must_use]
 pub fn mask_secrets(text: &str) -> String {
-    text.split_inclusive('\n').map(mask_line).collect()
+    let text = mask_private_keys(text);
+    let mut masked = String::with_capacity(text.len());
+    let mut context = Context::default();
+    for line in text.split_inclusive('\n') {
+        masked.push_str(&mask_line(line, &mut context));
+        if !line.trim_end().ends_with('\\') {
+            context = Context::default();
+        }
+    }
+    masked
+}
+
+/// A key whose last line is missing stays. A message may name a key's first line, and go on.
+fn mask_private_keys(text: &str) -> String {
+    let mut masked = String::with_capacity(text.len());
+    let mut is_key = false;
+    for part in text.split_inclusive(KEY_BEGINS) {
+        match part.find(KEY_ENDS).filter(|_| is_key) {
+            Some(end) => masked.extend([MASK, &part[end..]]),
+            None => masked.push_str(part),
+        }
+        is_key = part.rfind("-----BEGIN") > part.rfind(KEY_ENDS);
+    }
+    masked
 }
 
 /// Masks a program and its arguments. Unlike in a text, a secret reaches to the end of its argument.
@@ -92,9 +127,10 @@ pub fn setting_has_secret(key: &str, value: &str) -> bool {
     is_secret_setting(key) || mask_secrets(value) != value
 }
 
-fn mask_line(line: &str) -> String {
+fn mask_line<'a>(line: &'a str, context: &mut Context<'a>) -> String {
+    let line = mask_mysql_addresses(&mask_named_values(line, context));
     // PHP escapes the slashes in JSON.
-    ["://", ":\\/\\/"].into_iter().fold(mask_mysql_addresses(&mask_named_values(line)), |line, it| mask_urls(&line, it))
+    ["://", ":\\/\\/"].into_iter().fold(line, |line, separator| mask_urls(&line, separator))
 }
 
 fn mask_urls(line: &str, separator: &str) -> String {
@@ -134,9 +170,8 @@ fn word_of(name: &str) -> String {
     name.replace(['_', '-'], "").to_ascii_lowercase()
 }
 
-fn mask_named_values(line: &str) -> String {
+fn mask_named_values<'a>(line: &'a str, context: &mut Context<'a>) -> String {
     let mut masked = String::with_capacity(line.len());
-    let mut context = Context::default();
     let mut rest = line;
     while let Some(start) = rest.find(is_in_name) {
         let (before, from_name) = rest.split_at(start);
@@ -144,7 +179,7 @@ fn mask_named_values(line: &str) -> String {
         let length = attached.or_else(|| from_name.find(|c| !is_in_name(c)));
         let (name, after) = from_name.split_at(length.unwrap_or(from_name.len()));
         masked.push_str(before);
-        let value = if attached.is_some() { Some(after) } else { value_after(&masked, name, after, &context) };
+        let value = if attached.is_some() { Some(after) } else { value_after(&masked, name, after, context) };
         let secret = value.and_then(|value| secret_at(after, value));
         context.note(name);
         masked.push_str(name);
@@ -161,8 +196,8 @@ fn mask_named_values(line: &str) -> String {
 #[derive(Default)]
 struct Context<'a> {
     previous: &'a str,
-    /// The option with which a program that the line has named takes a password.
-    password_option: Option<&'static str>,
+    /// The words after which a program that the line has named takes a password.
+    password_options: &'static [&'static str],
     has_mysql_client: bool,
     /// The previous argument has announced a secret.
     awaits_secret: bool,
@@ -171,8 +206,9 @@ struct Context<'a> {
 impl<'a> Context<'a> {
     fn note(&mut self, word: &'a str) {
         self.previous = word;
-        let option = PASSWORD_OPTIONS.iter().find(|(program, _)| *program == word).map(|(_, option)| *option);
-        self.password_option = option.or(self.password_option);
+        if let Some((_, options)) = PASSWORD_OPTIONS.iter().find(|(program, _)| *program == word) {
+            self.password_options = options;
+        }
         self.has_mysql_client |= MYSQL_CLIENTS.contains(&word);
     }
 
@@ -182,7 +218,7 @@ impl<'a> Context<'a> {
         let is_directive = DIRECTIVES.contains(&word.as_str()) && (is_option || self.follows("set"));
         let names_secret =
             is_directive || (is_option && is_secret_name(argument, &word) && !argument.starts_with("--no-"));
-        self.awaits_secret = !is_secret && (names_secret || self.password_option == Some(argument));
+        self.awaits_secret = !is_secret && (names_secret || self.password_options.contains(&argument));
         self.note(argument.rsplit('/').next().unwrap_or(argument));
     }
 
@@ -197,15 +233,19 @@ impl<'a> Context<'a> {
         }
         let assigned = argument.split_once('=').map(|(name, _)| name);
         let assigned = assigned.filter(|name| name.chars().all(|c| is_in_name(c) || c == '.'));
-        let is_secret =
-            |name: &&str| is_secret_name(name, &word_of(name)) || DIRECTIVES.contains(&word_of(name).as_str());
+        let is_secret = |name: &&str| {
+            is_secret_name(name, &word_of(name))
+                || DIRECTIVES.contains(&word_of(name).as_str())
+                || self.password_options.contains(name)
+        };
         self.attached_password(argument).or(assigned.filter(is_secret).map(|name| name.len() + 1))
     }
 
     /// The length of the option with which `text` begins, if a password follows it without a space.
     fn attached_password(&self, text: &str) -> Option<usize> {
-        let is_known = self.has_mysql_client || self.password_option == Some("-p");
-        (is_known && text.strip_prefix("-p")?.starts_with(|c: char| !c.is_whitespace())).then_some("-p".len())
+        let option = ["-p", "-u"].into_iter().find(|option| text.starts_with(option))?;
+        let is_known = self.password_options.contains(&option) || (self.has_mysql_client && option == "-p");
+        (is_known && text[option.len()..].starts_with(|c: char| !c.is_whitespace())).then_some(option.len())
     }
 
     fn follows(&self, word: &str) -> bool {
@@ -225,8 +265,9 @@ fn value_after<'a>(before: &str, name: &str, after: &'a str, context: &Context<'
     if name == "Bearer" {
         return after_space;
     }
-    if context.password_option == Some(name) {
-        return argument;
+    // Redis's errors name its command AUTH in sentences.
+    if is_option && context.password_options.contains(&name) {
+        return argument.or_else(|| after.strip_prefix('='));
     }
     if word == "by" && context.follows("identified") {
         return after_space.filter(|value| value.starts_with(QUOTES));
@@ -303,161 +344,4 @@ fn secret_at(text: &str, value: &str) -> Option<Range<usize>> {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    /// Texts in which `§` stands for a secret.
-    const FORMS: [&str; 38] = [
-        "postgres://app:§@db:5432/shop",
-        "(redis://:§@10.0.0.1)",
-        "amqp://a:§@mq1,amqp://b:§@mq2",
-        "https://me@example.com:§@git.example.com/x",
-        "https://api/v1?access_token=§",
-        "host=db password=§ user=app",
-        "PGPASSWORD=§",
-        "AWS_SECRET_ACCESS_KEY = §",
-        "spring.datasource.password: §",
-        "password = \"§\"",
-        "{\"apiKey\":\"§\",\"msg\":\"denied\"}",
-        "\"{\\\"client_secret\\\": \\\"§\\\"}\"",
-        "{'passwd': '§'}",
-        "--password §",
-        "--api-key=§",
-        "--requirepass §",
-        ">>> 'masterauth §",
-        "Authorization: Basic §",
-        "sent Bearer §",
-        "ALTER ROLE app PASSWORD '§';",
-        "alter role app password '§';",
-        "CREATE USER app IDENTIFIED BY '§';",
-        "{User:app Password:§ Host:db}",
-        "'password' => '§',",
-        "authorization: bearer §",
-        "['psql', '--password', '§']",
-        "-password §",
-        "\x1b[36mpassword\x1b[0m=§",
-        "config set requirepass §",
-        "postgres:\\/\\/app:§@db",
-        "app:§@tcp(db:3306)/shop",
-        "DB_PASS=§",
-        "MYSQL_PWD=§",
-        "REDISCLI_AUTH=§",
-        "SECRET_KEY_BASE=§",
-        "redis-cli -p 7000 -a §",
-        "mysql -u root -p§",
-        "sshpass -p §",
-    ];
-
-    #[test]
-    fn texts_without_a_secret_stay_as_they_are() {
-        for text in [
-            "FATAL: password authentication failed for user \"app\"",
-            "the password is wrong or missing: check password_file",
-            "password_file=/etc/redis/password",
-            "cat: /etc/passwd: No such file or directory",
-            "the server would not start: requirepass in line 3: wrong number of arguments",
-            "SyntaxError: Unexpected token '}'",
-            "password= host=db",
-            "PWD=/srv bypass=on PASS: all",
-            "at auth::token::verify",
-            "ls -a /srv",
-            "mysql -p shop",
-            "psql --no-password -h db",
-            "ssh://git@example.com/repo",
-            "http://registry:5000/app@sha256:ab",
-            "http://[::1]:80/@me",
-            "{\"url\":\"http://db:80\",\"mail\":\"a@b\"}",
-        ] {
-            assert_eq!(mask_secrets(text), text);
-        }
-    }
-
-    #[test]
-    fn a_secret_is_masked_to_its_end() {
-        for (text, masked) in [
-            ("password='two words' user=app", "password='***' user=app"),
-            ("password=\"a\\\"b\" x", "password=\"***\" x"),
-            ("password=\"never closed\r\nnext", "password=\"***\r\nnext"),
-            ("requirepass sesame\n", "requirepass ***\n"),
-            ("mysql://root:123456@db", "mysql://root:***@db"),
-            ("https://ghp_0123456789abcdefghij@github.com", "https://***@github.com"),
-        ] {
-            assert_eq!(mask_secrets(text), masked);
-        }
-    }
-
-    fn arguments(line: &str) -> Vec<String> {
-        line.split('|').map(str::to_owned).collect()
-    }
-
-    #[test]
-    fn a_secret_is_masked_to_the_end_of_its_argument() {
-        for form in [
-            "env|PGPASSWORD=§|psql",
-            "tool|--api-key=§|-v",
-            "tool|--password|§|next",
-            "java|-Ddb.password=§",
-            "/usr/bin/redis-cli|-a|§|config|set|requirepass|§",
-            "mysql|-p§|shop",
-            "sh|-ec|PGPASSWORD='§' psql -h db",
-            "psql|-c|ALTER ROLE app PASSWORD '§'",
-        ] {
-            let masked = arguments(&form.replace('§', MASK));
-            let whole = arguments(&form.replace('§', "two \"words\""));
-            assert_eq!(mask_arguments(&whole), masked);
-            assert_eq!(mask_arguments(&masked), masked);
-            assert!(has_masked_secret(&masked) && !has_masked_secret(&whole), "{form}");
-        }
-    }
-
-    #[test]
-    fn arguments_without_a_secret_stay_as_they_are() {
-        for line in [
-            "ls|-a|/srv",
-            "grep|requirepass|redis.conf",
-            "psql|--no-password|-h|db",
-            "mysql|--password|--host=db",
-            "env|PGPASSWORD=|PWD=/srv",
-        ] {
-            assert_eq!(mask_arguments(&arguments(line)), arguments(line));
-        }
-    }
-
-    #[test]
-    fn stars_that_replace_no_secret_are_no_mask() {
-        for line in ["echo|***", "env|PGPASSWORD=a***b", "sed|s/password=.*/password=***/"] {
-            assert!(!has_masked_secret(&arguments(line)), "{line}");
-        }
-    }
-
-    #[test]
-    fn a_setting_is_secret_by_its_name() {
-        assert!(
-            ["db_password", "apiKey", "pass", "requirepass", "smtp.auth", "secrets"].into_iter().all(is_secret_setting)
-        );
-        assert!(!["password_file", "bypass", "max_tokens", "port"].into_iter().any(is_secret_setting));
-    }
-
-    proptest! {
-        #[test]
-        fn only_the_secret_changes(
-            form in prop::sample::select(&FORMS[..]),
-            secret in "[A-Zé][A-Z0-9é@:#%&!$*+,;.?]{0,30}[0-9]",
-            before in "([a-d0-9.,é]{0,8}[ \n]){0,4}",
-            after in "([ \n][a-d0-9.,é]{0,8}){0,4}",
-        ) {
-            let with = |value: &str| format!("{before}{}{after}", form.replace('§', value));
-            prop_assert_eq!(mask_secrets(&with(&secret)), with(MASK));
-            // The agent masks a report, and then the peer does.
-            prop_assert_eq!(mask_secrets(&with(MASK)), with(MASK));
-        }
-
-        #[test]
-        fn any_text_keeps_its_lines(text in "(password|--token|Bearer|://|[\"'\\\\:=@ \r\né]|\\PC){0,40}") {
-            let lines: Vec<String> = text.split('\n').map(mask_secrets).collect();
-            prop_assert_eq!(mask_secrets(&text), lines.join("\n"));
-        }
-    }
-}
+mod tests;
