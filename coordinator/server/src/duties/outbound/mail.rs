@@ -109,9 +109,10 @@ impl MailRoute {
         self.to.iter().map(ToString::to_string).collect()
     }
 
-    /// The recipients without their names, each once.
+    /// The recipients without their names, each once and in their given order.
     pub fn addresses(&self) -> Vec<Address> {
-        Vec::from_iter(BTreeSet::from_iter(self.to.iter().map(|mailbox| mailbox.email.clone())))
+        let mut seen = BTreeSet::new();
+        self.to.iter().map(|mailbox| &mailbox.email).filter(|address| seen.insert(*address)).cloned().collect()
     }
 
     /// The field of a request that has set what a peer before feature level 11 can't read.
