@@ -25,6 +25,7 @@ impl Transition<'_> {
         let schedule = self.state.schedules.get_mut(name).expect("looked up above");
         schedule.left_twice = after.left_twice;
         schedule.in_need = after.in_need;
+        schedule.has_earlier_last_run &= !result.outcome.has_run();
         needs_person
     }
 
@@ -32,7 +33,9 @@ impl Transition<'_> {
     pub(super) fn index_needs(&mut self) {
         for (name, schedule) in self.state.schedules.clone().iter() {
             let left_twice = find_left_twice(self.state, schedule);
-            let indexed = Schedule { left_twice, in_need: find_in_need(schedule), ..schedule.clone() };
+            let in_need = find_in_need(schedule);
+            let has_earlier_last_run = schedule.last_run().is_some();
+            let indexed = Schedule { left_twice, in_need, has_earlier_last_run, ..schedule.clone() };
             self.state.schedules.insert(name.clone(), indexed);
             self.check_needs_again(name, &self.indexed_subjects(name));
         }

@@ -115,6 +115,7 @@ impl Transition<'_> {
             ping: None,
             left_twice: Map::default(),
             in_need: Map::default(),
+            has_earlier_last_run: false,
         };
         match self.state.schedules.get(name) {
             Some(earlier) => inherit(&mut schedule, earlier.clone()),
@@ -236,4 +237,5 @@ fn inherit(schedule: &mut Schedule, earlier: Schedule) {
     schedule.marks = earlier.marks;
     schedule.left_twice = earlier.left_twice;
     schedule.in_need = earlier.in_need;
+    schedule.has_earlier_last_run = earlier.has_earlier_last_run;
 }

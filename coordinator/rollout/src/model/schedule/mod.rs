@@ -105,6 +105,8 @@ pub struct Schedule {
     pub(crate) left_twice: Map<Subject, ()>,
     /// Those that the last occurrence has left for a person, and that still need one.
     pub(crate) in_need: Map<Subject, ()>,
+    /// Its last occurrence has run before feature level 11.
+    pub(crate) has_earlier_last_run: bool,
 }
 
 /// A URL that is encrypted like that of a receiver.
@@ -169,7 +171,7 @@ record! { ScheduleSpec {
 record! { Schedule {
     required: [spec, set_by, proof, modified_revision, created_at, counts_after, calendar_read_at],
     optional: [1 is_restored, 2 running, 3 results, 4 left_counts, 5 group_left_counts, 6 marks, 7 remainders, 8 has_had_machines, 9 ping,
-        10 knows_guards, 11 left_twice, 12 in_need],
+        10 knows_guards, 11 left_twice, 12 in_need, 13 has_earlier_last_run],
 }}
 
 record! { Occurrence {

@@ -128,13 +128,18 @@ pub(crate) fn has_found_no_machine(schedule: &Schedule) -> bool {
 }
 
 /// A halt stands for all else that is wrong with a schedule. Any other of its concerns stands for what its night has left.
+/// For a night from before feature level 11, only its result does, so that an upgrade adds no concern.
 pub(super) fn is_listed(state: &State, key: &ProblemKey) -> bool {
     let Some(name) = key.schedule().filter(|_| state_tells_problems(state) && key.check != HALTED_CHECK) else {
         return true;
     };
     state.schedules.get(name).is_none_or(|schedule| {
-        let is_told_otherwise =
-            || !schedule.left_twice.is_empty() || has_paused_work(state, schedule) || has_logged_problem(state, name);
+        let is_told_otherwise = || {
+            schedule.has_earlier_last_run
+                || !schedule.left_twice.is_empty()
+                || has_paused_work(state, schedule)
+                || has_logged_problem(state, name)
+        };
         schedule.halt_in(state).is_none() && !(key.check == NIGHT_CHECK && is_told_otherwise())
     })
 }
