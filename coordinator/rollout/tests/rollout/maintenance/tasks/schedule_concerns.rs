@@ -62,11 +62,12 @@ fn problem_that_a_leader_has_found_before_the_raise_is_told_once() {
 }
 
 #[test]
-fn what_a_night_of_level_10_has_left_is_a_concern_after_the_raise() {
+fn what_a_night_of_level_10_has_left_is_a_concern_from_the_next_night_on() {
     let mut fleet = fleet_in_its_first_night(Fleet::at_level(10));
     fleet.expect("schedule no-work; schedule scans a=held:libc6; ? concerns => []");
     fleet.world.raise_level();
-    fleet.expect("? concerns => [decision problem]; ? queue ops => [finished]");
+    fleet.expect("? concerns => []; ? queue ops => [finished]");
+    fleet.expect("clock 1d; schedule no-work; schedule scans a=held:libc6; ? concerns => [decision problem]");
     fleet.world.report("a", Report::Pending(PendingUpdates::default().into())).unwrap();
     fleet.expect("? concerns => []");
 }
