@@ -138,8 +138,14 @@ pub struct Remainders {
     pub lacking_count: u32,
     /// The machines of which that is unknown.
     pub unknown_count: u32,
-    /// The machines on which a reboot, a restart or an update is put off.
+    /// The machines on which a reboot, a restart or an update is put off, or whose new kernel does not run.
     pub put_off_count: u32,
+    /// Those of them that have fallen back from that kernel. Since feature level 11, as are the next two fields.
+    pub(crate) fallback_count: u32,
+    /// Those on which no boot has tried it.
+    pub(crate) unbooted_count: u32,
+    /// Those on which nothing else is put off.
+    pub(crate) kernel_only_count: u32,
     /// The machines for which a person must act.
     pub needing_person_count: u32,
 }
@@ -159,7 +165,10 @@ record! { Remainder {
 
 record! { Remainders {
     required: [],
-    optional: [1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count, 6 put_off_count],
+    optional: [
+        1 listed, 2 more_count, 3 lacking_count, 4 unknown_count, 5 needing_person_count, 6 put_off_count,
+        7 fallback_count, 8 unbooted_count, 9 kernel_only_count,
+    ],
 }}
 
 impl ScannedUpdate {
@@ -257,14 +266,16 @@ impl Remainders {
     }
 
     /// What remains, by the numbers of machines. Each clause completes a sentence about the schedule.
-    pub(super) fn counts_in_words(&self) -> impl Iterator<Item = String> {
+    pub fn counts_in_words(&self) -> impl Iterator<Item = String> {
         let clauses = [
-            ("has not installed security updates on", self.lacking_count),
-            ("can't tell what is pending on", self.unknown_count),
-            ("has put off a reboot, a restart or an update on", self.put_off_count),
+            ("has not installed security updates on", self.lacking_count, ""),
+            ("can't tell what is pending on", self.unknown_count, ""),
+            ("has kept the old kernel on", self.fallback_count, ", because the new one has failed"),
+            ("has not started the new kernel on", self.unbooted_count, ""),
+            ("has put off a reboot, a restart or an update on", self.put_off_count - self.kernel_only_count, ""),
         ];
-        let clauses = clauses.into_iter().filter(|(_, count)| *count > 0);
-        clauses.map(|(words, count)| format!("{words} {}", counted(count, "machine")))
+        let clauses = clauses.into_iter().filter(|(_, count, _)| *count > 0);
+        clauses.map(|(words, count, cause)| format!("{words} {}{cause}", counted(count, "machine")))
     }
 }
 

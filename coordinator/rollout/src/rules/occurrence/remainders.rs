@@ -312,10 +312,20 @@ pub(super) fn sum_up(machines: &[(&Node, Vec<Remainder>)]) -> Remainders {
         .flat_map(|(node, own)| own.iter().filter(|it| !it.is_unconfirmed).map(|it| (*node, it)))
         .collect();
     all.stable_sort_by_key(|(_, remainder)| (!remainder.is_new, !remainder.needs_person, remainder.kind));
+    let is_put_off = |remainder: &Remainder| remainder.kind == RemainderKind::PutOff && !remainder.is_unconfirmed;
+    let has_fallen_back = |remainder: &Remainder| match &remainder.reason {
+        LeftReason::MissingKernel(kernel) if is_put_off(remainder) => Some(kernel.failure.is_some()),
+        _ => None,
+    };
+    let put_off_count = count(&is_put_off);
+    let risk_count = count(&|remainder| is_put_off(remainder) && has_fallen_back(remainder).is_none());
     let mut sum = Remainders {
         lacking_count: count(&|it| it.kind == RemainderKind::SecurityUpdates && !it.is_unconfirmed),
         unknown_count: count(&|remainder| remainder.kind == RemainderKind::Unknown),
-        put_off_count: count(&|it| it.kind == RemainderKind::PutOff && !it.is_unconfirmed),
+        put_off_count,
+        fallback_count: count(&|remainder| has_fallen_back(remainder) == Some(true)),
+        unbooted_count: count(&|remainder| has_fallen_back(remainder) == Some(false)),
+        kernel_only_count: put_off_count - risk_count,
         // A night without a scan does not end the need for a person.
         needing_person_count: count(&|remainder| remainder.needs_person),
         ..Remainders::default()

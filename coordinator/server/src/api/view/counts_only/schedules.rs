@@ -65,16 +65,11 @@ fn summary(result: &OccurrenceResult) -> String {
         _ => {}
     }
     let machines = counted(result.machine_count as usize, "machine");
-    let counts = [
-        ("has not installed security updates on", result.remainders.lacking_count, "machine"),
-        ("can't tell what is pending on", result.remainders.unknown_count, "machine"),
-        ("has put off a reboot, a restart or an update on", result.remainders.put_off_count, "machine"),
-        ("has upgraded", result.upgraded_group_count, "group"),
-        ("has not upgraded", result.left_group_count, "group"),
-    ];
+    let counts = [("has upgraded", result.upgraded_group_count), ("has not upgraded", result.left_group_count)];
     let mut clauses = vec![format!("has patched {} of {machines}", result.patched_count)];
-    let counts = counts.into_iter().filter(|(_, count, _)| *count > 0);
-    clauses.extend(counts.map(|(words, count, noun)| format!("{words} {}", counted(count as usize, noun))));
+    clauses.extend(result.remainders.counts_in_words());
+    let counts = counts.into_iter().filter(|(_, count)| *count > 0);
+    clauses.extend(counts.map(|(words, count)| format!("{words} {}", counted(count as usize, "group"))));
     clauses.extend((!result.taken_back.is_empty()).then(|| "has taken an update back".to_owned()));
     clauses.join("; it ")
 }
@@ -132,6 +127,9 @@ fn cause(reason: &LeftReason) -> String {
         LeftReason::RebootDue(_) => "a reboot is due".to_owned(),
         LeftReason::OldCode(units) => format!("old code still runs in {}", counted(units.len(), "unit")),
         LeftReason::PutOff(_) => "the night has put off a reboot, a restart or an update".to_owned(),
+        LeftReason::MissingKernel(kernel) if kernel.failure.is_some() => {
+            "it has fallen back to its old kernel".to_owned()
+        }
         other => meaning(other.into()),
     }
 }
