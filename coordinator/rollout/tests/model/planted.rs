@@ -16,7 +16,7 @@ use crate::support::group;
 use crate::support::shared_machines::{self, REBOOTS, etcd};
 
 /// Faults outside the model. `docs/internals/testing.md` names the tests that detect them.
-const NOT_OF_THE_MODEL: [Planted; 44] = [
+const NOT_OF_THE_MODEL: [Planted; 45] = [
     Planted::PeersOnlyInWelcome,
     Planted::RequestsForgotten,
     Planted::EpochReused,
@@ -61,6 +61,7 @@ const NOT_OF_THE_MODEL: [Planted; 44] = [
     Planted::RollbackLoop,
     Planted::RollbackFreesAll,
     Planted::RetryFreesAll,
+    Planted::FallbackSuspectsAll,
 ];
 
 /// Each fault of the model, the bounds that `main.rs` exhausts without it, and the rule that it breaks.

@@ -2,16 +2,28 @@
 //!
 //! INVARIANT I-94: a fallback makes only the kernel's packages suspect, and only a newer kernel or a person frees them.
 
+use std::sync::Arc;
+
 use rollcall_ident::{Millis, NodeId, RolloutId, TrialFailure};
 
 use crate::apply::Transition;
 use crate::model::answer::Cause;
-use crate::model::task::{KernelFallback, PatchedVersion, Retry};
+use crate::model::task::{KernelFallback, PatchPlan, PatchedVersion, Retry};
+use crate::model::testing::planted::{Planted, is_planted};
 
 /// Cluster time stands still without a leader. An election is far shorter than this, and a trial's deadline is longer.
 const LEAST_OUTAGE: Millis = Millis::from_secs(30);
 
 impl Transition<'_> {
+    /// The agent forgets in a reboot what it has put off, and then names only the fallback.
+    pub(super) fn with_earlier_put_off(&self, id: RolloutId, node: NodeId, done: &PatchPlan) -> Arc<PatchPlan> {
+        let mut done = done.clone();
+        let earlier = self.step(id, node).machine().plan.iter().flat_map(|plan| &plan.put_off);
+        let forgotten = Vec::from_iter(earlier.filter(|sentence| !done.put_off.contains(sentence)).cloned());
+        done.put_off.extend(forgotten);
+        Arc::new(done)
+    }
+
     /// Call it while the step is still in the phase of its reboot.
     pub(super) fn note_fallback(&mut self, id: RolloutId, node: NodeId, fallback: &KernelFallback) {
         let KernelFallback { release, packages, failure, old_kernel_fails_alike } = fallback;
@@ -22,7 +34,10 @@ impl Transition<'_> {
             version: version.clone(),
             platform: platform.clone(),
         };
-        let versions = Vec::from_iter(packages.iter().map(version_of));
+        let mut versions = Vec::from_iter(packages.iter().map(version_of));
+        if is_planted(Planted::FallbackSuspectsAll) {
+            versions.extend(self.state.tasks[&id].versions_received_by(self.step(id, node)));
+        }
         self.step_mut(id, node).machine_mut().unbooted = packages.iter().map(|(name, _)| name.clone()).collect();
         // No restart and no reboot puts them to use, so they must not hold up the machine's later turns.
         if let Ok(member) = self.node_mut(node) {

@@ -72,6 +72,7 @@ impl Transition<'_> {
                 self.begin_task_verification(id, node);
             }
             (TaskProgress::FellBack(plan, fallback), Some(Stage::Act)) if kind == JobKind::Patch => {
+                let plan = plan.as_ref().map(|plan| self.with_earlier_put_off(id, node, plan));
                 self.note_job_done(id, node, plan.as_ref());
                 self.note_fallback(id, node, fallback);
                 self.begin_task_verification(id, node);

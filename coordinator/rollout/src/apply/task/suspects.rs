@@ -256,7 +256,13 @@ impl Transition<'_> {
             return;
         }
         let succeeded = task.steps.values().filter(|step| step.phase == Phase::Succeeded);
-        let installed: BTreeSet<PatchedVersion> = succeeded.flat_map(|step| task.versions_received_by(step)).collect();
+        // A kernel from which the machine has fallen back replaces nothing.
+        let running_on = |step: &Step| {
+            let mut versions = task.versions_received_by(step);
+            versions.retain(|version| !step.machine().unbooted.contains(&version.name));
+            versions
+        };
+        let installed: BTreeSet<PatchedVersion> = succeeded.flat_map(running_on).collect();
         self.free_replaced_suspects(id, &installed);
     }
 

@@ -146,6 +146,8 @@ pub enum Planted {
     RollbackFreesAll,
     /// A machine that is well again frees the versions that it no longer has.
     RetryFreesAll,
+    /// A fallback makes all versions of its turn suspect.
+    FallbackSuspectsAll,
 }
 
 #[cfg(debug_assertions)]

@@ -34,6 +34,10 @@ pub struct Host {
     /// Each version whose installation has begun, like `libssl3=2.0`.
     pub installed: Vec<String>,
     pub packages: Packages,
+    /// The packages of the kernel that is installed, and that no job has booted yet.
+    new_kernel: Vec<(String, String)>,
+    /// The packages of each kernel from which it has fallen back.
+    pub failed_kernels: Vec<Vec<(String, String)>>,
 }
 
 impl Host {
@@ -69,7 +73,8 @@ impl Host {
     /// only reboots, `lock-held` fails an installation before it begins, `stubborn` plans suspect versions, and `unlisted` finds
     /// its update missing from the patch. `held` leaves out one more update. With `harmless-script`, a package's script
     /// fails, and the installation succeeds. `risky` refuses the turn. With `falls-back`, a reboot tries the packages named
-    /// `linux-*` in vain: by a panic or with `no-peer`, and with `alike` the old kernel is no better.
+    /// `linux-*` in vain: by a panic or with `no-peer`, and with `alike` the old kernel is no better. With `puts-off`,
+    /// a plan leaves a restart out.
     ///
     /// While `PACKAGE[=VERSION]` is installed, its script fails with `script:` before it, a unit with `breaks:`, and the first group's
     /// service with `sickens:`. `names:` makes it the evidence, and `no-copy:` keeps it from going back. A rollback does not plan with
@@ -142,6 +147,7 @@ impl Host {
             return PatchPlan { left_out: vec![left_out("not_in_set")], ..PatchPlan::default() };
         }
         plan.left_out.extend(self.goes("held").then(|| left_out("held")));
+        plan.put_off.extend(self.goes("puts-off").then(|| "shop is not restarted".to_owned()));
         let barred = order.keep_going.as_ref().map(|it| &it.barred).or(order.guards.as_ref().map(|it| &it.barred));
         if let Some(barred) = barred.filter(|_| !self.goes("stubborn")) {
             plan.changes
@@ -192,6 +198,11 @@ impl Host {
                 (self.needs.changes, self.needs.left_out) = (plan.changes, plan.left_out);
                 self.packages.install(order.rollout, &self.needs);
                 self.installed.extend(self.needs.changes.iter().map(|change| format!("{}={}", change.name, change.to)));
+                let of_kernel = self.needs.changes.iter().filter(|change| change.name.starts_with("linux-"));
+                let kernel = Vec::from_iter(of_kernel.map(|change| (change.name.clone(), change.to.clone())));
+                if !kernel.is_empty() {
+                    self.new_kernel = kernel;
+                }
             }
         }
         let (_, stopped, outcome) = self.begun.clone()?;
@@ -261,18 +272,19 @@ impl Host {
             self.needs.reboot = "reboot-required".to_owned();
             return TaskProgress::NeedsTurn(Arc::new(self.needs.clone()));
         }
-        if self.goes("falls-back") {
-            return TaskProgress::FellBack(Some(Arc::new(done)), self.fallback().into());
+        let kernel = std::mem::take(&mut self.new_kernel);
+        if self.goes("falls-back") && !kernel.is_empty() {
+            done.put_off.push("it has fallen back".to_owned());
+            self.failed_kernels.push(kernel.clone());
+            return TaskProgress::FellBack(Some(Arc::new(done)), self.fallback(kernel).into());
         }
         TaskProgress::Done(Some(Arc::new(done)))
     }
 
-    fn fallback(&self) -> KernelFallback {
-        let installed = self.installed.iter().filter_map(|entry| entry.split_once('='));
-        let of_kernel = installed.filter(|(name, _)| name.starts_with("linux-"));
+    fn fallback(&self, packages: Vec<(String, String)>) -> KernelFallback {
         KernelFallback {
             release: "6.1".to_owned(),
-            packages: of_kernel.map(|(name, version)| (name.to_owned(), version.to_owned())).collect(),
+            packages,
             failure: if self.goes("no-peer") { TrialFailure::NoPeer } else { TrialFailure::NoBoot },
             old_kernel_fails_alike: self.goes("alike"),
         }

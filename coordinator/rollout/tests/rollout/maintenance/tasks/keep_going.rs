@@ -2,6 +2,8 @@
 
 #![allow(clippy::disallowed_methods, reason = "the test may read files, the crate may not")]
 
+use std::collections::BTreeSet;
+
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
@@ -32,13 +34,20 @@ const NOISE: &[&str] = &[
     "settle;clock 1m",
 ];
 
+/// What the sources offer in three weeks. Each has a new kernel, and another update.
+const KERNELS: &[&str] = &[
+    "settle;needs abcd +linux-image-2 +linux-image +curl reboot",
+    "settle;needs abcd +linux-image-3 +linux-image=3.0 +curl=2.1 reboot",
+    "settle;needs abcd +linux-image-4 +linux-image=4.0 +curl=2.2 reboot",
+];
+
 pub fn run_file(name: &str) -> Vec<Log> {
     let path = format!("{}/tests/maintenance/{name}.txt", env!("CARGO_MANIFEST_DIR"));
     run(&format!("{SUBSCRIBED}; needs abcd redis.default"), &std::fs::read_to_string(path).unwrap())
 }
 
 pub fn logs() -> Vec<Log> {
-    [run_file("keep_going"), run_file("suspects")].concat()
+    [run_file("keep_going"), run_file("suspects"), run_file("kernels")].concat()
 }
 
 #[test]
@@ -54,6 +63,14 @@ fn scenarios_with_suspect_versions_hold() {
 #[test]
 fn scenarios_with_kernels_that_fall_back_hold() {
     run_file("kernels");
+}
+
+#[test]
+fn step_that_has_fallen_back_still_says_what_it_has_put_off() {
+    let fleet = fleet_after("needs a +linux-image-2 reboot; job a falls-back puts-off; task patch a; settle");
+    let (_, patch) = fleet.world.state.tasks().first().unwrap();
+    let plan = patch.steps[&fleet.world.id("a")].machine().plan.as_ref().unwrap();
+    assert_eq!(plan.put_off, ["it has fallen back", "shop is not restarted"]);
 }
 
 #[test]
@@ -113,11 +130,36 @@ proptest! {
         }
     }
 
+    /// Every kernel fails on every machine, so none may be freed. The machines say from which they have fallen back.
+    #[test]
+    fn each_bad_kernel_reaches_one_machine_and_only_its_packages_stay_suspect(
+        lines in history([NOISE, KERNELS, &STARTS[..2], &STARTS[..2], &["task stop", "task retry", "settle;clock 1h"]].concat()),
+    ) {
+        let mut fleet = fleet_after(&format!("{}; job abcd falls-back; {}; settle", KERNELS[0], STARTS[1]));
+        prop_assert_eq!(fleet.hosts["a"].failed_kernels.len(), 1);
+        for line in lines.iter().take(60) {
+            let line = if line.starts_with("job ") { format!("{line} falls-back") } else { line.clone() };
+            perform(&mut fleet, &line);
+            let failed = Vec::from_iter(fleet.hosts.values().flat_map(|host| &host.failed_kernels).flatten().cloned());
+            for (name, version) in &failed {
+                let installations = fleet.hosts.values().flat_map(|host| &host.installed);
+                let count = installations.filter(|entry| **entry == format!("{name}={version}")).count();
+                prop_assert_eq!(count, 1, "{} {} after {}", name, version, line);
+            }
+            let suspects = fleet.world.state.suspects().values().flat_map(|record| &record.versions);
+            let suspects = BTreeSet::from_iter(suspects.map(|suspect| (suspect.name.clone(), suspect.version.clone())));
+            prop_assert_eq!(suspects, BTreeSet::from_iter(failed), "after {}", line);
+            for group in groups() {
+                prop_assert!(fleet.down(&group).len() <= 1, "{group} after {line}");
+            }
+        }
+    }
+
     /// The linter runs after every entry.
     #[test]
     fn patches_with_terms_keep_the_invariants_under_faults_and_survive_snapshots(
         first in select(STARTS),
-        lines in history([HARMLESS, FAULTS, TASKS, TASK_FAULTS, TASK_FAULTS, STARTS, STARTS, NOISE, &["task free", "job N inhibited", "job N bad-unit", "node-out N"]].concat()),
+        lines in history([HARMLESS, FAULTS, TASKS, TASK_FAULTS, TASK_FAULTS, STARTS, STARTS, NOISE, KERNELS, &["job abcd falls-back", "job N falls-back alike bad-unit", "task free", "job N inhibited", "job N bad-unit", "node-out N"]].concat()),
     ) {
         let mut fleet = fleet_after(first);
         for line in lines {
