@@ -185,7 +185,7 @@ impl Nights {
         setup.plain_nodes = rng.random_range(0..=2);
         setup.max_unavailable = rng.random_range(1..setup.nodes);
         setup.faults_ms = 0;
-        setup.tasks = Some(crate::tasks::Tasks { has_last_patch: false, has_faults: false });
+        setup.tasks = Some(crate::tasks::Tasks { has_last_patch: false, has_faults: false, trial_ends: &[] });
         let first = Night::draw(&setup, PackageVersions::default(), 2, rng);
         let second = Night::draw(&setup, first.versions, 3, rng);
         let bad_update = rng.random_bool(0.4).then(|| BadUpdate::draw(&setup, first.versions, rng));

@@ -240,7 +240,11 @@ impl Run<'_> {
         for machine in self.nodes.iter().filter(is_due).cloned().collect::<Vec<_>>() {
             let name = machine.borrow().name.clone();
             if !self.down.contains(&name) {
-                let away_ms = self.rng.random_range(500..6_000);
+                let failed_boot_ms = machine.borrow().system.as_ref().map_or(0, |system| system.failed_boot_ms());
+                if failed_boot_ms > 0 {
+                    self.judge.count("boots that hang");
+                }
+                let away_ms = self.rng.random_range(500..6_000) + failed_boot_ms;
                 self.sim.crash(name.clone());
                 self.start_later(name.clone(), away_ms);
             }

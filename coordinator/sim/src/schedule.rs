@@ -61,6 +61,8 @@ pub enum Kind {
     InPlace,
     /// The patches of the schedule have `--keep-going` or `--until`.
     KeepGoing,
+    /// Most of those patches have a new kernel, and most trials of one fail.
+    Kernels,
     /// Nightly patches amid ordinary noise, in place of all other kinds.
     Nights,
     /// The same, with patches that the cluster starts by itself.

@@ -317,6 +317,7 @@ impl Setup {
                         | Kind::Growth
                         | Kind::InPlace
                         | Kind::KeepGoing
+                        | Kind::Kernels
                 )
                 && !Kind::DISRUPTIONS.contains(kind)
                 && !Kind::PLACEMENT.contains(kind)
@@ -466,6 +467,7 @@ impl Setup {
             | Kind::Growth
             | Kind::InPlace
             | Kind::KeepGoing
+            | Kind::Kernels
             | Kind::Nights
             | Kind::ScheduledNights
             | Kind::ScheduledUpgrades

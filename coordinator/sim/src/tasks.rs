@@ -3,7 +3,7 @@
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rollcall_ident::RolloutId;
+use rollcall_ident::{RolloutId, TrialFailure};
 use rollcall_steps::{Hook, RebootRule};
 
 use crate::node::{Package, PackageVersions};
@@ -12,6 +12,9 @@ use crate::setup::{Setup, stream};
 
 /// The version that the last patch installs. It is above all that a schedule has.
 const LAST_VERSION: u32 = 1_000;
+
+/// The ends of a trial with [`Kind::Kernels`].
+const TRIAL_ENDS: &[Option<TrialFailure>] = &[None, Some(TrialFailure::NoBoot), Some(TrialFailure::NotServing)];
 
 /// A task that the operator starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,6 +82,8 @@ pub struct Tasks {
     pub has_last_patch: bool,
     /// Whether jobs fail and plans grow while the faults last.
     pub has_faults: bool,
+    /// Each trial of a kernel draws one of these failures, also after the faults. Without any, each passes.
+    pub trial_ends: &'static [Option<TrialFailure>],
 }
 
 impl Tasks {
@@ -86,7 +91,11 @@ impl Tasks {
     pub(crate) fn draw(seed: u64, kinds: &[Kind]) -> Option<Self> {
         Kind::TASKS.iter().any(|kind| kinds.contains(kind)).then_some(())?;
         let rng = &mut stream(seed, "tasks");
-        Some(Self { has_last_patch: kinds.contains(&Kind::Patches), has_faults: rng.random_bool(0.8) })
+        Some(Self {
+            has_last_patch: kinds.contains(&Kind::Patches),
+            has_faults: rng.random_bool(0.8),
+            trial_ends: if kinds.contains(&Kind::Kernels) { TRIAL_ENDS } else { &[] },
+        })
     }
 }
 
@@ -103,12 +112,14 @@ impl TaskRequest {
     }
 }
 
-/// Chooses the kinds of tasks. Two seeds in seven have some, and in half of those the patches keep going.
+/// Chooses the kinds of tasks. Two seeds in seven have some, and in half of those the patches keep going. Kernels fail in
+/// a third of them.
 pub(crate) fn draw_kinds(seed: u64) -> Vec<Kind> {
     let rng = &mut stream(seed, "kinds of tasks");
     let surely = *Kind::TASKS.choose(rng).expect("the list is not empty");
     let tasks = Kind::TASKS.into_iter().filter(|kind| seed % 7 < 2 && (*kind == surely || rng.random_bool(0.7)));
-    tasks.chain(matches!(seed % 14, 7 | 8).then_some(Kind::KeepGoing)).collect()
+    let kernels = matches!(seed % 21, 7 | 15).then_some([Kind::Patches, Kind::Kernels]).into_iter().flatten();
+    tasks.chain(matches!(seed % 14, 7 | 8).then_some(Kind::KeepGoing)).chain(kernels).collect()
 }
 
 /// Draws the tasks of a run, the commands for them, and the crashes in their jobs.
@@ -123,7 +134,7 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
         // A patch that keeps the version has little or nothing to do.
         version += u32::from(version == 1 || rng.random_bool(0.8));
         let job = match kind {
-            Kind::Patches => draw_patch(version, kinds.contains(&Kind::KeepGoing), rng),
+            Kind::Patches => draw_patch(version, kinds, rng),
             Kind::Runs => draw_run(setup, rng),
             _ => draw_drain(rng),
         };
@@ -142,13 +153,17 @@ pub(crate) fn draw_events(setup: &Setup, kinds: &[Kind]) -> Vec<(u64, Fault)> {
     events
 }
 
-fn draw_patch(version: u32, has_terms: bool, rng: &mut StdRng) -> Job {
+fn draw_patch(version: u32, kinds: &[Kind], rng: &mut StdRng) -> Job {
+    let has_terms = kinds.contains(&Kind::KeepGoing);
     let mut versions = PackageVersions::default();
     let surely = *Package::ALL.choose(rng).expect("the list is not empty");
     // Only a plan that spares a service can grow.
     let share = |package| if matches!(package, Package::LibSsl | Package::Kernel) { 0.05 } else { 0.3 };
     for package in Package::ALL.into_iter().filter(|package| *package == surely || rng.random_bool(share(*package))) {
         versions[package] = version;
+    }
+    if kinds.contains(&Kind::Kernels) && rng.random_bool(0.8) {
+        versions[Package::Kernel] = version;
     }
     let reboot = match rng.random_range(0..10) {
         0 => RebootRule::Never,

@@ -166,6 +166,8 @@ canaries! {
     rollback_loop in wide under "rollbacks" => "is taken back again and again",
     rollback_frees_all in wide under "rollbacks" => "in this night",
     retry_frees_all in wide under "rollbacks" => "in an earlier night",
+    fallback_suspects_all in quick under "patches,kernels" => "is suspect because",
+    suspects_forgotten_under_a_fallback in quick under "patches,kernels" => "from which a machine has fallen back",
     swaps_ungated in quick under "in-place" => "past a hold",
     finalize_ungated in quick under "in-place,service" => "I-69",
     swap_check_kept in quick under "in-place" => "I-68",

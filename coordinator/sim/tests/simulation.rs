@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
+use rollcall_ident::TrialFailure;
 use rollcall_sim::alerts::{AlertName, Alerts, Outage};
 use rollcall_sim::groups::{ANNOUNCED_REBOOT, UNANNOUNCED_REBOOT};
 use rollcall_sim::growth::Growth;
@@ -38,11 +39,12 @@ fn run_with(base: Setup, faults: &[(u64, Fault)]) -> Report {
     let numbered = faults.iter().cloned().enumerate();
     let schedule = numbered.map(|(number, (at_ms, fault))| Event { number, at_ms, fault }).collect();
     let starts_task = faults.iter().any(|(_, fault)| matches!(fault, Fault::Command(_, Verb::StartTask(_))));
+    let trial_ends = base.tasks.map(|tasks| tasks.trial_ends).unwrap_or_default();
     let setup = Setup {
         nodes: 3,
         depends_on_neighbours: false,
         has_dependents: false,
-        tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false }),
+        tasks: starts_task.then_some(Tasks { has_last_patch: false, has_faults: false, trial_ends }),
         max_parallel: 1,
         max_unavailable: 1,
         rates: HookRates::default(),
@@ -202,6 +204,25 @@ fn reboot_that_shows_only_after_the_installation_takes_a_second_turn() {
     let report = one_group(0, &[(100, patch_of(Package::Firmware))]);
     // One of the machines lacks the package, and takes no turn.
     assert_counts(&report, [("machines patched", 3), ("turns of tasks", 4), ("reboots", 2)]);
+}
+
+/// The patch may take three machines at once, and the group can spare one.
+#[test]
+fn kernel_that_falls_back_reaches_one_machine_and_the_others_get_the_rest() {
+    let mut versions = PackageVersions::default();
+    versions[Package::Kernel] = 2;
+    versions[Package::LibApp] = 2;
+    let patch =
+        [(100, start_task(Job::Patch { versions, reboot: RebootRule::IfNeeded, terms: Terms::default() }, None))];
+    let cases: [(&'static [Option<TrialFailure>], u64); 2] =
+        [(&[Some(TrialFailure::NoBoot)], 1), (&[Some(TrialFailure::NotServing)], 2)];
+    for (trial_ends, reboot_count) in cases {
+        let tasks = Some(Tasks { has_last_patch: false, has_faults: false, trial_ends });
+        let setup = Setup { peers: 1, tick_ms: 50, groups: 1, plain_nodes: 0, tasks, ..Setup::draw(1) };
+        let report = run_with(setup, &patch);
+        assert_counts(&report, [("kernels that fall back", 1), ("reboots", reboot_count), ("machines patched", 3)]);
+        assert_counts(&report, [("versions suspected", 1), ("steps of tasks failed", 0), ("tasks succeeded", 1)]);
+    }
 }
 
 #[test]
@@ -377,6 +398,17 @@ fn rollbacks_violate_nothing_and_reach_each_repair() {
         "machines taken back",
         "machines repaired by a fix",
     ] {
+        assert!(sums.contains(what), "{what}: {sums}");
+    }
+}
+
+#[test]
+#[ignore = "needs an optimised simulator"]
+fn kernels_violate_nothing_and_reach_both_fallbacks() {
+    let campaign =
+        simulate_wide(&["--faults", "patches,kernels,keep-going,node-power,agent-crash", "--iterations", "5"]);
+    let sums = campaign.lines().find(|line| line.starts_with("in all: ")).expect("a campaign prints its sums");
+    for what in ["kernels that fall back", "reboots into the old kernel", "boots that hang"] {
         assert!(sums.contains(what), "{what}: {sums}");
     }
 }

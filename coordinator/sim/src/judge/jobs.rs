@@ -11,6 +11,7 @@ use rollcall_rollout::{Job, Node, Phase, RebootRule, Scope, State, Task, Work};
 use rollcall_steps::TaskId;
 
 use super::Violation;
+use super::kernels::Kernels;
 use crate::groups::GROUPS;
 use crate::node::{Package, PackageVersions};
 
@@ -41,8 +42,8 @@ pub struct Jobs {
     retry_counts: BTreeMap<RolloutId, usize>,
     /// The names and versions that have ever been suspect. A patch that keeps going may succeed without them.
     suspected: BTreeSet<(String, String)>,
-    /// The newest kernel from which a machine has fallen back. Any patch may succeed without it.
-    failed_kernel: u32,
+    /// The kernels that the patches install, and their fallbacks.
+    pub kernels: Kernels,
 }
 
 impl Jobs {
@@ -67,11 +68,6 @@ impl Jobs {
     /// Records that a machine has the packages of a patch.
     pub fn downloaded(&mut self, node: &str, task: RolloutId) {
         self.downloads.insert((node.to_owned(), task));
-    }
-
-    /// Records that a machine runs its old kernel after the trial of this one.
-    pub fn fell_back_from(&mut self, kernel: u32) {
-        self.failed_kernel = self.failed_kernel.max(kernel);
     }
 
     /// Records that the operator asks for a retry, whatever the answer is.
@@ -129,7 +125,7 @@ impl Jobs {
         for id in state.tasks().keys() {
             self.joined_before.entry(*id).or_insert_with(|| self.levels.keys().cloned().collect());
         }
-        let mut found = None;
+        let mut found = self.kernels.reached(&before, state);
         for (node, open) in state.disruptions().iter() {
             let Work::Task(id) = open.work else { continue };
             let scopes = self.scopes.entry((state.nodes()[node].name.to_string(), open.fence)).or_default();
@@ -168,7 +164,7 @@ impl Jobs {
                 !task.machines.terms.keeps_going || !self.suspected.contains(&(name.clone(), version.clone()))
             };
             let mut wanted = PackageVersions::parse(job.sets.values().flatten().filter(is_required));
-            if wanted[Package::Kernel] <= self.failed_kernel {
+            if wanted[Package::Kernel] <= self.kernels.newest_failed() {
                 wanted[Package::Kernel] = 0;
             }
             let package = self.levels[name].lacks(wanted, job.rules.reboot)?;

@@ -16,6 +16,7 @@ mod counters;
 mod creep;
 mod forecast;
 mod jobs;
+mod kernels;
 mod logged_places;
 mod members;
 mod needs;
@@ -189,6 +190,7 @@ impl Judge {
         inner.witnesses.iter_mut().for_each(Witness::restored);
         inner.turns.iter_mut().for_each(|turns| turns.restored(revision));
         inner.serving.iter_mut().for_each(|serving| serving.restored(revision));
+        inner.jobs.kernels.restored();
         inner.awaits_restored_state = true;
     }
 

@@ -85,8 +85,7 @@ impl Machine {
         }
         let bad_update = setup.nights.as_ref().and_then(|nights| nights.bad_update.as_ref());
         let defect = bad_update.map(|update| Defect::new(update, number - 1));
-        let system =
-            setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it.has_faults, defect));
+        let system = setup.tasks.map(|it| System::new(stream(setup.seed, &format!("system {number}")), it, defect));
         let upgrades = setup.nights.as_ref().and_then(|nights| nights.upgrades.as_ref());
         let victims = upgrades.map(|upgrades| &upgrades.victims).filter(|victims| !victims.is_empty());
         Self {

@@ -18,6 +18,7 @@ mod service;
 mod session;
 mod system;
 mod tasks;
+mod trial;
 mod undrain;
 mod upgrade;
 mod way_back;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use rollcall_ident::{Fence, Millis, TrialFailure};
 use rollcall_proto::v1;
 use rollcall_steps::{
-    Job, JobKind, KernelFallback, LeftOutPackage, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure,
-    TaskFault, TaskId, TaskOrder, TaskOutcome, TaskTurn, VersionSet,
+    Job, JobKind, LeftOutPackage, PatchChange, PatchJob, PatchPlan, TaskAction, TaskEvent, TaskFailure, TaskFault,
+    TaskId, TaskOrder, TaskOutcome, TaskTurn, VersionSet,
 };
 use tokio::time::sleep;
 
@@ -16,8 +16,6 @@ use super::system::{PLATFORM, Package, PackageVersions, System};
 use super::tasks::{failure, name_of};
 use super::way_back::left_out;
 use crate::nights::{Harm, Noise};
-
-const TRIAL_DEADLINE: Millis = Millis::from_secs(10);
 
 impl Agent {
     /// Says what a patch of the newest versions would do, or what an upgrade could install.
@@ -161,7 +159,7 @@ impl Agent {
         plan.with_reboot(job.rules.reboot, cause.map(|package| package.to_string()))
     }
 
-    fn patch_job(&self, id: TaskId) -> PatchJob {
+    pub(super) fn patch_job(&self, id: TaskId) -> PatchJob {
         let Job::Patch(job) = self.job(id) else { unreachable!("only a patch has a plan") };
         job
     }
@@ -181,6 +179,8 @@ impl Agent {
             return self.end_job(id, TaskOutcome::NeedsTurn(plan)).await;
         }
         self.system(|system| system.transaction = changes_for(job, system).0);
+        let versions = self.system(|system| system.transaction);
+        self.judge.jobs(|jobs| jobs.kernels.installs(&self.name, id.rollout, versions[Package::Kernel]));
         if job.rules.rollback.is_none() {
             self.system(|system| system.keep_copies(id.rollout));
         }
@@ -240,50 +240,13 @@ impl Agent {
         }
     }
 
-    /// Whether a new kernel is due, and has a fallback. The fence decides which turns have none.
-    fn tries_kernel(&self, id: TaskId, job: &PatchJob) -> bool {
-        let has_fallback = self.system(|system| system.is_pinned()) || !self.record_of(id).fence.0.is_multiple_of(4);
-        let is_due = self.system(|system| system.reboot_cause(&job.rules)) == Some(Package::Kernel);
-        is_due && has_fallback && job.rules.guards.is_some()
-    }
-
-    /// A machine that still runs its old kernel has fallen back, or has had no trial.
-    pub(super) fn outcome_of_reboot(&self, id: TaskId) -> TaskOutcome {
-        let job = self.patch_job(id);
-        let plan = self.record_of(id).plan;
-        if self.system(|system| system.reboot_cause(&job.rules)).is_none() {
-            return TaskOutcome::Done(plan);
-        }
-        if !self.tries_kernel(id, &job) {
-            return TaskOutcome::Failed(failure(TaskFault::WrongKernel));
-        }
-        let version = self.system(|system| *system.failed_kernel.insert(system.installed[Package::Kernel]));
-        self.judge.count("kernels that fall back");
-        self.judge.jobs(|jobs| {
-            jobs.fell_back_from(version);
-            None
-        });
-        let fallback = KernelFallback {
-            release: version.to_string(),
-            packages: vec![(Package::Kernel.to_string(), version.to_string())],
-            failure: TrialFailure::NoBoot,
-            old_kernel_fails_alike: false,
-        };
-        TaskOutcome::FellBack(plan.unwrap_or_default(), fallback)
-    }
-
     /// Orders the reboot, or restarts what is owed. What the turn does not cover needs another one.
     pub(super) async fn finish_patch(&self, id: TaskId, job: &PatchJob) {
         let done = self.record_of(id).plan.unwrap_or_default();
         let reboot = self.plan(job).reboot;
         if !reboot.is_empty() && self.turn().is_whole_machine && self.remaining_ms(Noise::Inhibitor) == 0 {
             self.judge.count(if job.rules.rollback.is_some() { "reboots of rollbacks" } else { "reboots of patches" });
-            if self.tries_kernel(id, job) {
-                self.system(|system| {
-                    system.failed_kernel = system.has_fault(0.3).then_some(system.installed[Package::Kernel]);
-                });
-                self.change(|sequence| sequence.tasks.note_trial(id, Some(TRIAL_DEADLINE)));
-            }
+            self.arm_trial(id, job);
             let from = self.machine.borrow().boot_id();
             let plan = Some(PatchPlan { reboot, ..done });
             return self.record(id, TaskEvent::RebootBegun { from, kernel: None, failure: None, plan }).await;

@@ -6,12 +6,15 @@ use std::ops::{Index, IndexMut};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
+use rollcall_ident::TrialFailure;
 use rollcall_steps::{PatchRules, TaskId, TaskJournal, TaskKills};
 
 use super::defect::Defect;
+use super::trial::FailingTrial;
 use super::way_back::Kept;
 use crate::groups::GROUPS;
 use crate::nights::Noise;
+use crate::tasks::Tasks;
 
 /// The platform of every machine.
 pub const PLATFORM: &str = "debian-12/amd64";
@@ -132,6 +135,8 @@ pub struct System {
     pub half_configured: Option<Package>,
     /// The kernel from which the machine has fallen back. Boots pass it over until a patch tries it again.
     pub failed_kernel: Option<u32>,
+    pub(super) failing_trial: Option<FailingTrial>,
+    pub(super) trial_ends: &'static [Option<TrialFailure>],
     /// The run's bad update.
     pub(super) defect: Option<Defect>,
     pub(super) kept: Kept,
@@ -151,7 +156,7 @@ struct Libraries {
 impl System {
     /// A system with version 1 of most packages, and without the others.
     #[must_use]
-    pub(super) fn new(mut rng: StdRng, has_faults: bool, defect: Option<Defect>) -> Self {
+    pub(super) fn new(mut rng: StdRng, tasks: Tasks, defect: Option<Defect>) -> Self {
         let installed = PackageVersions(Package::ALL.map(|_| u32::from(rng.random_bool(0.85))));
         let uses = |own| Libraries { used: vec![own, Package::LibSsl], loaded: None };
         Self {
@@ -166,11 +171,13 @@ impl System {
             hindrance: None,
             half_configured: None,
             failed_kernel: None,
+            failing_trial: None,
+            trial_ends: tasks.trial_ends,
             defect,
             kept: Kept::default(),
             booted: installed,
             services: [Package::LibApp, Package::LibDb].map(uses),
-            has_faults,
+            has_faults: tasks.has_faults,
             rng,
         }
     }
@@ -183,6 +190,11 @@ impl System {
     /// Draws whether a fault happens.
     pub fn has_fault(&mut self, share: f64) -> bool {
         self.has_faults && self.rng.random_bool(share)
+    }
+
+    /// Draws how the trial of a kernel fails, if it does.
+    pub(super) fn draw_trial_end(&mut self) -> Option<TrialFailure> {
+        self.trial_ends.iter().choose(&mut self.rng).copied().flatten()
     }
 
     /// Turns off the random faults.
@@ -304,7 +316,8 @@ impl System {
         self.process.take_if(|process| process.ends_at_ms.is_some());
         let old_kernel = std::mem::replace(&mut self.booted, self.installed)[Package::Kernel];
         if self.has_fault(0.1) || self.is_pinned() {
-            self.booted[Package::Kernel] = old_kernel;
+            let fallback = self.failing_trial.filter(|_| self.is_pinned());
+            self.booted[Package::Kernel] = fallback.map_or(old_kernel, |trial| trial.old_kernel);
         }
     }
 }

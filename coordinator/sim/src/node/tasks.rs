@@ -258,7 +258,7 @@ impl Agent {
         let record = self.record_of(id);
         let outcome = match record.progress {
             Progress::Rebooting { failure: Some(failure), .. } => TaskOutcome::Failed(failure),
-            _ if record.kind == JobKind::Patch => self.outcome_of_reboot(id),
+            _ if record.kind == JobKind::Patch => return self.judge_reboot(id).await,
             _ => TaskOutcome::Done(record.plan),
         };
         self.end_job(id, outcome).await;
