@@ -26,7 +26,8 @@ rm "/hold-$1" && sync / && echo "event: held at $1" >/dev/ttyS0 && exec sleep in
     mkdir -p "$SITE/m2/boot/"{efi,grub}
     on m2 grub-editenv /boot/grub/grubenv create
 }
-PARAMETERS='console=ttyS0 net.ifnames=0 mitigations=off'
+# With random addresses, QEMU translates each program again at each start, which makes it ten times slower.
+PARAMETERS='console=ttyS0 net.ifnames=0 mitigations=off norandmaps cryptomgr.notests'
 
 # make_disk RELEASE: update-grub needs a real disk, so the first boot has a menu of two lines.
 make_disk() {

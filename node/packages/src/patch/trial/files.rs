@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use rollcall_os::{AtomicWriter, folder_of};
 
 use super::menu::{FLAG, FLAG_FILE, FlagPlace, MARKER, TRIAL_SCRIPT};
+use super::record::Flag;
 use crate::error::{Error, Result};
 use crate::store::{append_lines, remove_file, store_text, text_of};
 use crate::tool::{SYSTEM_PATH, read, tool};
@@ -17,6 +18,9 @@ use crate::tool::{SYSTEM_PATH, read, tool};
 pub(super) const DEADLINE_UNIT: &str = "rollcall-kernel-trial.service";
 
 const PIN_SCRIPT: &str = "rollcall-pin.cfg";
+
+/// The deadline puts this value into the flag if the system has started, and no network card has a link.
+const WITHOUT_LINK: &str = "no_link";
 
 /// The size of GRUB's environment block.
 const BLOCK_BYTES: usize = 1024;
@@ -74,10 +78,16 @@ impl BootFiles {
         self.in_grub_folder(PIN_SCRIPT).exists()
     }
 
-    /// Whether GRUB has started the trial.
-    pub fn is_flag_used(&self) -> Result<bool> {
+    pub fn read_flag(&self) -> Result<Flag> {
         let texts = self.flags().into_iter().map(text_of).collect::<Result<Vec<String>>>()?;
-        Ok(texts.iter().any(|text| text.contains(&format!("\n{FLAG}=used\n"))))
+        let says = |value: &str| texts.iter().any(|text| text.contains(&format!("\n{FLAG}={value}\n")));
+        Ok(if says(WITHOUT_LINK) {
+            Flag::NoLink
+        } else if says("used") {
+            Flag::Used
+        } else {
+            Flag::Unused
+        })
     }
 
     /// The script makes `release` the default.
@@ -132,7 +142,7 @@ exit 0
     /// Lets the next boot, and only that, run the script's kernel. It needs the pin.
     pub fn arm(&self, script: &str, place: &FlagPlace, deadline_seconds: u64) -> Result<()> {
         let [unit, link] = self.unit_files();
-        store_text(&unit, &deadline_unit(deadline_seconds))?;
+        store_text(&unit, &deadline_unit(deadline_seconds, &self.flag(place)))?;
         remove_file(&link)?;
         let enable = |()| symlink(Path::new("..").join(DEADLINE_UNIT), &link);
         fs::create_dir_all(folder_of(&link)).and_then(enable).map_err(Error::at(&link))?;
@@ -172,10 +182,14 @@ fn flush(file: &Path) -> Result<()> {
 }
 
 /// It also runs in emergency mode. The time begins anew while a file system is checked.
-fn deadline_unit(seconds: u64) -> String {
+/// It notes a missing link, because systemd may wait for the network for so long that the agent never starts.
+fn deadline_unit(seconds: u64, flag: &Path) -> String {
+    let flag = flag.display();
     let countdown = format!(
         "left={seconds}; while [ $left -gt 0 ]; do sleep 5; left=$((left - 5)); \
          if grep -qs ^fsck /proc/[0-9]*/comm; then left={seconds}; fi; done; \
+         if systemctl -q is-active local-fs.target && ! grep -qs 1 /sys/class/net/*/device/net/*/carrier; \
+         then timeout 10 grub-editenv {flag} set {FLAG}={WITHOUT_LINK}; fi; \
          exec systemctl start --no-block --job-mode=replace-irreversibly reboot.target"
     );
     format!(

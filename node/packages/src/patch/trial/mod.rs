@@ -193,7 +193,7 @@ impl KernelTrials {
         let Some(earlier) = self.load()? else { return Ok(None) };
         let kernel = rustix::system::uname().release().to_string_lossy().into_owned();
         let mut trial = earlier.clone();
-        trial.follow(Boot { id: &boot_id()?, kernel: &kernel, is_flag_used: self.files.is_flag_used()? });
+        trial.follow(Boot { id: &boot_id()?, kernel: &kernel, flag: self.files.read_flag()? });
         if trial != earlier {
             self.store(&trial)?;
         }

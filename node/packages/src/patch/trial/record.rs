@@ -85,7 +85,17 @@ pub struct Fallback {
 pub(super) struct Boot<'a> {
     pub id: &'a str,
     pub kernel: &'a str,
-    pub is_flag_used: bool,
+    pub flag: Flag,
+}
+
+/// What the flag file says about the trial's boot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Flag {
+    Unused,
+    /// GRUB has started it.
+    Used,
+    /// No network card has had a link at its deadline.
+    NoLink,
 }
 
 impl Trial {
@@ -94,7 +104,8 @@ impl Trial {
         use TrialStage::{Armed, FellBack, NotServing, Reachable, Skipped, Started, Waiting};
         let failure = match (self.stage, boot.kernel == self.release) {
             (Waiting | Armed | FellBack | Skipped, true) => return self.stage = Started,
-            (Waiting | Armed, false) if boot.is_flag_used => TrialFailure::NoBoot,
+            (Waiting | Armed | Started, false) if boot.flag == Flag::NoLink => TrialFailure::NoNetwork,
+            (Waiting | Armed, false) if boot.flag == Flag::Used => TrialFailure::NoBoot,
             (Armed, false) if boot.id != self.armed_in => return self.stage = Skipped,
             (Started, false) if self.terms.routes.is_some() => TrialFailure::NoNetwork,
             (Started, false) => TrialFailure::NoPeer,

@@ -8,6 +8,7 @@ use rollcall_ident::TrialFailure;
 
 use super::menu::FlagPlace;
 use super::obstacle::{BootSetup, flag_place};
+use super::record::Flag::{self, NoLink, Unused, Used};
 use super::routes::routes_in;
 use super::*;
 use crate::tool::{read, tool};
@@ -44,10 +45,10 @@ fn files_in(root: &Path) -> Vec<String> {
     std::collections::BTreeSet::from_iter(found.lines().map(str::to_owned)).into_iter().collect()
 }
 
-/// A trial of `NEW` after these boots of the agent. Each has its kernel, and whether GRUB has used the flag.
-fn after_boots(stage: TrialStage, boots: &[(&str, bool)]) -> Trial {
+/// A trial of `NEW` after these boots of the agent. Each has its kernel, and the flag that it finds.
+fn after_boots(stage: TrialStage, boots: &[(&str, Flag)]) -> Trial {
     let mut trial = Trial { release: NEW.to_owned(), stage, armed_in: "first".to_owned(), ..Trial::default() };
-    boots.iter().for_each(|&(kernel, is_flag_used)| trial.follow(Boot { id: "later", kernel, is_flag_used }));
+    boots.iter().for_each(|&(kernel, flag)| trial.follow(Boot { id: "later", kernel, flag }));
     trial
 }
 
@@ -139,9 +140,11 @@ fn grub_reads_the_scripts_and_the_flag() {
         let flag = root.path().join(folder).join("rollcall-trial.env");
         let edit = |words: &[&str]| read(tool("grub-editenv", [&flag]).args(words)).unwrap();
         assert_eq!(edit(&["list"]), "rollcall_trial=armed\n");
-        assert!(!files.is_flag_used().unwrap());
+        assert_eq!(files.read_flag().unwrap(), Unused);
         edit(&["set", "rollcall_trial=used"]);
-        assert!(files.is_flag_used().unwrap());
+        assert_eq!(files.read_flag().unwrap(), Used);
+        edit(&["set", "rollcall_trial=no_link"]);
+        assert_eq!(files.read_flag().unwrap(), NoLink);
     }
 }
 
@@ -165,12 +168,12 @@ fn next_kernel_ends_the_pin_without_the_agent() {
 
 #[test]
 fn only_a_fallback_leaves_a_pin_and_a_persons_entries_stay() {
-    let fallen_back = after_boots(TrialStage::Armed, &[(OLD, true)]);
+    let fallen_back = after_boots(TrialStage::Armed, &[(OLD, Used)]);
     let retried = Trial { stage: TrialStage::Armed, ..fallen_back.clone() };
     let awaiting_next = Trial { release: NEXT.to_owned(), stage: TrialStage::Waiting, ..fallen_back.clone() };
     for (trial, newer, stays_pinned) in [
         (after_boots(TrialStage::Armed, &[]), Some(NEW), false),
-        (after_boots(TrialStage::Armed, &[(OLD, false)]), Some(NEW), false),
+        (after_boots(TrialStage::Armed, &[(OLD, Unused)]), Some(NEW), false),
         (fallen_back.clone(), Some(NEW), true),
         (retried, Some(NEW), true),
         // The installation of the next kernel has failed.
@@ -202,20 +205,22 @@ fn only_a_fallback_leaves_a_pin_and_a_persons_entries_stay() {
 fn boots_tell_how_the_trial_has_ended() {
     use TrialStage::{Armed, FellBack, NotServing, Reachable, Skipped, Started, Waiting};
     for (stage, boots, expected) in [
-        (Waiting, &[(OLD, false)][..], (Waiting, None)),
-        (Armed, &[(OLD, false)], (Skipped, None)),
-        (Armed, &[(NEW, true), (NEW, true)], (Started, None)),
-        (Armed, &[(OLD, true), (OLD, false)], (FellBack, Some(TrialFailure::NoBoot))),
-        (Armed, &[(NEW, true), (OLD, true)], (FellBack, Some(TrialFailure::NoPeer))),
-        (Reachable, &[(NEW, true), (OLD, true)], (FellBack, Some(TrialFailure::WentDown))),
-        (NotServing, &[(NEW, true), (OLD, true)], (FellBack, Some(TrialFailure::NotServing))),
+        (Waiting, &[(OLD, Unused)][..], (Waiting, None)),
+        (Armed, &[(OLD, Unused)], (Skipped, None)),
+        (Armed, &[(NEW, Used), (NEW, Used)], (Started, None)),
+        (Armed, &[(OLD, Used), (OLD, Unused)], (FellBack, Some(TrialFailure::NoBoot))),
+        (Armed, &[(NEW, Used), (OLD, Used)], (FellBack, Some(TrialFailure::NoPeer))),
+        (Armed, &[(OLD, NoLink)], (FellBack, Some(TrialFailure::NoNetwork))),
+        (Armed, &[(NEW, Used), (OLD, NoLink)], (FellBack, Some(TrialFailure::NoNetwork))),
+        (Reachable, &[(NEW, Used), (OLD, Used)], (FellBack, Some(TrialFailure::WentDown))),
+        (NotServing, &[(NEW, Used), (OLD, Used)], (FellBack, Some(TrialFailure::NotServing))),
     ] {
         let trial = after_boots(stage, boots);
         assert_eq!((trial.stage, trial.failure_of(NEW)), expected, "{stage:?} {boots:?}");
         assert_eq!(trial.failure_of(NEXT), None);
     }
     let mut trial = after_boots(Armed, &[]);
-    trial.follow(Boot { id: "first", kernel: OLD, is_flag_used: false });
+    trial.follow(Boot { id: "first", kernel: OLD, flag: Unused });
     assert_eq!(trial.stage, Armed, "only the agent has restarted");
 }
 
@@ -223,7 +228,7 @@ fn boots_tell_how_the_trial_has_ended() {
 fn slow_old_kernel_clears_the_new_one_and_earns_it_a_longer_deadline() {
     let minutes = Duration::from_mins;
     for (taken, is_alike, next_deadline) in [(1, false, 4), (5, true, 10), (600, true, 60)] {
-        let mut trial = after_boots(TrialStage::Armed, &[(OLD, true)]);
+        let mut trial = after_boots(TrialStage::Armed, &[(OLD, Used)]);
         trial.terms.deadline = minutes(4);
         trial.fallback.as_mut().unwrap().time_to_network = Some(minutes(taken));
         assert_eq!((trial.is_old_kernel_as_slow(), trial.deadline_for(minutes(4))), (is_alike, minutes(next_deadline)));
