@@ -79,9 +79,13 @@ async fn has_reached_another_machine(node: &NodeContext) -> bool {
     false
 }
 
+async fn is_network_back(node: &NodeContext, terms: &TrialTerms) -> bool {
+    terms.routes.as_ref().is_some_and(|earlier| earlier.is_subset(&present_routes()))
+        || has_reached_another_machine(node).await
+}
+
 async fn until_network_is_back(node: &NodeContext, terms: &TrialTerms) {
-    let has_routes = || terms.routes.as_ref().is_some_and(|earlier| earlier.is_subset(&present_routes()));
-    while !has_routes() && !has_reached_another_machine(node).await {
+    while !is_network_back(node, terms).await {
         sleep(NETWORK_INTERVAL).await;
     }
 }
@@ -111,6 +115,11 @@ pub(crate) async fn watch_kernel_trials(node: Arc<NodeContext>) {
     }
 }
 
+/// Leaves the old kernel the default, because the step that has booted the new one has not succeeded.
+pub(crate) async fn give_up_kernel(node: &NodeContext) {
+    log_failure(with_trials(node, KernelTrials::give_up).await);
+}
+
 fn log_failure(result: Result<(), Error>) {
     if let Err(error) = result {
         tracing::error!(%error, "can't follow the trial of the new kernel");
@@ -120,7 +129,7 @@ fn log_failure(result: Result<(), Error>) {
 async fn judge_boot(node: &NodeContext) -> Result<(), Error> {
     let Some(trial) = with_trials(node, KernelTrials::follow_boot).await? else { return Ok(()) };
     let network = until_network_is_back(node, &trial.terms);
-    let is_new_fallback = trial.fallback.as_ref().is_some_and(|fallback| fallback.time_to_network.is_none());
+    let is_new_fallback = trial.fallbacks.last().is_some_and(|fallback| fallback.time_to_network.is_none());
     if trial.stage == TrialStage::Started {
         tracing::info!(kernel = trial.release, "the kernel is on trial, and waits for the network");
         if with_trials(node, KernelTrials::has_deadline).await {
@@ -149,9 +158,17 @@ async fn settle(node: &NodeContext) -> Result<(), Error> {
     let Some(trial) = with_trials(node, KernelTrials::load).await?.filter(Trial::is_running) else {
         return with_trials(node, KernelTrials::settle).await;
     };
+    if trial.stage == TrialStage::NotServing {
+        return Ok(());
+    }
     let is_well = node.sequencer.until(|sequence| match is_between_turns(sequence) {
         true => unhealthy_group(sequence, &trial.terms).is_none().then_some(true),
         false => Some(false),
     });
-    if is_well.await { with_trials(node, KernelTrials::keep).await } else { Ok(()) }
+    // A person's boot of the kernel has had no deadline, and the only peer answers without a network.
+    if is_well.await && is_network_back(node, &trial.terms).await {
+        with_trials(node, KernelTrials::keep).await
+    } else {
+        Ok(())
+    }
 }

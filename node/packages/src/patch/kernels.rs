@@ -87,7 +87,7 @@ impl Kernels {
     }
 
     /// Notes the running release. Returns those that must stay: that one, the last other that has booted, and the one
-    /// that the boot loader takes.
+    /// that the boot loader takes. After a fallback, the pinned one replaces the other, so `/boot` needs no more room than usual.
     pub fn note_running(&self, records: &Path) -> Result<Vec<String>> {
         let file = records.join(BOOTED_FILE);
         let mut booted: Vec<String> =
@@ -95,6 +95,9 @@ impl Kernels {
         if booted.last() != Some(&self.running) {
             booted = booted.pop().into_iter().chain([self.running.clone()]).collect();
             store_json(&file, &booted)?;
+        }
+        if let Some(trial) = self.trial.as_ref().filter(|_| self.failed_newer().is_some()) {
+            booted = vec![trial.pinned.clone(), self.running.clone()];
         }
         booted.extend(self.expected().cloned());
         Ok(booted)
@@ -160,10 +163,14 @@ impl Kernels {
         Self { is_withheld: true, ..self }
     }
 
+    /// The newer release, if the machine has fallen back from it.
+    pub fn failed_newer(&self) -> Option<&String> {
+        self.newer().filter(|release| self.trial.as_ref().is_some_and(|trial| trial.failure_of(release).is_some()))
+    }
+
     /// Withholds a kernel from which the machine has fallen back.
     pub fn without_second_trial(self) -> Self {
-        let failure = self.newer().zip(self.trial.as_ref()).and_then(|(release, trial)| trial.failure_of(release));
-        Self { is_withheld: failure.is_some(), ..self }
+        Self { is_withheld: self.failed_newer().is_some(), ..self }
     }
 
     /// The expected release, if it is worth a reboot. One that the last boot has passed over would fail again, unless a
@@ -177,6 +184,11 @@ impl Kernels {
         // The update of any package may rebuild an initial file system.
         let may_boot_now = (image.has_new_initrd || was_pinned) && self.failed.as_ref() != Some(release);
         ((image.is_new || may_boot_now) && !self.is_withheld).then_some(release)
+    }
+
+    /// Whether the expected release has an initial file system, or needs none.
+    pub fn has_next_initrd(&self) -> bool {
+        self.without_initrd().is_none()
     }
 
     fn without_initrd(&self) -> Option<&String> {
@@ -389,6 +401,15 @@ mod tests {
                 .join(" ")
         };
         assert_eq!(["1", "2", "2", "3", "1"].map(kept_with), ["1", "1 2", "1 2", "2 3", "3 1"]);
+    }
+
+    #[test]
+    fn pinned_machine_keeps_only_its_old_and_its_failed_kernel() {
+        let records = tempfile::tempdir().unwrap();
+        Kernels { running: "1".to_owned(), ..Kernels::default() }.note_running(records.path()).unwrap();
+        let json = format!(r#"{{"pinned": "{OLD}", "fallbacks": [{{"release": "{NEW}", "failure": "no_boot"}}]}}"#);
+        let kernels = Kernels { trial: serde_json::from_str(&json).unwrap(), ..machine(&[OLD, NEW], "") };
+        assert_eq!(kernels.note_running(records.path()).unwrap(), [OLD, OLD, NEW]);
     }
 
     #[test]

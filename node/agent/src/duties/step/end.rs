@@ -7,6 +7,7 @@ use rollcall_steps::{Ending, Event, Hook, Phase, ServicePlan, Status};
 
 use super::engine::{Engine, lock};
 use crate::host::disk::JournalError;
+use crate::service::kernel_trial::give_up_kernel;
 use crate::tools::hooks::HookReason;
 use crate::tools::releases::Release;
 
@@ -27,6 +28,9 @@ impl Engine {
         }
         let step = self.step();
         if !step.opened.reason.is_passive() {
+            if ending != Ending::Finished && step.reboots > 0 {
+                give_up_kernel(&self.context.node).await;
+            }
             if let Some(release) = self.release_to_keep_up() {
                 self.restore_packages().await;
                 self.supervisor.keep_up(release, HookReason::Step(step.opened.reason)).await;

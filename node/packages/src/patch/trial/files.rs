@@ -22,17 +22,11 @@ const PIN_SCRIPT: &str = "rollcall-pin.cfg";
 /// The deadline puts this value into the flag if the system has started, and no network card has a link.
 const WITHOUT_LINK: &str = "no_link";
 
+/// systemd remembers the deadline's unit until its next reload, and would start it again with `sysinit.target`.
+const END_MARK: &str = "run/rollcall-trial-ended";
+
 /// The size of GRUB's environment block.
 const BLOCK_BYTES: usize = 1024;
-
-/// The installation of which kernel ends a pin.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum PinEnd<'a> {
-    /// One that is newer than this release.
-    After(&'a str),
-    /// Also another build of this release.
-    From(&'a str),
-}
 
 /// The files below a root folder.
 #[derive(Debug, Clone)]
@@ -81,18 +75,19 @@ impl BootFiles {
     pub fn read_flag(&self) -> Result<Flag> {
         let texts = self.flags().into_iter().map(text_of).collect::<Result<Vec<String>>>()?;
         let says = |value: &str| texts.iter().any(|text| text.contains(&format!("\n{FLAG}={value}\n")));
-        Ok(if says(WITHOUT_LINK) {
-            Flag::NoLink
-        } else if says("used") {
-            Flag::Used
-        } else {
-            Flag::Unused
-        })
+        let values = [(WITHOUT_LINK, Flag::NoLink), ("used", Flag::Used), ("armed", Flag::Unused)];
+        let otherwise = if self.is_pinned() { Flag::Missing } else { Flag::Unused };
+        Ok(values.into_iter().find(|(value, _)| says(value)).map_or(otherwise, |(_, flag)| flag))
     }
 
-    /// The script makes `release` the default.
-    pub fn pin(&self, release: &str, script: &str, end: PinEnd<'_>) -> Result<()> {
-        self.write_hook(end)?;
+    /// Keeps the deadline from starting again in this boot.
+    pub fn mark_end_of_deadline(&self) -> Result<()> {
+        store_text(&self.0.join(END_MARK), "")
+    }
+
+    /// The script makes `release` the default, until a kernel is installed that is newer than `passed_over`.
+    pub fn pin(&self, release: &str, script: &str, passed_over: &str) -> Result<()> {
+        self.write_hook(passed_over)?;
         self.disarm()?;
         let pattern = release.replace('.', "[.]").replace('+', "[+]");
         let rule = format!("// Written by rollcall-node.\nAPT::NeverAutoRemove {{ \"^linux-image-{pattern}\"; }};\n");
@@ -108,11 +103,8 @@ impl BootFiles {
         flush(&custom)
     }
 
-    pub fn write_hook(&self, end: PinEnd<'_>) -> Result<()> {
-        let (relation, release) = match end {
-            PinEnd::After(release) => ("gt", release),
-            PinEnd::From(release) => ("ge", release),
-        };
+    /// The same release does not end the pin, because `dpkg-reconfigure` runs the hook for the build that has failed.
+    pub fn write_hook(&self, passed_over: &str) -> Result<()> {
         let word = |path: PathBuf| format!("'{}'", path.display());
         let removed =
             Vec::from_iter(self.of_trial().chain([self.in_grub_folder(PIN_SCRIPT), self.apt_rule()]).map(word))
@@ -122,7 +114,7 @@ impl BootFiles {
         let text = format!(
             r#"#!/bin/sh
 # Written by rollcall-node. Ends the pin of the old kernel when the next one is installed, or if you run it by hand.
-[ $# = 0 ] || dpkg --compare-versions "$1" {relation} '{release}' || exit 0
+[ $# = 0 ] || dpkg --compare-versions "$1" gt '{passed_over}' || exit 0
 rm -f {removed}
 if grep -qsF '/{PIN_SCRIPT}' {custom}; then
     sed -i --follow-symlinks '\|/{PIN_SCRIPT}|d' {custom}
@@ -190,11 +182,12 @@ fn deadline_unit(seconds: u64, flag: &Path) -> String {
          if grep -qs ^fsck /proc/[0-9]*/comm; then left={seconds}; fi; done; \
          if systemctl -q is-active local-fs.target && ! grep -qs 1 /sys/class/net/*/device/net/*/carrier; \
          then timeout 10 grub-editenv {flag} set {FLAG}={WITHOUT_LINK}; fi; \
-         exec systemctl start --no-block --job-mode=replace-irreversibly reboot.target"
+         systemctl start --no-block --job-mode=replace-irreversibly reboot.target || systemctl reboot -ff"
     );
     format!(
         "# Written by rollcall-node, which stops this unit once the new kernel has a network.\n\
          [Unit]\nDescription=Deadline of a new kernel's trial\nConditionKernelCommandLine={MARKER}\n\
+         ConditionPathExists=!/{END_MARK}\n\
          DefaultDependencies=no\nIgnoreOnIsolate=yes\nConflicts=shutdown.target\nBefore=shutdown.target\n\
          [Service]\nExecStart=/bin/sh -c '{}'\n",
         countdown.replace('$', "$$")

@@ -57,6 +57,11 @@ impl<'a> Menu<'a> {
         Self { text, entries }
     }
 
+    /// Whether the first entry loads this release.
+    pub fn begins_with(&self, release: &str) -> bool {
+        self.entries.first().is_some_and(|entry| entry.loads(release))
+    }
+
     /// The release's ordinary entry.
     fn entry_of(&self, release: &str) -> Result<&Entry<'a>, NoFallback> {
         let prefix = format!("gnulinux-{release}-advanced-");
@@ -69,13 +74,13 @@ impl<'a> Menu<'a> {
     pub fn pin_script(&self, release: &str) -> Result<String, NoFallback> {
         let entry = self.entry_of(release)?;
         let (_, later_scripts) = self.text.rsplit_once("/custom.cfg").ok_or(NoFallback::NoCustomFile)?;
-        if later_scripts.contains("set default=") {
+        let first = self.entries[0].path[0];
+        if later_scripts.contains("set default=") || !first.starts_with("gnulinux-") {
             return Err(NoFallback::OwnDefault);
         }
         if entry.commands.contains(&"savedefault") {
             return Err(NoFallback::SavesDefault);
         }
-        let first = self.entries[0].path[0];
         let path = entry.path.join(">");
         Ok(format!(
             r#"# Written by rollcall-node. Keeps kernel {release} the default while a newer one has not passed its trial.
@@ -92,7 +97,7 @@ fi
     /// The script that boots this release once. GRUB takes it only after it has saved that it does.
     pub fn trial_script(&self, release: &str, place: &FlagPlace) -> Result<String, NoFallback> {
         let entry = self.entry_of(release)?;
-        if !self.entries[0].loads(release) {
+        if !self.begins_with(release) {
             return Err(NoFallback::OwnDefault);
         }
         let commands = String::from_iter(entry.commands.iter().map(|command| format!("    {}\n", on_trial(command))));

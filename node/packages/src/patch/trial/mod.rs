@@ -11,6 +11,7 @@
 //! # Invariants
 //! - No setting of GRUB changes, and `update-grub` does not run. The menu reads our scripts through `custom.cfg`.
 //! - A person's `grub-reboot` or own default goes before the pin and the trial.
+//! - The pin stays while GRUB's own default is a kernel from which the machine has fallen back.
 //! - The fallback, and the end of a pin at the next kernel, need no program of Rollcall.
 
 mod files;
@@ -24,7 +25,7 @@ mod tests;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use self::files::{BootFiles, DEADLINE_UNIT, PinEnd};
+use self::files::{BootFiles, DEADLINE_UNIT};
 use self::menu::{MARKER, Menu, PANIC_SECONDS};
 use self::obstacle::Ground;
 pub use self::obstacle::NoFallback;
@@ -126,13 +127,14 @@ impl KernelTrials {
         let trial = Trial {
             release: release.to_owned(),
             terms: TrialTerms { deadline: earlier.deadline_for(terms.deadline), ..terms },
-            fallback: earlier.fallback,
+            fallbacks: earlier.fallbacks,
+            pinned: ground.running.clone(),
             earlier_panic: text_of(PANIC_SETTING)?,
             ..Trial::default()
         };
         // CRASH: without the record, no agent would remove the pin.
         self.store(&trial)?;
-        self.files.pin(&ground.running, &ground.pin_script, PinEnd::After(release))?;
+        self.files.pin(&ground.running, &ground.pin_script, release)?;
         Ok(trial)
     }
 
@@ -160,21 +162,49 @@ impl KernelTrials {
             return Ok(false);
         };
         if wanted == Some(kernels.running.as_str()) {
-            if !self.files.is_pinned() {
-                self.pin(new, terms)?;
+            match trial.filter(|_| self.files.is_pinned()) {
+                Some(trial) => {
+                    self.store(&trial.between_turns(new))?;
+                    self.renew_pin(&trial, new, Ground::of_machine(&kernels, &self.files).ok())?;
+                }
+                None => {
+                    self.pin(new, terms)?;
+                }
             }
             return Ok(false);
         }
-        let armed = self.arm(new, &kernels, terms);
-        match &armed {
-            Ok(()) => {}
-            // CRASH: if the pin stays, this keeps the agent from rebooting again and again.
-            Err(NoFallback::Failed(_)) => {
-                self.change(|trial| trial.stage = TrialStage::Skipped).and_then(|()| self.files.unpin())?;
-            }
-            Err(_) => self.forget()?,
+        let Err(obstacle) = self.arm(new, &kernels, terms) else { return Ok(true) };
+        let failed = trial.as_ref().and_then(|trial| self.failed_default(trial, new, kernels.has_next_initrd()));
+        if failed.is_none() && !matches!(obstacle, NoFallback::Failed(_)) {
+            self.forget()?;
+            return Err(obstacle);
         }
-        armed.map(|()| true)
+        // CRASH: if the pin stays, this keeps the agent from rebooting again and again.
+        self.change(|trial| (trial.release, trial.stage) = (new.clone(), TrialStage::Skipped))?;
+        if failed.is_some() {
+            self.files.disarm()?;
+            return Ok(false);
+        }
+        self.files.unpin()?;
+        Err(obstacle)
+    }
+
+    /// The failed kernel that still needs the pin: `newer`, or an earlier one if the installation of `newer` has broken off.
+    fn failed_default<'a>(&self, trial: &'a Trial, newer: &'a str, has_next_initrd: bool) -> Option<&'a str> {
+        let last = trial.fallbacks.last().filter(|_| self.files.is_pinned())?;
+        if trial.failure_of(newer).is_some() {
+            return Some(newer);
+        }
+        let menu = text_of(self.files.in_grub_folder("grub.cfg")).unwrap_or_default();
+        (!has_next_initrd || !Menu::parse(&menu).begins_with(newer)).then_some(last.release.as_str())
+    }
+
+    /// A pin may stay for weeks. Meanwhile the menu's ids may change, or another tool may replace `custom.cfg`.
+    fn renew_pin(&self, trial: &Trial, passed_over: &str, ground: Option<Ground>) -> Result<()> {
+        match ground.filter(|ground| ground.running == trial.pinned) {
+            Some(ground) => self.files.pin(&ground.running, &ground.pin_script, passed_over),
+            None => self.files.disarm().and_then(|()| self.files.write_hook(passed_over)),
+        }
     }
 
     fn arm(&self, release: &str, kernels: &Kernels, terms: TrialTerms) -> Result<(), NoFallback> {
@@ -211,6 +241,7 @@ impl KernelTrials {
     /// # Errors
     /// systemd has not stopped the deadline, or the record can't be written.
     pub fn end_deadline(&self) -> Result<()> {
+        self.files.mark_end_of_deadline()?;
         if !systemd::running_among(&[DEADLINE_UNIT.to_owned()])?.is_empty() {
             systemd::order("stop", &[DEADLINE_UNIT])?;
         }
@@ -227,15 +258,23 @@ impl KernelTrials {
     /// The record can't be written.
     pub fn note_time_to_network(&self) -> Result<()> {
         let uptime = Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::Boottime)).ok();
-        self.change(|trial| trial.fallback.iter_mut().for_each(|fallback| fallback.time_to_network = uptime))
+        self.change(|trial| {
+            if let Some(fallback) = trial.fallbacks.last_mut() {
+                fallback.time_to_network = uptime;
+            }
+        })
     }
 
-    /// Notes that the services have not come back. The next reboot brings the old kernel.
+    /// Notes that the services have not come back, if a kernel runs on trial. The next reboot brings the old kernel.
     ///
     /// # Errors
     /// The record can't be written.
     pub fn give_up(&self) -> Result<()> {
-        self.change(|trial| trial.stage = TrialStage::NotServing)
+        self.change(|trial| {
+            if trial.is_running() {
+                trial.stage = TrialStage::NotServing;
+            }
+        })
     }
 
     /// Ends the trial. The machine boots as its distribution wants again.
@@ -263,21 +302,30 @@ impl KernelTrials {
     /// A file can't be read or changed.
     pub fn settle(&self) -> Result<()> {
         let Some(trial) = self.load()?.filter(|trial| !trial.is_running()) else { return Ok(()) };
-        self.settle_for(&trial, Kernels::load(&self.records)?.newer().map(String::as_str))
+        let kernels = Kernels::load(&self.records)?;
+        let Some(newer) = kernels.newer() else { return self.forget() };
+        self.settle_for(&trial, newer, kernels.has_next_initrd(), || Ground::of_machine(&kernels, &self.files).ok())
     }
 
     /// `newer` is the kernel that GRUB would take without the pin.
-    fn settle_for(&self, trial: &Trial, newer: Option<&str>) -> Result<()> {
-        let Some(newer) = newer else { return self.forget() };
-        if trial.failure_of(newer).is_some() && self.files.is_pinned() {
-            self.files.disarm()?;
-            self.files.write_hook(PinEnd::From(newer))?;
-        } else {
-            self.files.unpin()?;
+    fn settle_for(
+        &self,
+        trial: &Trial,
+        newer: &str,
+        has_next_initrd: bool,
+        ground: impl FnOnce() -> Option<Ground>,
+    ) -> Result<()> {
+        // CRASH: an armed trial without its flag would count as a fallback.
+        self.store(&trial.between_turns(newer))?;
+        match self.failed_default(trial, newer, has_next_initrd) {
+            Some(failed) => self.renew_pin(trial, failed, ground()),
+            None => self.files.unpin(),
         }
-        let is_tried = trial.release == newer && trial.stage != TrialStage::Armed;
-        let stage = if is_tried { trial.stage } else { TrialStage::Waiting };
-        self.store(&Trial { release: newer.to_owned(), stage, ..trial.clone() })
+    }
+
+    /// Whether the pin holds a failed kernel back, and another trial of it would not be safe.
+    fn bars_second_trial(&self, release: &str, kernels: &Kernels) -> bool {
+        self.files.is_pinned() && self.obstacle_for(release, kernels).is_some()
     }
 }
 
@@ -298,7 +346,8 @@ impl Transactions {
         Ok(pins().filter(|pin| names.contains(&pin.name)).collect())
     }
 
-    /// Keeps the boot loader's kernel from running if its installed version is suspect. A rollback knows no suspect versions.
+    /// Keeps the boot loader's kernel from running if its installed version is suspect. A rollback knows no suspect versions,
+    /// and a kernel without a package can't be suspect.
     pub(super) fn withhold_suspect_kernel(
         &self,
         kernels: Kernels,
@@ -307,6 +356,12 @@ impl Transactions {
     ) -> Result<Kernels> {
         if is_rollback {
             return Ok(kernels.without_second_trial());
+        }
+        if let Some(failed) = kernels.failed_newer()
+            && (KernelTrials::of(&self.folders).bars_second_trial(failed, &kernels)
+                || self.packages_of_kernel(failed)?.is_empty())
+        {
+            return Ok(kernels.withholding());
         }
         let is_its = |pin: &&Pin| kernels.newer().is_some_and(|new| self.manager.kernel_in(pin).as_ref() == Some(new));
         let images = Vec::from_iter(suspects.iter().filter(is_its));

@@ -27,8 +27,10 @@ pub struct Trial {
     pub stage: TrialStage,
     /// What it must achieve.
     pub terms: TrialTerms,
-    /// The machine's last fallback. It may be from an earlier release.
-    pub fallback: Option<Fallback>,
+    /// The machine's fallbacks since it has last kept a kernel: one for each release, and the latest last.
+    pub fallbacks: Vec<Fallback>,
+    /// The release that the pin has made the default.
+    pub(in crate::patch) pinned: String,
     /// The boot in which it was armed.
     pub(in crate::patch) armed_in: String,
     /// `kernel.panic` before the trial.
@@ -96,6 +98,8 @@ pub(super) enum Flag {
     Used,
     /// No network card has had a link at its deadline.
     NoLink,
+    /// The pin has no flag, as when the EFI partition is not mounted.
+    Missing,
 }
 
 impl Trial {
@@ -106,6 +110,8 @@ impl Trial {
             (Waiting | Armed | FellBack | Skipped, true) => return self.stage = Started,
             (Waiting | Armed | Started, false) if boot.flag == Flag::NoLink => TrialFailure::NoNetwork,
             (Waiting | Armed, false) if boot.flag == Flag::Used => TrialFailure::NoBoot,
+            // A kernel that counts as untried would become the default.
+            (Armed, false) if boot.id != self.armed_in && boot.flag == Flag::Missing => TrialFailure::NoBoot,
             (Armed, false) if boot.id != self.armed_in => return self.stage = Skipped,
             (Started, false) if self.terms.routes.is_some() => TrialFailure::NoNetwork,
             (Started, false) => TrialFailure::NoPeer,
@@ -115,7 +121,15 @@ impl Trial {
         };
         self.stage = FellBack;
         let release = self.release.clone();
-        self.fallback = Some(Fallback { release, failure: failure.name().to_owned(), time_to_network: None });
+        self.fallbacks.retain(|earlier| earlier.release != release);
+        self.fallbacks.push(Fallback { release, failure: failure.name().to_owned(), time_to_network: None });
+    }
+
+    /// The record once nothing is armed any more, and `newer` is the kernel that GRUB would take without the pin.
+    pub(super) fn between_turns(&self, newer: &str) -> Self {
+        let is_tried = self.release == newer && self.stage != TrialStage::Armed;
+        let stage = if is_tried { self.stage } else { TrialStage::Waiting };
+        Self { release: newer.to_owned(), stage, ..self.clone() }
     }
 
     /// Whether the new kernel runs.
@@ -127,21 +141,21 @@ impl Trial {
     /// Why the machine has fallen back from this release, if it has.
     #[must_use]
     pub fn failure_of(&self, release: &str) -> Option<TrialFailure> {
-        TrialFailure::from_name(&self.fallback.as_ref().filter(|fallback| fallback.release == release)?.failure)
+        TrialFailure::from_name(&self.fallbacks.iter().find(|fallback| fallback.release == release)?.failure)
     }
 
     /// Whether the old kernel has missed the deadline too.
     #[must_use]
     pub fn is_old_kernel_as_slow(&self) -> bool {
-        self.fallback
-            .as_ref()
+        self.fallbacks
+            .last()
             .and_then(|fallback| fallback.time_to_network)
             .is_some_and(|time| time > self.terms.deadline)
     }
 
     /// A machine that always boots slowly would otherwise never keep a kernel.
     pub(super) fn deadline_for(&self, configured: Duration) -> Duration {
-        let last_time = self.fallback.as_ref().and_then(|fallback| fallback.time_to_network).unwrap_or_default();
+        let last_time = self.fallbacks.last().and_then(|fallback| fallback.time_to_network).unwrap_or_default();
         configured.max(SHORTEST_DEADLINE).max(last_time.saturating_mul(2).min(LONGEST_EARNED_DEADLINE))
     }
 }

@@ -8,7 +8,7 @@ use rollcall_ident::TrialFailure;
 
 use super::menu::FlagPlace;
 use super::obstacle::{BootSetup, flag_place};
-use super::record::Flag::{self, NoLink, Unused, Used};
+use super::record::Flag::{self, Missing, NoLink, Unused, Used};
 use super::routes::routes_in;
 use super::*;
 use crate::tool::{read, tool};
@@ -34,7 +34,7 @@ fn stock_machine() -> BootSetup {
 /// A root folder in which `OLD` is pinned and `NEW` is armed.
 fn armed_machine(root: &Path, place: &FlagPlace) -> KernelTrials {
     let files = BootFiles(root.to_owned());
-    files.pin(OLD, &stock_machine().pin_script().unwrap(), PinEnd::After(NEW)).unwrap();
+    files.pin(OLD, &stock_machine().pin_script().unwrap(), NEW).unwrap();
     files.arm(&Menu::parse(MENU).trial_script(NEW, place).unwrap(), place, 240).unwrap();
     KernelTrials { records: root.join("records"), files }
 }
@@ -94,6 +94,7 @@ fn each_unsafe_boot_has_its_cause() {
         (BootSetup { has_own_default: true, ..stock() }, NoFallback::OwnDefault),
         (BootSetup { custom: "set default=2".to_owned(), ..stock() }, NoFallback::OwnDefault),
         (BootSetup { menu: format!("{MENU}set default=2"), ..stock() }, NoFallback::OwnDefault),
+        (with_menu("'gnulinux-simple-", "'own-"), NoFallback::OwnDefault),
         (BootSetup { environment: "next_entry=1>2\n".to_owned(), ..stock() }, NoFallback::OwnNextBoot),
         (with_menu("export linux_gfx_mode", "set superusers=root"), NoFallback::Password),
         (with_menu("\tinsmod gzio", "\tsavedefault"), NoFallback::SavesDefault),
@@ -160,10 +161,6 @@ fn next_kernel_ends_the_pin_without_the_agent() {
     }
     install(NEXT);
     assert_eq!(files_in(root.path()), [""; 0]);
-
-    files.pin(OLD, "", PinEnd::From(NEW)).unwrap();
-    install(NEW);
-    assert!(!files.is_pinned(), "a new build of the failed kernel");
 }
 
 #[test]
@@ -171,33 +168,39 @@ fn only_a_fallback_leaves_a_pin_and_a_persons_entries_stay() {
     let fallen_back = after_boots(TrialStage::Armed, &[(OLD, Used)]);
     let retried = Trial { stage: TrialStage::Armed, ..fallen_back.clone() };
     let awaiting_next = Trial { release: NEXT.to_owned(), stage: TrialStage::Waiting, ..fallen_back.clone() };
-    for (trial, newer, stays_pinned) in [
-        (after_boots(TrialStage::Armed, &[]), Some(NEW), false),
-        (after_boots(TrialStage::Armed, &[(OLD, Unused)]), Some(NEW), false),
-        (fallen_back.clone(), Some(NEW), true),
-        (retried, Some(NEW), true),
-        // The installation of the next kernel has failed.
-        (awaiting_next.clone(), Some(NEW), true),
-        (awaiting_next, Some(NEXT), false),
-        // A person has removed the kernel, or has chosen another default.
-        (fallen_back, None, false),
+    let mut failed_twice = Trial { stage: TrialStage::Armed, ..awaiting_next.clone() };
+    failed_twice.follow(Boot { id: "third", kernel: OLD, flag: Used });
+    // Each row has the newest kernel in /boot, the one in the menu's first entry, and whether the former has its initramfs.
+    for (trial, (newer, first, has_initrd), stays_pinned) in [
+        (after_boots(TrialStage::Armed, &[]), (NEW, NEW, true), false),
+        (after_boots(TrialStage::Armed, &[(OLD, Unused)]), (NEW, NEW, true), false),
+        (fallen_back, (NEW, NEW, true), true),
+        (retried, (NEW, NEW, true), true),
+        // The installation of the next kernel has failed: before it was unpacked, or in one of its hooks.
+        (awaiting_next.clone(), (NEW, NEW, true), true),
+        (awaiting_next.clone(), (NEXT, NEW, true), true),
+        (awaiting_next.clone(), (NEXT, NEXT, false), true),
+        (awaiting_next, (NEXT, NEXT, true), false),
+        // A person has removed the second of two failed kernels.
+        (failed_twice, (NEW, NEW, true), true),
     ] {
         let root = tempfile::tempdir().unwrap();
         let custom = root.path().join("boot/grub/custom.cfg");
         crate::store::store_text(&custom, "menuentry 'Own' { true; }").unwrap();
         let trials = armed_machine(root.path(), &FlagPlace::GrubFolder);
-        trials.settle_for(&trial, newer).unwrap();
+        fs::write(trials.files.in_grub_folder("grub.cfg"), MENU.replace(NEW, first)).unwrap();
+        trials.settle_for(&trial, newer, has_initrd, || None).unwrap();
         if stays_pinned {
             assert_eq!(
                 files_in(root.path()),
-                ["01rollcall-pin", "custom.cfg", "rollcall-pin.cfg", "zzz-rollcall"],
+                ["01rollcall-pin", "custom.cfg", "grub.cfg", "rollcall-pin.cfg", "zzz-rollcall"],
                 "{trial:?}"
             );
         } else {
-            assert_eq!(files_in(root.path()), ["custom.cfg"], "{trial:?}");
+            assert_eq!(files_in(root.path()), ["custom.cfg", "grub.cfg"], "{trial:?}");
             assert_eq!(fs::read_to_string(custom).unwrap(), "menuentry 'Own' { true; }\n");
         }
-        assert_eq!(trials.load().unwrap().map(|trial| trial.release).as_deref(), newer);
+        assert_eq!(trials.load().unwrap().map(|trial| trial.release).as_deref(), Some(newer));
     }
 }
 
@@ -210,6 +213,8 @@ fn boots_tell_how_the_trial_has_ended() {
         (Armed, &[(NEW, Used), (NEW, Used)], (Started, None)),
         (Armed, &[(OLD, Used), (OLD, Unused)], (FellBack, Some(TrialFailure::NoBoot))),
         (Armed, &[(NEW, Used), (OLD, Used)], (FellBack, Some(TrialFailure::NoPeer))),
+        (Waiting, &[(OLD, Missing)], (Waiting, None)),
+        (Armed, &[(OLD, Missing)], (FellBack, Some(TrialFailure::NoBoot))),
         (Armed, &[(OLD, NoLink)], (FellBack, Some(TrialFailure::NoNetwork))),
         (Armed, &[(NEW, Used), (OLD, NoLink)], (FellBack, Some(TrialFailure::NoNetwork))),
         (Reachable, &[(NEW, Used), (OLD, Used)], (FellBack, Some(TrialFailure::WentDown))),
@@ -230,7 +235,7 @@ fn slow_old_kernel_clears_the_new_one_and_earns_it_a_longer_deadline() {
     for (taken, is_alike, next_deadline) in [(1, false, 4), (5, true, 10), (600, true, 60)] {
         let mut trial = after_boots(TrialStage::Armed, &[(OLD, Used)]);
         trial.terms.deadline = minutes(4);
-        trial.fallback.as_mut().unwrap().time_to_network = Some(minutes(taken));
+        trial.fallbacks[0].time_to_network = Some(minutes(taken));
         assert_eq!((trial.is_old_kernel_as_slow(), trial.deadline_for(minutes(4))), (is_alike, minutes(next_deadline)));
     }
     assert_eq!(Trial::default().deadline_for(Duration::from_secs(5)), minutes(1));
